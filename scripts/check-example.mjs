@@ -6,7 +6,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { exampleFolder as cwd, installExample } from '../test/chaos/example.ts'
+import { exampleFolder as cwd, installExample } from '../test/system/chaos/example.ts'
 import { startBrowser } from '../test/support/browser.ts'
 import { nodeWithSqlite } from '../test/support/processes.ts'
 

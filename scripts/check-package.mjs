@@ -134,7 +134,7 @@ function importCost() {
 
 /** Vitest loads the tests as ES modules and this package as CommonJS. Virtual time works only if both get the same RxJS. */
 function checkVitest() {
-  copyFileSync(join(root, 'test/testing/marbles/service.test.ts'), join(project, 'service.test.ts'))
+  copyFileSync(join(root, 'test/tools/testing/marbles/service.test.ts'), join(project, 'service.test.ts'))
   const report = run('npx', ['--yes', 'vitest@4.1.12', 'run', '--globals', '--reporter=json'])
   return `${JSON.parse(report).numPassedTests} tests`
 }

@@ -1,5 +1,5 @@
 import { generateKey } from '../../src/gossip/network/security/keyring.js'
-import { makeAuthority } from '../../test/network/security/certificates.js'
+import { makeAuthority } from '../../test/gossip/network/security/certificates.js'
 import type { NodeSetup } from '../idle/node.js'
 import { measureIdle, nodeGroup } from '../idle/processes.js'
 import { markdown, mean, megabytes, milliseconds, paragraphs, ratioOfMeans, type Run } from '../lib/report.js'

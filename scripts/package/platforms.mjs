@@ -1,15 +1,15 @@
-// Runs the programs of test/package on other runtimes, from bundles, and beside missing or old frameworks.
+// Runs the programs of test/compatibility/package on other runtimes, from bundles, and beside missing or old frameworks.
 // docs/reference/platforms.md lists these versions.
 import { cpSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { makeAuthority } from '../../test/network/security/certificates.ts'
+import { makeAuthority } from '../../test/gossip/network/security/certificates.ts'
 import { createProject, Failed, npmInstall, project, root, run, step } from './steps.mjs'
 
 const tools = createProject('tools')
 const tool = (name) => join(tools, 'node_modules/.bin', name)
 const esbuild = join(root, 'node_modules/.bin/esbuild')
 
-const copyPrograms = (folder) => cpSync(join(root, 'test/package'), folder, { recursive: true })
+const copyPrograms = (folder) => cpSync(join(root, 'test/compatibility/package'), folder, { recursive: true })
 
 /** Installs the runtimes and bundlers, which are too large for `devDependencies`. */
 export const installTools = () => npmInstall(tools, 'bun@1.5.0', 'deno@2.9.6', 'webpack@5.114.2', '@vercel/ncc@0.45.0')

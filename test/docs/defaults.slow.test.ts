@@ -5,8 +5,8 @@ import { SimulatedCluster } from 'grapevine-rx/testing'
 import { filter, firstValueFrom, NEVER, of } from 'rxjs'
 import { firstReportMs } from '../../src/gossip/core/joining/joining.js'
 import { generateKey } from '../../src/gossip/network/security/keyring.js'
-import { outcomeOf, startThree } from '../messages/simulated.js'
-import { makeAuthority } from '../network/security/certificates.js'
+import { outcomeOf, startThree } from '../features/messages/simulated.js'
+import { makeAuthority } from '../gossip/network/security/certificates.js'
 import { read, rowsUnder } from './support.js'
 
 const startCluster = (size: number): SimulatedCluster => {

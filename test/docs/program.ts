@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { cleanUp } from '../network/transport/sockets.js'
+import { cleanUp } from '../gossip/network/transport/sockets.js'
 import { sourceFlags } from '../support/node-flags.js'
 import { type RunningProcess, nodeWithSqlite, startProcess } from '../support/processes.js'
 import { root } from './support.js'

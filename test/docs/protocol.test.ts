@@ -12,7 +12,7 @@ const wire = page.slice(page.indexOf('## The wire format'), page.indexOf('## Whe
 interface Vectors {
   readonly accepted: readonly { readonly text: string; readonly message: Message }[]
 }
-const vectors = JSON.parse(read('test/network/wire/vectors/wire-v1.json')) as Vectors
+const vectors = JSON.parse(read('test/gossip/network/wire/vectors/wire-v1.json')) as Vectors
 const texts = vectors.accepted.map(({ text }) => JSON.parse(text) as Record<string, unknown>)
 
 /** The names in `[name, "host:port", ...]`, as docs and sources write a tuple. */

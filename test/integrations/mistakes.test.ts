@@ -10,7 +10,7 @@ import { createMessages } from '../../src/features/messages/index.js'
 import { createPresence } from '../../src/features/presence/index.js'
 import { createSharedMap } from '../../src/features/shared-map/index.js'
 import { SimulatedCluster } from '../../src/tools/testing/index.js'
-import { advanceAsync, startThree } from '../messages/simulated.js'
+import { advanceAsync, startThree } from '../features/messages/simulated.js'
 
 describe.each(Object.entries({ createAdapter, createJobs, createMessages, createPresence, createSharedMap, inspect }))(
   '%s',

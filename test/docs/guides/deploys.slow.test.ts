@@ -1,5 +1,5 @@
 import { parseAllDocuments } from 'yaml'
-import { closeAll } from '../../network/transport/sockets.js'
+import { closeAll } from '../../gossip/network/transport/sockets.js'
 import { reservePorts } from '../../support/ports.js'
 import { start, withoutDiagnostics } from '../program.js'
 import { blockWith } from '../support.js'

@@ -1,4 +1,4 @@
-import { closeAll } from '../../network/transport/sockets.js'
+import { closeAll } from '../../gossip/network/transport/sockets.js'
 import { sourceFlags } from '../../support/node-flags.js'
 import { reservePorts } from '../../support/ports.js'
 import { runNode } from '../../support/processes.js'

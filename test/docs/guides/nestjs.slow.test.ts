@@ -1,5 +1,5 @@
 import ts from 'typescript'
-import { closeAll } from '../../network/transport/sockets.js'
+import { closeAll } from '../../gossip/network/transport/sockets.js'
 import { reservePorts } from '../../support/ports.js'
 import { start } from '../program.js'
 import { blockWith, root } from '../support.js'

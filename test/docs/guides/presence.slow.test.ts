@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { get, type IncomingMessage } from 'node:http'
 import { BehaviorSubject, filter, firstValueFrom } from 'rxjs'
-import { cleanUp, closeAll } from '../../network/transport/sockets.js'
+import { cleanUp, closeAll } from '../../gossip/network/transport/sockets.js'
 import { reservePorts } from '../../support/ports.js'
 import { start } from '../program.js'
 import { blockWith } from '../support.js'

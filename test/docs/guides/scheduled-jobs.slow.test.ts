@@ -1,4 +1,4 @@
-import { closeAll } from '../../network/transport/sockets.js'
+import { closeAll } from '../../gossip/network/transport/sockets.js'
 import { reservePorts } from '../../support/ports.js'
 import { start } from '../program.js'
 import { blockWith } from '../support.js'

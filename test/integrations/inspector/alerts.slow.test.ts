@@ -6,7 +6,7 @@ import type { GossipOptions } from '../../../src/gossip/index.js'
 import { createMessages } from '../../../src/features/messages/index.js'
 import { generateKey } from '../../../src/gossip/network/security/keyring.js'
 import type { SimulatedNetwork } from '../../../src/tools/testing/simulated-network.js'
-import { commands, type GameOptions, initial } from '../../entities/games.js'
+import { commands, type GameOptions, initial } from '../../features/entities/games.js'
 import { MonitoredCluster } from './monitored-cluster.js'
 
 const minutes = 60

@@ -9,7 +9,7 @@ import { Refusal } from 'grapevine-rx/entities'
 import { entityTracing } from 'grapevine-rx/opentelemetry'
 import { memoryStore } from 'grapevine-rx/testing'
 import { NEVER } from 'rxjs'
-import { commands, Games } from '../../entities/games.js'
+import { commands, Games } from '../../features/entities/games.js'
 
 const exporter = new InMemorySpanExporter()
 new NodeTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] }).register()

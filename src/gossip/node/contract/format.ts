@@ -22,7 +22,7 @@ export const versionOf = (json: unknown): unknown => (Object(json) as { readonly
  * @see docs/internals/protocol.md#formats-of-the-features
  */
 export class Format {
-  /** @param name Also names the file of its golden examples: `test/formats/NAME-vVERSION.json`. */
+  /** @param name Also names the file of its golden examples: `test/compatibility/formats/NAME-vVERSION.json`. */
   constructor(
     readonly name: string,
     readonly version: number,

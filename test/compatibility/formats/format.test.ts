@@ -1,0 +1,30 @@
+import { Format, versionOf } from '../../../src/gossip/node/contract/format.js'
+import { SimulatedCluster } from '../../../src/tools/testing/index.js'
+
+const format = new Format('notes', 1)
+const unreadable = { subject: 'the note of b', version: 2, consequence: 'this node hides it', peer: 'b' }
+
+describe('data that a node cannot read', () => {
+  it.each([
+    [{ format: 2 }, 'has version 2 of the format "notes", but this release reads only version 1'],
+    [{ format: 1 }, 'names version 1 of the format "notes", but does not match version 1 of this release'],
+    [null, 'has no version of the format "notes", but this release reads only version 1'],
+  ])('is explained with both versions: %j', (json, problem) => {
+    expect(format.explain({ ...unreadable, version: versionOf(json) })).toBe(
+      `the note of b ${problem}, so this node hides it; run a release that reads it`,
+    )
+  })
+
+  it('is reported as an error, once a minute for each finding', () => {
+    const cluster = new SimulatedCluster()
+    const gossip = cluster.start('a')
+    const reports: unknown[] = []
+    gossip.diagnostics$.subscribe(({ kind, severity, peer }) => reports.push([kind, severity, peer]))
+    const find = (peer: string): void =>
+      gossip.namespace('notes').report(format.diagnose({ ...unreadable, subject: `the note of ${peer}`, peer }))
+    for (const peer of ['b', 'b', 'c']) find(peer)
+    cluster.advanceBy(60_000)
+    find('b')
+    expect(reports).toEqual(['b', 'c', 'b'].map((peer) => ['unknown-format', 'error', peer]))
+  })
+})

@@ -1,0 +1,73 @@
+// Bundles one application with the sources of a release. All builds take their dependencies from today's node_modules.
+import { mkdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { build, type Plugin } from 'esbuild'
+import { execaSync } from 'execa'
+import { succeeds } from '../../support/processes.js'
+
+/** The tag of the last release, or a full commit id until there is one. docs/internals/releases.md says when it moves. */
+export const previousRelease = 'a0043c32a716eaf1a9e6a59fc5a8ee7a74c647f3'
+
+export const root = join(__dirname, '../../..')
+
+/** Replaces the first occurrence of a text in a file below `src`. */
+export interface Edit {
+  readonly file: string
+  readonly before: string
+  readonly after: string
+}
+
+const git = (...args: string[]): Uint8Array =>
+  execaSync('git', args, { cwd: root, encoding: 'buffer', stripFinalNewline: false }).stdout
+
+/** Writes the `src` of the previous release into a new folder. */
+export const extractPreviousRelease = (folder: string): void => {
+  const isInClone = succeeds('git', '-C', root, 'cat-file', '-e', previousRelease)
+  if (!isInClone) git('fetch', '--quiet', '--no-tags', 'origin', previousRelease)
+  const archive = git('archive', isInClone ? previousRelease : 'FETCH_HEAD', 'src')
+  mkdirSync(folder)
+  execaSync('tar', ['-x', '-C', folder], { input: archive })
+}
+
+/** @param folder Contains the `src` of the library. */
+export const buildApplication = async (folder: string, outfile: string, edits: readonly Edit[] = []): Promise<void> => {
+  const src = join(folder, 'src')
+  // Up to 1.0.0-rc.1, most entry points lay directly in `src`.
+  const parents = ['gossip', 'features', 'integrations', 'tools', '.']
+  const paths = {
+    'grapevine-rx': parents.map((parent) => join(src, parent, 'index.ts')),
+    'grapevine-rx/*': parents.map((parent) => join(src, parent, '*/index.ts')),
+  }
+  const { metafile } = await build({
+    entryPoints: [join(__dirname, 'application/main.ts')],
+    outfile,
+    bundle: true,
+    platform: 'node',
+    packages: 'external',
+    tsconfigRaw: { compilerOptions: { target: 'ES2022', experimentalDecorators: true, paths } },
+    plugins: edits.length === 0 ? [] : [editing(src, edits)],
+    absWorkingDir: folder,
+    metafile: true,
+    logLevel: 'silent',
+  })
+  // Otherwise the test could pass by running today's sources on both sides.
+  if (!('src/lib/errors.ts' in metafile.inputs)) throw new Error(`the application was not built from ${src}`)
+}
+
+const editing = (src: string, edits: readonly Edit[]): Plugin => {
+  const edited = new Map<string, string>()
+  for (const { file, before, after } of edits) {
+    const path = join(src, file)
+    const text = edited.get(path) ?? readFileSync(path, 'utf8')
+    if (!text.includes(before)) throw new Error(`src/${file} no longer contains: ${before}`)
+    edited.set(path, text.replace(before, after))
+  }
+  return {
+    name: 'edits',
+    setup: (plugin) =>
+      plugin.onLoad({ filter: /\.ts$/ }, ({ path }) => {
+        const contents = edited.get(path)
+        return contents === undefined ? undefined : { contents, loader: 'ts' }
+      }),
+  }
+}

@@ -1,0 +1,44 @@
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { reservePorts } from '../../support/ports.js'
+import { usePostgres } from '../../support/postgres.js'
+import { breakingChanges } from './breaking-changes.js'
+import { buildApplication, type Edit, extractPreviousRelease, root } from './builds.js'
+import { type Breakage, upgradeAndRollBack } from './deploy.js'
+
+const timeoutMs = 600_000
+const { admin, connectionString } = usePostgres()
+
+const deployWith = async (edits: readonly Edit[]): Promise<Breakage | undefined> => {
+  const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-releases-'))
+  const builds = { previous: join(folder, 'previous.cjs'), today: join(folder, 'today.cjs') }
+  try {
+    extractPreviousRelease(join(folder, 'previous'))
+    await buildApplication(join(folder, 'previous'), builds.previous)
+    await buildApplication(root, builds.today, edits)
+    await admin.query('DROP SCHEMA public CASCADE; CREATE SCHEMA public')
+    return await upgradeAndRollBack(builds, { folder, connectionString, firstPort: await reservePorts() })
+  } finally {
+    rmSync(folder, { recursive: true })
+  }
+}
+
+test(
+  "every feature works through an upgrade from the previous release to today's build, and through a rollback",
+  async () => expect(await deployWith([])).toBeUndefined(),
+  timeoutMs,
+)
+
+// These test the test. They wait for timeouts, and must follow the sources, so CI leaves them out.
+if (process.env['BREAKING_CHANGES'] !== undefined) {
+  test.each(breakingChanges)(
+    'the deploy fails with $change',
+    async ({ edits, stage, feature }) => {
+      const breakage = await deployWith(edits)
+      console.info(breakage)
+      expect(breakage).toMatchObject({ stage, errors: { [feature]: expect.any(String) as string } })
+    },
+    timeoutMs,
+  )
+}

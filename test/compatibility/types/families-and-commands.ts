@@ -1,0 +1,64 @@
+// Compiled by `npm run typecheck`, never run.
+import * as t from 'io-ts'
+import { filter, map, type ObservedValueOf, of } from 'rxjs'
+import {
+  createGossip,
+  type Gossip,
+  ofKey,
+  type Update,
+  type ValuesOf,
+  type WithKey,
+} from '../../../src/gossip/index.js'
+import { SimulatedCluster } from '../../../src/tools/testing/index.js'
+import type { Equal, Expect } from './expect.js'
+
+const gossip = createGossip({ cluster: 'fleet', schema: { load: t.number, 'lease:*': t.string, 'slot:*': t.boolean } })
+declare const job: string
+export const anyNode: Gossip = gossip
+
+gossip.set(`lease:${job}`, 'mine', { ttlMs: 5000 })
+// @ts-expect-error -- a lease is a string
+gossip.set(`lease:${job}`, 1)
+// @ts-expect-error -- no such family
+gossip.set(`leese:${job}`, 'mine')
+export const lease = gossip.value('a', `lease:${job}`)
+export type Lease = Expect<Equal<typeof lease, string | undefined>>
+
+const leases$ = gossip.updates$.pipe(ofKey('lease:*'))
+export type Key = Expect<Equal<ObservedValueOf<typeof leases$>['key'], `lease:${string}`>>
+export const lost$ = leases$.pipe(
+  filter((update) => update.kind === 'expired'),
+  map(({ previous }) => previous),
+)
+export type Lost = Expect<Equal<ObservedValueOf<typeof lost$>, string>>
+export const load$ = gossip.updates$.pipe(filter((update) => update.key === 'load' && update.kind === 'set'))
+export type Load = Expect<Equal<ObservedValueOf<typeof load$>['value'], number>>
+// @ts-expect-error -- no such family
+gossip.updates$.pipe(ofKey('leese:*'))
+
+export const family$ = gossip.values$('lease:*', { role: 'worker' })
+export const one$ = gossip.values$(`lease:${job}`)
+type ByMember = ReadonlyMap<string, string>
+export type Family = Expect<Equal<ObservedValueOf<typeof family$>, ReadonlyMap<`lease:${string}`, ByMember>>>
+export type One = Expect<Equal<ObservedValueOf<typeof one$>, ByMember>>
+// @ts-expect-error -- no such family
+gossip.values$('leese:*')
+
+const jobs$ = of('j1')
+jobs$.pipe(map((id) => ({ key: `lease:${id}`, value: 'mine', ttlMs: 5000 }) as const)).subscribe(gossip.sink())
+jobs$.pipe(map((id) => ({ key: `lease:${id}`, value: undefined }) as const)).subscribe(gossip.sink())
+// @ts-expect-error -- a lease is a string
+jobs$.pipe(map((id) => ({ key: `lease:${id}`, value: 1 }) as const)).subscribe(gossip.sink())
+// @ts-expect-error -- without `as const` the key is any string
+jobs$.pipe(map((id) => ({ key: `lease:${id}`, value: 'mine' }))).subscribe(gossip.sink())
+gossip.updates$.subscribe(gossip.sink())
+jobs$.subscribe(gossip.sink('lease:main', { ttlMs: 5000 }))
+jobs$.pipe(map((key) => ({ key, value: 1, expiresAt: new Date() }))).subscribe(createGossip({ cluster: 'any' }).sink())
+
+const schema = t.type({ load: t.number, 'lease:*': t.string, 'slot:*': t.boolean })
+export const ofType = createGossip({ cluster: 'fleet', schema })
+export const simulated = new SimulatedCluster({ options: { schema } }).start('a')
+type LeaseUpdate = WithKey<Update<ValuesOf<typeof schema>>, 'lease:*'>
+export type Named = Expect<Equal<ObservedValueOf<typeof leases$>, LeaseUpdate>>
+export type OfType = Expect<Equal<typeof ofType, typeof gossip>>
+export type Simulated = Expect<Equal<typeof simulated, typeof gossip>>

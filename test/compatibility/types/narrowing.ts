@@ -1,0 +1,72 @@
+// Compiled by `npm run typecheck`, never run: how schemas and type arguments narrow values.
+import * as t from 'io-ts'
+import { map, type Observable } from 'rxjs'
+import { z } from 'zod'
+import { createGossip, type Gossip, type Json, ofKey, type PeerName, type Round } from '../../../src/gossip/index.js'
+import type { Equal, Expect } from './expect.js'
+
+const gossip = createGossip({ cluster: 'orders', schema: { load: t.number, role: t.string } })
+
+export const load$ = gossip.updates$.pipe(
+  ofKey('load'),
+  map(({ value }) => value),
+)
+export const both$ = gossip.updates$.pipe(
+  ofKey('load', 'role'),
+  map(({ value }) => value),
+)
+export type Both = Expect<Equal<typeof both$, Observable<number | string | undefined>>>
+// @ts-expect-error -- no such key
+gossip.updates$.pipe(ofKey('laod'))
+export type Narrowed = Expect<Equal<typeof load$, Observable<number | undefined>>>
+
+// An interface is a value as any other, though TypeScript gives it no index signature.
+interface State {
+  readonly load: number
+  readonly note?: string | undefined
+}
+declare const state: State
+const untyped = createGossip({ cluster: 'orders' })
+untyped.set('state', state)
+untyped.set('states', [state])
+
+// Without a schema a type argument says what the values are. The values may be interfaces, and so may the argument itself.
+interface Values {
+  readonly load: number
+  readonly state: State
+}
+const typed = createGossip<Values>({ cluster: 'orders' })
+typed.set('state', state)
+export type Typed = Expect<Equal<ReturnType<typeof typed.value<'state'>>, State | undefined>>
+// @ts-expect-error -- a load is a number
+typed.set('load', 'high')
+// @ts-expect-error -- no such key
+typed.set('laod', 1)
+
+// A function that takes any node needs no type arguments, and one that takes any key may write.
+export const publish = (gossip: Gossip): void => gossip.set('load', 1)
+publish(untyped)
+publish(typed)
+publish(gossip)
+export const generic = <V extends object>(gossip: Gossip<V>): Gossip => gossip
+// @ts-expect-error -- a node with other types is still no substitute
+export const other: Gossip<{ load: string }> = gossip
+
+export const json$ = untyped.updates$.pipe(
+  ofKey('load'),
+  map(({ value }) => value),
+)
+export type Untyped = Expect<Equal<typeof json$, Observable<Json | undefined>>>
+
+// Writers pass the input of a schema, and readers get its output.
+const dated = createGossip({ cluster: 'orders', schema: { at: z.string().transform((text) => new Date(text)) } })
+dated.set('at', '2027-01-05')
+export type Output = Expect<Equal<ReturnType<typeof dated.get<'at'>>, Date | undefined>>
+// @ts-expect-error -- that is the output
+dated.set('at', new Date())
+publish(dated)
+
+export const write = <V extends object, K extends keyof V & string>(gossip: Gossip<V>, key: K, value: V[K]): void =>
+  gossip.set(key, value)
+
+export type Contacted = Expect<Equal<Round['contacts'][number]['peer'], PeerName | undefined>>

@@ -1,0 +1,47 @@
+// Compiled by `npm run typecheck`, never run.
+import * as t from 'io-ts'
+import type { Gossip, Json } from '../../../src/gossip/index.js'
+import { differences, SimulatedCluster, withCluster } from '../../../src/tools/testing/index.js'
+import type { Equal, Expect } from './expect.js'
+
+const cluster = new SimulatedCluster()
+export const pair = cluster.startMany(['a', 'b'])
+const names: readonly string[] = ['c', 'd']
+export const some = cluster.startMany(names)
+
+type AnyGossip = Gossip<{ readonly [key: string]: Json }>
+export type OneForEachName = [
+  Expect<Equal<typeof pair, [AnyGossip, AnyGossip]>>,
+  Expect<Equal<typeof some, AnyGossip[]>>,
+]
+
+interface Values {
+  load: number
+}
+const schema = { load: t.number }
+export const byValues = new SimulatedCluster<Values>().start('a')
+export const bySchema = new SimulatedCluster({ options: { schema } }).start('a')
+export const byTypeOfSchema = new SimulatedCluster<typeof schema>().start('a')
+export type AsCreateGossip = [
+  Expect<Equal<typeof byValues, Gossip<Values>>>,
+  Expect<Equal<typeof bySchema, Gossip<{ readonly load: number }>>>,
+  Expect<Equal<typeof byTypeOfSchema, typeof bySchema>>,
+]
+
+differences(new SimulatedCluster<Values>({ options: { schema } }))
+withCluster<Values>({}, ({ cluster }) => {
+  cluster.gossip('a').set('load', 1)
+  // @ts-expect-error -- a load is a number
+  cluster.gossip('a').set('load', 'high')
+})
+
+const typed = new SimulatedCluster({ options: { schema } })
+const next = { options: { schema: t.type({ load: t.string }) } }
+export const canaries = [typed.start('a', next), typed.prepare('b', next), ...typed.startMany(['c'], next)]
+export const worker = typed.start('d', { options: { roles: ['worker'] } })
+export type OwnSchema = [
+  Expect<Equal<typeof canaries, Gossip<{ readonly load: string }>[]>>,
+  Expect<Equal<typeof worker, typeof bySchema>>,
+]
+// @ts-expect-error -- without a schema of its own, a node has that of the cluster
+export const mistyped: Gossip<{ readonly load: string }> = typed.start('e')

@@ -1,0 +1,17 @@
+import { TestScheduler } from 'rxjs/testing'
+import { PauseDetector } from '../../../src/features/common/pause-detector.js'
+
+// The columns: the steps of the node, its next tick, and the pauses.
+test.each([
+  ['is a pause if nothing else has happened', '', '3500ms t', '3500ms p'],
+  ['is no pause if the process was only busy', '2s x', '3500ms t', ''],
+  ['is a pause although a step runs first after it', '3s x', '3500ms t', '3500ms p'],
+  ['is a pause if the process was busy for longer than peers tolerate', '2s x 2s x', '4500ms t', '4500ms p'],
+])('a late tick %s', (_, steps, ticks, expected) => {
+  const scheduler = new TestScheduler((actual, wanted) => expect(actual).toEqual(wanted))
+  scheduler.run(({ hot, expectObservable }) => {
+    const node = { ticks$: hot(ticks), steps$: hot(steps), settings: { pauseToleranceMs: 4000 } }
+    const clock = () => ({ monotonicMs: scheduler.now(), wallMs: scheduler.now() })
+    expectObservable(new PauseDetector(node, clock).pauses$).toBe(expected, { p: 0 })
+  })
+})

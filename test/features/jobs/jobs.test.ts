@@ -1,0 +1,270 @@
+import { AsyncLocalStorage } from 'node:async_hooks'
+import * as Task from 'fp-ts/lib/Task.js'
+import { ConfigError, LifecycleError } from 'grapevine-rx'
+import { createJobs, type JobStatus, type JobWork, type OnceOptions, type ScheduleOptions } from 'grapevine-rx/jobs'
+import { SimulatedCluster, withCluster } from 'grapevine-rx/testing'
+import { Subject, timer } from 'rxjs'
+import { Schedule } from '../../../src/features/jobs/schedule.js'
+import { countPerTurn } from '../../support/turns.js'
+import { JobFleet } from './fleet.js'
+
+const nothing = (): void => undefined
+
+test('a scheduled job starts and completes on time in a marble test', () => {
+  withCluster({ nodes: ['a'], columnMs: 1000 }, ({ cluster, expectStream }) => {
+    const jobs = createJobs(cluster.gossip('a'))
+    jobs.schedule('report', '*/3 * * * * *', () => timer(1000))
+    expectStream(jobs.runs$).toMatchObject('---sc-tc', {
+      s: { kind: 'started', id: 'report@2026-01-01T00:00:03.000Z', attempt: 1 },
+      t: { kind: 'started', scheduledAt: new Date('2026-01-01T00:00:06Z') },
+      c: { kind: 'completed', name: 'report' },
+    })
+  })
+})
+
+test('statuses$ tells a node without the job about its runs, and a late subscriber about the last one', () => {
+  const cluster = new SimulatedCluster()
+  const [a, b] = cluster.startMany(['a', 'b'])
+  const { statuses$ } = createJobs(b)
+  cluster.advanceBy(500)
+  const early = [] as JobStatus[]
+  const late = [] as JobStatus[]
+  statuses$.subscribe((status) => early.push(status))
+  createJobs(a).schedule('report', '*/5 * * * * *', nothing)
+  cluster.advanceBy(5500)
+  statuses$.subscribe((status) => late.push(status))
+  expect(early.map(({ lastRun }) => lastRun?.state)).toEqual([undefined, 'running', 'completed'])
+  const lastRun = { scheduledAt: new Date('2026-01-01T00:00:05Z'), attempt: 1, node: 'a:7000', state: 'completed' }
+  expect(late).toEqual([{ name: 'report', kind: 'schedule', lastRun, nextRunAt: new Date('2026-01-01T00:00:10Z') }])
+})
+
+test('fifty jobs that were registered before the start write their first record in each turn', async () => {
+  const cluster = new SimulatedCluster()
+  const jobs = createJobs(cluster.prepare('a'))
+  for (let i = 0; i < 120; i++) jobs.schedule(`tenant-${i}`, '0 3 * * *', nothing)
+  const turns = countPerTurn(jobs.statuses$)
+  cluster.run('a')
+  await cluster.advanceByAsync(5000)
+  expect(turns).toEqual([50, 50, 20])
+})
+
+test('a thousand waiting schedules do not wake together, and a late subscriber gets a thousand statuses in each turn [slow]', async () => {
+  const cluster = new SimulatedCluster()
+  const jobs = createJobs(cluster.start('a'))
+  for (let i = 0; i < 1001; i++) jobs.schedule(`tenant-${i}`, '0 3 * * *', nothing)
+  cluster.advanceBy(4000)
+  const turns = countPerTurn(jobs.statuses$)
+  await cluster.advanceByAsync(1)
+  expect(turns).toEqual([1000, 1])
+
+  const looksByMs = new Map<number, number>()
+  const after = jest.spyOn(Schedule.prototype, 'after').mockImplementation(() => {
+    looksByMs.set(cluster.scheduler.now(), (looksByMs.get(cluster.scheduler.now()) ?? 0) + 1)
+    return Infinity
+  })
+  cluster.advanceBy(10_000)
+  after.mockRestore()
+  expect(looksByMs.size).toBeGreaterThan(800)
+  expect(Math.max(...looksByMs.values())).toBeLessThan(10)
+})
+
+describe('registration', () => {
+  const gossip = new SimulatedCluster().prepare('a')
+  const jobs = createJobs(gossip)
+
+  test.each<[string, ScheduleOptions, RegExp]>([
+    ['every day', {}, /"every day" is not a cron expression/],
+    ['61 * * * *', {}, /is not a cron expression/],
+    ['0 0 30 2 *', {}, /no day matches it/],
+    ['2027-01-01T00:00:00', {}, /it is a date/],
+    ['0 3 * * *', { timezone: 'Europe/Atlantis' }, /"timezone" must be an IANA name/],
+    ['0 3 * * *', { timeZone: 'UTC' } as ScheduleOptions, /did you mean "timezone"/],
+    ['0 3 * * *', { catchUpMs: NaN }, /"catchUpMs" must be a number of at least 0/],
+    ['0 3 * * *', { maxAttempts: 0 }, /"maxAttempts" must be a whole number of at least 1/],
+    ['0 3 * * *', { timeoutMs: Infinity }, /"timeoutMs" must be a number from 1 to/],
+    ['0 3 * * *', { role: '' }, /"role" must be a non-empty string/],
+  ])('schedule throws for %j with %j', (expression, options, message) => {
+    const schedule = () => jobs.schedule('report', expression, nothing, options)
+    expect(schedule).toThrow(ConfigError)
+    expect(schedule).toThrow(message)
+  })
+
+  test.each([
+    ['its name', ['0 3 * * *', nothing], '"0 3 * * *" and the function nothing'],
+    ['its name in @ScheduledJob', ['0 3 * * *', undefined, nothing], '"0 3 * * *" and undefined'],
+    ['its expression', ['report', nothing], '"report" and the function nothing'],
+  ])('schedule shows the right call for a job without %s', (_, args, given) => {
+    const schedule = () => jobs.schedule(...(args as Parameters<typeof jobs.schedule>))
+    expect(schedule).toThrow(ConfigError)
+    expect(schedule).toThrow(`needs a name and then a cron expression, like "report" and "0 3 * * *", not ${given};`)
+  })
+
+  test('a node schedules a name only once at a time', () => {
+    const first = jobs.schedule('report', '0 3 * * *', nothing)
+    expect(() => jobs.schedule('report', '0 4 * * *', nothing)).toThrow(/has a job "report" already/)
+    first.unsubscribe()
+    expect(() => jobs.schedule('report', '0 4 * * *', nothing)).not.toThrow()
+  })
+
+  test('once rejects an invalid name or work', async () => {
+    await expect(jobs.once('', nothing)).rejects.toThrow(/name of a job must be/)
+    await expect(jobs.once('é'.repeat(101), nothing)).rejects.toThrow(/1 to 200 bytes/)
+    await expect(jobs.once('a\0', nothing)).rejects.toThrow(/contains NUL/)
+    await expect(jobs.once('import', undefined as never)).rejects.toThrow(/must be a function/)
+  })
+
+  test('a second createJobs for one node throws', () => {
+    expect(() => createJobs(gossip)).toThrow(LifecycleError)
+  })
+
+  test('once rejects if the node stops before the end, or has stopped', async () => {
+    const stopping = new SimulatedCluster().start('a')
+    const { once } = createJobs(stopping)
+    const waiting = once('import', nothing)
+    void stopping.stop()
+    await expect(waiting).rejects.toThrow(LifecycleError)
+    await expect(once('import', nothing)).rejects.toThrow(LifecycleError)
+  })
+})
+
+const failureOf = async (work: JobWork, options?: OnceOptions): Promise<unknown> => {
+  const cluster = new SimulatedCluster()
+  const failure = createJobs(cluster.start('a')).once('import', work, options).catch(String)
+  await cluster.advanceByAsync(2000)
+  return failure
+}
+
+describe('the result of the work', () => {
+  /** The shape of the Observable of the web standard. */
+  const standard = { [Symbol.toStringTag]: 'Observable', subscribe: nothing }
+
+  test.each<[string, JobWork]>([
+    [
+      'an async generator',
+      async function* () {
+        yield await Promise.resolve(1)
+      },
+    ],
+    [
+      'a generator',
+      function* () {
+        yield 1
+      },
+    ],
+    ['a standard Observable', () => standard],
+    ['an Effect', () => ({ [Symbol.for('effect/Effect')]: {} })],
+    ['a task of fp-ts', () => Task.of(1)],
+    ['an Observable in a promise', () => Promise.resolve(timer(1))],
+  ])('fails the run if it is %s, which is never started', async (_, work) => {
+    expect(await failureOf(work)).toMatch(/^JobError: .*returned something that is never started/)
+  })
+
+  test.each([null, 'done', [1], Object.create(null), { subscribe: nothing }])('may be %p', async (result: unknown) => {
+    expect(await failureOf(() => Promise.resolve(result))).toBeUndefined()
+  })
+})
+
+test('work that takes longer than timeoutMs fails, and its signal aborts', async () => {
+  const aborted = jest.fn()
+  const work: JobWork = ({ signal }) => new Promise(() => signal.addEventListener('abort', aborted))
+  expect(await failureOf(work, { timeoutMs: 500 })).toMatch(/took longer than "timeoutMs", 500 ms/)
+  expect(aborted).toHaveBeenCalledTimes(1)
+})
+
+test('a starting node runs only the jobs with whileStarting, and says why the others wait', async () => {
+  const cluster = new SimulatedCluster()
+  const gossip = cluster.prepare('a')
+  const started = new Subject<void>()
+  const log = [] as string[]
+  const reports = [] as string[]
+  gossip.delayReady('cache', started)
+  gossip.diagnostics$.subscribe(({ message }) => reports.push(message))
+  const jobs = createJobs(gossip)
+  void jobs.once('import', () => log.push('import'))
+  void jobs.once('migrate', () => log.push('migrate'), { whileStarting: true })
+  jobs.schedule('report', '*/8 * * * * *', () => log.push('report'))
+  cluster.run('a')
+  await cluster.advanceByAsync(12_000)
+  expect(log).toEqual(['migrate'])
+  expect(reports.join()).toMatch(/"import" waits for a node that is ready.*"whileStarting"/)
+  started.complete()
+  await cluster.advanceByAsync(1000)
+  expect(log.sort()).toEqual(['import', 'migrate', 'report'])
+})
+
+test.each([
+  { method: 'schedule', role: 'mail', described: 'the role "mail"' },
+  { method: 'once', role: 'mail', described: 'the role "mail"' },
+  { method: 'once', role: undefined, described: 'no role' },
+])('$method with $described reports that another service uses its name', ({ method, role, described }) => {
+  const fleet = new JobFleet(({ name, jobs, work }) => {
+    const options = { role: name === 'orders' ? name : role }
+    return method === 'once'
+      ? jobs.once('cleanup', work(2000), options)
+      : jobs.schedule('cleanup', '1 0 * * * *', work(2000), options)
+  })
+  for (const name of ['orders', 'mail']) {
+    fleet.start(name, { options: { roles: [name] } })
+    fleet.cluster.advanceBy(1600)
+  }
+  expect(fleet.calls).toMatchObject([{ node: 'orders' }])
+  expect(fleet.messagesOf('job-skipped')).toEqual([
+    expect.stringContaining(`has ${described} on this node and the role "orders" on orders:7000`),
+  ])
+})
+
+test('close aborts a run, which a peer repeats, and then refuses further calls', async () => {
+  const fleet = new JobFleet(() => undefined)
+  const a = fleet.start('a')
+  const b = fleet.start('b')
+  const outcome = a.jobs.once('import', a.work(60_000)).catch((error: unknown) => error)
+  const isReady = jest.fn()
+  void a.jobs.ready().then(isReady)
+  fleet.untilNextCall()
+  void b.jobs.once('import', b.work())
+  const closed = a.jobs[Symbol.asyncDispose]()
+  await fleet.cluster.advanceByAsync(3000)
+  await closed
+  expect(isReady).toHaveBeenCalled()
+  expect(fleet.events.map(({ node, kind }) => `${node} ${kind}`)).toEqual([
+    'a started',
+    'a aborted',
+    'b started',
+    'b completed',
+  ])
+  expect(await outcome).toBeInstanceOf(LifecycleError)
+  expect(() => a.jobs.schedule('report', '0 3 * * *', nothing)).toThrow(LifecycleError)
+  await expect(a.jobs.ready()).rejects.toThrow(LifecycleError)
+})
+
+test('a job that a request has registered runs outside the context of that request', async () => {
+  const storage = new AsyncLocalStorage<string>()
+  const stores: unknown[] = []
+  await storage.run('request', () => failureOf(() => stores.push(storage.getStore())))
+  expect(stores).toEqual([undefined])
+})
+
+test.each([
+  [undefined, 'starting'],
+  [false, 'ready'],
+])('with delaysReady %p, a node that still waits for the records is %s', (delaysReady, status) => {
+  const cluster = new SimulatedCluster()
+  const gossip = cluster.prepare('a', { seeds: ['a'] })
+  createJobs(gossip, { delaysReady })
+  cluster.run('a')
+  cluster.advanceBy(2000)
+  expect(gossip.status).toBe(status)
+  cluster.advanceBy(2000)
+  expect(gossip.status).toBe('ready')
+})
+
+test('calls of once share one run until keepMs has passed', async () => {
+  const cluster = new SimulatedCluster()
+  const { once } = createJobs(cluster.start('a'))
+  const work = jest.fn()
+  for (const calls of [1, 1, 2]) {
+    await cluster.settle(Promise.all([1, 2].map(() => once('import', work, { keepMs: 1000 }))))
+    expect(work).toHaveBeenCalledTimes(calls)
+    cluster.advanceBy(600)
+  }
+})

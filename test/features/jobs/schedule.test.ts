@@ -1,0 +1,78 @@
+import fc from 'fast-check'
+import { Schedule } from '../../../src/features/jobs/schedule.js'
+
+const hourMs = 3_600_000
+
+/** The times of a schedule in a period, in UTC and without their date. */
+const timesOf = (schedule: Schedule, from: string, hours: number): string[] => {
+  const times: string[] = []
+  const endMs = Date.parse(from) + hours * hourMs
+  for (let ms = schedule.after(Date.parse(from)); ms < endMs; ms = schedule.after(ms)) {
+    times.push(new Date(ms).toISOString().replace(/^.*T|(:00\.000)?Z$/g, ''))
+  }
+  return times
+}
+
+const days = {
+  'spring in Berlin': ['Europe/Berlin', '2027-03-27T23:00Z'], // 02:00 becomes 03:00, at 01:00 UTC
+  'autumn in Berlin': ['Europe/Berlin', '2027-10-30T22:00Z'], // 03:00 becomes 02:00, at 01:00 UTC
+  'spring in Nuuk': ['America/Nuuk', '2027-03-27T14:00Z'], // 23:00 becomes 00:00, at 01:00 UTC
+  'spring in Santiago': ['America/Santiago', '2027-09-04T16:00Z'], // 00:00 becomes 01:00, at 04:00 UTC
+  'spring on Lord Howe': ['Australia/Lord_Howe', '2027-10-02T13:30Z'], // 02:00 becomes 02:30, at 15:30 UTC
+} as const
+
+test.each<[string, keyof typeof days, string[]]>([
+  ['30 2 * * *', 'spring in Berlin', ['01:00']],
+  ['30 2 * * *', 'autumn in Berlin', ['00:30']],
+  ['0 2,14 * * *', 'spring in Berlin', ['01:00', '12:00']],
+  ['0 2,14 * * *', 'autumn in Berlin', ['00:00', '13:00']],
+  ['0,30 2-3 * * *', 'spring in Berlin', ['01:00', '01:00:00.001', '01:00:00.002', '01:30']],
+  ['0,30 2-3 * * *', 'autumn in Berlin', ['00:00', '00:30', '02:00', '02:30']],
+  ['15 10 3 * * *', 'spring in Berlin', ['01:10:15.000']],
+  ['30 23 * * *', 'spring in Nuuk', ['01:00']],
+  ['@daily', 'spring in Santiago', ['04:00']],
+  ['15,45 2 * * *', 'spring on Lord Howe', ['15:30', '15:45']],
+])('each fixed time of %j is due once in %s', (expression, day, times) => {
+  const [timezone, from] = days[day]
+  expect(timesOf(new Schedule(expression, timezone, 0), from, 20)).toEqual(times)
+})
+
+test.each(['0 * * * *', '@hourly', '0 0/1 * * *'])(
+  '%j is due every hour, also when the clocks change',
+  (expression) => {
+    const schedule = new Schedule(expression, 'Europe/Berlin', 0)
+    expect(timesOf(schedule, '2027-03-27T23:30Z', 3)).toEqual(['00:00', '01:00', '02:00'])
+    expect(timesOf(schedule, '2027-10-30T23:30Z', 3)).toEqual(['00:00', '01:00', '02:00'])
+  },
+)
+
+test('a step may begin at a number, as in @Cron', () => {
+  expect(timesOf(new Schedule('0 0/5 * * * *', 'UTC', 0), '2027-01-01T00:00Z', 0.2)).toEqual(['00:05', '00:10'])
+})
+
+test('of the runs that are more than catchUpMs late, only the newest starts', () => {
+  const schedule = new Schedule('*/10 * * * * *', 'UTC', 5000)
+  const starts = [10_000, 25_000, 25_001, 995_000].map((nowMs) => schedule.catchUp(10_000, nowMs))
+  expect(starts).toEqual([10_000, 10_000, 20_000, 980_000])
+})
+
+test('the next time and the time to catch up with do not depend on when a node asks [slow]', () => {
+  const someOf = (...values: number[]) => fc.subarray(values, { minLength: 1 })
+  const offsets = fc.oneof(
+    fc.nat(14 * hourMs),
+    fc.nat(28).map((halfHours) => (halfHours * hourMs) / 2),
+  )
+  const day = fc.constantFrom(...Object.values(days))
+  fc.assert(
+    fc.property(day, someOf(0, 30), someOf(0, 2, 3, 23), offsets, ([timezone, from], minutes, hours, offsetMs) => {
+      const schedule = new Schedule(`${minutes.join()} ${hours.join()} * * *`, timezone, 0)
+      const firstMs = schedule.after(Date.parse(from) - 24 * hourMs - 1)
+      const nowMs = Date.parse(from) + offsetMs
+      let newestMs = firstMs
+      let ms = firstMs
+      for (; ms <= nowMs; ms = schedule.after(ms)) if (ms < nowMs) newestMs = ms
+      expect([schedule.after(nowMs), schedule.catchUp(firstMs, nowMs)]).toEqual([ms, newestMs])
+    }),
+    { numRuns: 40 },
+  )
+})

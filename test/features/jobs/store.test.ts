@@ -1,0 +1,471 @@
+// Jobs with a store. Most processes here never meet, as in a lasting partition, so only the database can coordinate them.
+import { ConfigError } from 'grapevine-rx'
+import { createJobs, JobError, type ScheduleOptions } from 'grapevine-rx/jobs'
+import { memoryStore, SimulatedCluster } from 'grapevine-rx/testing'
+import { recordsName, type RunRecord } from '../../../src/features/jobs/record.js'
+import { type Fate, refusingEveryTenthCall, SimulatedDatabase } from '../storage/simulated-database.js'
+import { JobFleet, kindsOf, type Member, overlapping, range } from './fleet.js'
+
+const alone = { seeds: [] }
+const nothing = (): void => undefined
+
+const withDatabase = (main: (member: Member) => unknown = nothing) => {
+  const fleet = new JobFleet(main)
+  const { cluster } = fleet
+  const database = new SimulatedDatabase(cluster.scheduler)
+  const storeFor = (host: string) => {
+    const time = cluster.time(host)
+    return database.storeFor(host, () => time)
+  }
+  fleet.storeFor = storeFor
+  const stored = (key = 'schedule:report') => JSON.parse(database.rowOf(recordsName, key)?.state ?? '{}') as RunRecord
+  /** Gives a fate to the next save of a record in this state. */
+  const onSave = (state: RunRecord['state'], fate: Fate, action = nothing): void => {
+    database.fateOf = ({ writes }) => {
+      if (writes[0]?.state?.includes(`"${state}"`) !== true) return undefined
+      database.fateOf = () => undefined
+      action()
+      return fate
+    }
+  }
+  /** Advances the time while the database refuses all processes, or one. */
+  const outage = (ms: number, only?: string): void => {
+    database.fateOf = ({ host }) => ((only ?? host) === host ? 'refused' : undefined)
+    cluster.advanceBy(ms)
+    database.fateOf = () => undefined
+  }
+  return { fleet, cluster, database, storeFor, stored, onSave, outage }
+}
+
+/** Separate processes, one second before the run at second 2. */
+const beforeRun = (hosts: string, durationMs: number, options?: ScheduleOptions) => {
+  const parts = withDatabase(({ jobs, work }) => jobs.schedule('report', '2 0 * * * *', work(durationMs), options))
+  for (const host of hosts) parts.fleet.start(host, alone)
+  parts.cluster.advanceBy(1000)
+  return parts
+}
+
+describe('a constraint that refuses the row of a job', () => {
+  test.each(['started', 'completed'] as const)('as %s rejects once with that cause', async (state) => {
+    const { cluster, storeFor, onSave } = withDatabase()
+    const jobs = createJobs(cluster.start('a'), { store: storeFor('a') })
+    onSave(state, 'violates a constraint')
+    await expect(cluster.settle(jobs.once('migrate', nothing), 3000)).rejects.toThrow('violates a constraint')
+  })
+
+  test('is reported as a failure of a scheduled job, which runs after the repair', () => {
+    const { fleet, cluster, onSave } = beforeRun('a', 0)
+    onSave('started', 'violates a constraint')
+    cluster.advanceBy(8000)
+    expect(fleet.messagesOf('job-failed')).toEqual([expect.stringContaining('violates a constraint')])
+    expect(kindsOf(fleet.events)).toEqual(['started', 'completed'])
+  })
+})
+
+describe('a claim', () => {
+  test('wins on one side of a partition, lasts while it is renewed, and causes no calls after its end', () => {
+    const { fleet, cluster, database } = beforeRun('ab', 45_000)
+    cluster.advanceBy(55_000)
+    database.fateOf = jest.fn()
+    cluster.advanceBy(3000)
+    expect([kindsOf(fleet.events), fleet.diagnostics]).toEqual([['started', 'completed'], []])
+    expect(database.fateOf).not.toHaveBeenCalled()
+  })
+
+  describe.each(['started', 'completed'] as const)('whose save as %s', (state) => {
+    test.each(['reply lost', 'resent', 'not durable'] as const)(
+      'has the fate "%s" makes one durable attempt',
+      (fate) => {
+        const { fleet, cluster, database, stored, onSave } = beforeRun('a', 0, { maxAttempts: 1 })
+        onSave(state, fate)
+        cluster.advanceBy(2000)
+        database.failOver()
+        expect([fleet.seconds, stored().state]).toEqual([[2], 'completed'])
+      },
+    )
+  })
+
+  test('starts no work if its process is paused before it reads the reply', () => {
+    const { fleet, cluster, onSave } = beforeRun('a', 0)
+    onSave('started', { requestMs: 1, replyMs: 10 }, () => cluster.pause('a'))
+    cluster.advanceBy(2000)
+    fleet.start('b', alone)
+    fleet.untilNextCall()
+    cluster.resume('a')
+    cluster.advanceBy(1000)
+    expect(fleet.calls).toMatchObject([{ node: 'b', attempt: 2 }])
+  })
+
+  test('follows the clocks of peers that have only just joined', () => {
+    const { fleet, cluster } = withDatabase()
+    const { jobs, work } = fleet.start('a', { clockOffsetMs: 600_000 })
+    jobs.schedule('report', '2 10 * * * *', work())
+    cluster.advanceBy(1200)
+    for (const host of 'bc') fleet.start(host)
+    cluster.advanceBy(2000)
+    expect(fleet.calls).toEqual([])
+    expect(fleet.diagnostics.map(({ message }) => message)).toContainEqual(expect.stringContaining('10 min ahead'))
+  })
+
+  test('follows the clocks of peers after all of them were corrected [slow]', () => {
+    const { fleet, cluster } = withDatabase()
+    for (const host of 'bcdefgh') fleet.start(host, { clockOffsetMs: -600_000 })
+    const { jobs, work } = fleet.start('a')
+    jobs.schedule('report', '40 0 * * * *', work())
+    cluster.advanceBy(10_000)
+    for (const host of 'bcdefgh') cluster.time(host).step(600_000)
+    cluster.advanceBy(35_000)
+    expect(fleet.seconds).toEqual([40])
+  })
+
+  test('waits during an outage, says so, and uses up no attempt', () => {
+    const { fleet, outage } = beforeRun('a', 0, { maxAttempts: 1 })
+    outage(12_000)
+    expect([fleet.calls, kindsOf(fleet.diagnostics)]).toEqual([[], ['store-failed', 'job-late']])
+    expect(fleet.untilNextCall().attempt).toBe(1)
+  })
+})
+
+describe('a lease', () => {
+  test('aborts the work 20 s after its last renewal, and passes on within 45 s', () => {
+    const { fleet, cluster, outage, stored } = beforeRun('ab', 600_000)
+    const first = fleet.untilNextCall()
+    cluster.advanceBy(5100)
+    outage(45_000, first.node)
+    expect(first.endMs - first.startMs).toBeCloseTo(25_000, -2)
+    expect(fleet.calls[1]!.startMs - first.endMs).toBeGreaterThan(10_000)
+    cluster.advanceBy(4000)
+    expect(stored()).toMatchObject({ state: 'started', attempt: 2, interruptions: 1 })
+  })
+
+  test('does not pass on during an outage for all, so the runner still records its end', () => {
+    const { fleet, cluster, outage, stored } = beforeRun('ab', 9000)
+    cluster.advanceBy(9500)
+    outage(40_000)
+    cluster.advanceBy(6000)
+    expect([fleet.seconds, stored().state]).toEqual([[2], 'completed'])
+  })
+
+  test('does not age while the database takes no writes', () => {
+    const { fleet, cluster, database, outage, stored } = beforeRun('ab', 9000)
+    const { node } = fleet.untilNextCall()
+    cluster.advanceBy(3000)
+    database.fateOf = ({ method }) => (method === 'save' ? 'refused' : undefined)
+    cluster.advanceBy(40_000)
+    outage(10_000, node)
+    cluster.advanceBy(4000)
+    expect([fleet.seconds, stored().state]).toEqual([[2], 'completed'])
+  })
+
+  test.each([
+    { watcher: 'a peer', options: { seeds: ['a'] } },
+    { watcher: 'a separate process', options: alone },
+  ])('lasts if each call of its runner waits 3 s for a connection, while $watcher saves its age', ({ options }) => {
+    const { fleet, cluster, database } = beforeRun('a', 40_000)
+    fleet.untilNextCall()
+    fleet.start('b', options)
+    database.fateOf = ({ host }) => (host === 'a' ? { requestMs: 3000, replyMs: 1 } : undefined)
+    cluster.advanceBy(41_000)
+    expect(kindsOf(fleet.events)).toEqual(['started', 'completed'])
+  })
+
+  test('passes on early in a life if each process lives for 12 s, and every tenth call fails', () => {
+    const { fleet, cluster, database } = withDatabase(({ jobs, work }) =>
+      jobs.once('migration', work(5000)).catch(nothing),
+    )
+    fleet.start('killed')
+    fleet.crash(fleet.untilNextCall().node)
+    database.fateOf = refusingEveryTenthCall()
+    for (const host of 'abcde') {
+      fleet.start(host)
+      cluster.advanceBy(12_000)
+      fleet.crash(host)
+    }
+    expect(fleet.calls[1]?.startMs).toBeGreaterThan(30_000)
+    expect(kindsOf(fleet.events)).toContain('completed')
+  })
+
+  test('also aborts the fifth attempt of a once, because a later process may repeat it [slow]', () => {
+    const { fleet, outage } = withDatabase(({ jobs, work }) => jobs.once('migration', work(600_000)).catch(nothing))
+    for (const host of 'abcde') fleet.start(host, alone)
+    for (let i = 0; i < 4; i++) fleet.crash(fleet.untilNextCall().node)
+    const fifth = fleet.untilNextCall()
+    outage(30_000)
+    expect(fifth.endMs - fifth.startMs).toBeCloseTo(20_000, -2)
+  })
+
+  test('ends at the next renewal if the row has a later record', () => {
+    const { fleet, cluster, database, stored } = beforeRun('a', 600_000)
+    fleet.untilNextCall()
+    database.edit(recordsName, 'schedule:report', { state: JSON.stringify({ ...stored(), state: 'failed' }) })
+    cluster.advanceBy(5100)
+    expect([kindsOf(fleet.events), stored().state]).toEqual([['started', 'aborted'], 'failed'])
+  })
+
+  test.each(['leave', 'close'])('with maxAttempts 1 is not followed by another attempt: %s', (fault) => {
+    const { fleet, cluster, stored } = beforeRun('a', 600_000, { maxAttempts: 1 })
+    fleet.untilNextCall()
+    if (fault === 'leave') void cluster.gossip('a').leave({ timeoutMs: 10 })
+    if (fault === 'close') void fleet.on('a').jobs.close()
+    fleet.start('b', alone)
+    cluster.runUntil(() => stored().state === 'failed', 45_000, 500)
+    expect([fleet.seconds, stored().state]).toEqual([[2], 'failed'])
+    expect(stored().interruptions).toBe(fault === 'close' ? 0 : 1)
+  })
+
+  test('is released before a leave times out, so the next attempt starts at once', () => {
+    const { fleet, cluster, stored } = withDatabase(({ jobs, work }) =>
+      jobs.schedule('report', '2 0 * * * *', work(600_000)),
+    )
+    fleet.startAll('ab', 0)
+    const first = fleet.untilNextCall()
+    const kinds: string[] = []
+    cluster.gossip(first.node).diagnostics$.subscribe(({ kind }) => kinds.push(kind))
+    void cluster.gossip(first.node).leave({ timeoutMs: 2000 })
+    expect(fleet.untilNextCall().startMs - first.startMs).toBeLessThan(3000)
+    expect(first.endMs - first.startMs).toBeGreaterThanOrEqual(1800)
+    expect([stored().interruptions, overlapping(fleet.calls)]).toEqual([0, []])
+    expect(kinds).toEqual(['leave-timeout'])
+  })
+
+  test('does not keep close waiting during an outage', async () => {
+    const { fleet, cluster, database } = beforeRun('a', 600_000)
+    fleet.untilNextCall()
+    database.fateOf = () => 'refused'
+    await cluster.settle(fleet.on('a').jobs.close())
+    expect(fleet.nowMs).toBeLessThan(3000)
+  })
+
+  test('needs no polls while the peers hear of its renewals, and passes on within 45 s of a lost machine [slow]', () => {
+    const { fleet, cluster, database } = withDatabase(({ jobs, work }) =>
+      jobs.schedule('report', '2 0 * * * *', work(600_000)),
+    )
+    const { node } = fleet.startThree().untilNextCall()
+    const callers = new Set<string>()
+    database.fateOf = ({ host }) => void callers.add(host)
+    cluster.advanceBy(20_100)
+    expect([...callers]).toEqual([node])
+    cluster.network.partition([node])
+    fleet.crash(node)
+    expect(fleet.untilNextCall().startMs - fleet.calls[0]!.endMs).toBeLessThan(45_000)
+  })
+})
+
+describe('an attempt that no process may repeat', () => {
+  test('goes on during an outage for all', () => {
+    const { fleet, cluster, outage, stored } = beforeRun('a', 30_000, { maxAttempts: 1 })
+    fleet.untilNextCall()
+    outage(25_000)
+    cluster.advanceBy(6000)
+    expect([kindsOf(fleet.events), stored().state]).toEqual([['started', 'completed'], 'completed'])
+  })
+
+  test('replaces "interrupted" by its success, and its own caller waits for that', async () => {
+    const { fleet, cluster, outage, stored } = withDatabase()
+    const call = ({ jobs, work }: Member) => jobs.once('import', work(45_000), { maxAttempts: 1 }).catch(String)
+    const ownResult = call(fleet.start('a'))
+    fleet.untilNextCall()
+    const otherResult = call(fleet.start('b', alone))
+    outage(40_000, 'a')
+    expect(await otherResult).toContain('was interrupted')
+    expect(await cluster.settle(ownResult)).toBeUndefined()
+    expect([fleet.calls.length, stored('once:import').state]).toEqual([1, 'completed'])
+  })
+
+  test.each([
+    { claim: 'the next run', laterMs: 1000, events: ['started'] },
+    { claim: 'the same run', laterMs: 0, events: ['started', 'aborted'] },
+  ])('has the events $events after another node has claimed $claim', ({ laterMs, events }) => {
+    const { fleet, cluster, database, stored } = beforeRun('a', 600_000, { maxAttempts: 1 })
+    fleet.untilNextCall()
+    const claim = { ...stored(), processId: 1, round: 2, atMs: stored().atMs + laterMs }
+    database.edit(recordsName, 'schedule:report', { state: JSON.stringify(claim) })
+    cluster.advanceBy(5100)
+    expect(kindsOf(fleet.events)).toEqual(events)
+  })
+})
+
+test('a process makes four calls at a time for jobs that are due together, and ends a claim before it begins another', () => {
+  const { fleet, cluster, database } = withDatabase(({ jobs, work }) => {
+    for (const i of range(1, 12)) jobs.schedule(`tenant-${i}`, '2 0 * * * *', work(60_000))
+  })
+  const callsMs: number[] = []
+  database.fateOf = () => {
+    callsMs.push(fleet.nowMs)
+    return { requestMs: 40, replyMs: 40 }
+  }
+  fleet.start('a')
+  cluster.advanceBy(3000)
+  const inFlightAt = (nowMs: number): number => callsMs.filter((ms) => ms <= nowMs && nowMs < ms + 80).length
+  expect(Math.max(...callsMs.map(inFlightAt))).toBe(4)
+  expect(fleet.calls).toHaveLength(12)
+  expect(fleet.calls[0]!.startMs).toBeLessThan(2000 + 4 * 80)
+})
+
+describe('after the end of all processes', () => {
+  test('the last process has reported no loss, because the store has its records', async () => {
+    const { fleet, cluster } = withDatabase()
+    const { gossip, jobs } = fleet.start('a')
+    await cluster.settle(jobs.once('import', nothing))
+    const onDiagnostic = jest.fn()
+    gossip.diagnostics$.subscribe(onDiagnostic)
+    await cluster.settle(gossip.leave())
+    expect(onDiagnostic).not.toHaveBeenCalled()
+  })
+
+  test('the runs that were due meanwhile follow catchUpMs', () => {
+    const { fleet, cluster } = withDatabase(({ jobs, work }) =>
+      jobs.schedule('report', '*/2 * * * * *', work(), { catchUpMs: 2000 }),
+    )
+    fleet.start('a')
+    cluster.advanceBy(3000)
+    fleet.crash('a')
+    cluster.advanceBy(8000)
+    fleet.start('b')
+    cluster.advanceBy(500)
+    expect([fleet.seconds, kindsOf(fleet.diagnostics)]).toEqual([[2, 8, 10], ['job-skipped']])
+  })
+
+  test('once repeats killed work, remembers completed and failed work, and honors keepMs', async () => {
+    const { fleet, cluster } = withDatabase()
+    const a = fleet.start('a')
+    void Promise.allSettled([
+      a.jobs.once('killed', a.work(60_000)),
+      a.jobs.once('completed', a.work()),
+      a.jobs.once('expired', a.work(), { keepMs: 1000 }),
+      a.jobs.once('failed', () => Promise.reject(new Error('no\0 \ud800'))),
+    ])
+    await cluster.advanceByAsync(500)
+    fleet.crash('a')
+    cluster.advanceBy(8 * 86_400_000)
+    const { jobs, work } = fleet.start('b')
+    const results = Promise.allSettled([
+      jobs.once('killed', work()),
+      jobs.once('completed', work(), { role: 'absent' }),
+      jobs.once('expired', work()),
+      jobs.once('failed', work(), { maxAttempts: 1 }),
+    ])
+    cluster.advanceBy(45_000)
+    const resolved = { status: 'fulfilled' }
+    const reason = new JobError('the job "failed" failed on a:7000: Error: no\uFFFD \uFFFD')
+    expect(await cluster.settle(results)).toMatchObject([resolved, resolved, resolved, { reason }])
+    expect(fleet.calls.slice(3)).toMatchObject([
+      { job: 'expired', attempt: 1 },
+      { job: 'killed', attempt: 2 },
+    ])
+  })
+
+  test('once makes an end that it finds durable before it resolves', async () => {
+    const { fleet, cluster, database, stored, onSave } = withDatabase()
+    onSave('completed', 'not durable', () => cluster.pause('a'))
+    void fleet.start('a').jobs.once('import', nothing)
+    cluster.advanceBy(500)
+    await cluster.settle(fleet.start('b', alone).jobs.once('import', nothing))
+    database.failOver()
+    expect(stored('once:import')).toMatchObject({ state: 'completed', node: 'a:7000' })
+  })
+})
+
+describe('a deploy that adds the store', () => {
+  const withOldProcess = (main?: (member: Member) => unknown) => {
+    const parts = withDatabase(main)
+    parts.fleet.storeFor = undefined
+    const old = parts.fleet.start('old')
+    parts.fleet.storeFor = parts.storeFor
+    return { ...parts, old }
+  }
+
+  test('copies the records that have ended, and once waits for that', async () => {
+    const { fleet, cluster, stored, old } = withOldProcess()
+    void old.jobs.once('running', old.work(60_000))
+    await cluster.settle(Promise.all(['called', 'unknown'].map((name) => old.jobs.once(name, old.work()))))
+    const { jobs, work } = fleet.start('new')
+    expect(await cluster.settle(jobs.once('called', work()).then(() => stored('once:called').state))).toBe('completed')
+    cluster.advanceBy(100)
+    expect([stored('once:unknown').state, stored('once:running'), fleet.calls.length]).toEqual(['completed', {}, 3])
+  })
+
+  test('leaves a run to an old process that claims it during a slow save, and repeats it if that process crashes', () => {
+    const { fleet, cluster, old, onSave } = withOldProcess()
+    const schedule = ({ jobs, work }: Member) => void jobs.schedule('report', '2 0 * * * *', work(60_000))
+    schedule(fleet.start('new'))
+    onSave('started', { requestMs: 1000, replyMs: 1 }, () => schedule(old))
+    cluster.advanceBy(5000)
+    expect(fleet.calls).toMatchObject([{ node: 'old', endMs: Infinity }])
+    fleet.crash('old')
+    cluster.advanceBy(4000)
+    expect(fleet.calls[1]).toMatchObject({ node: 'new', attempt: 2 })
+  })
+
+  test('neither skips nor repeats a run, also with a kill of all afterwards [slow]', async () => {
+    const { fleet, cluster, storeFor } = withDatabase(({ jobs, work }) =>
+      jobs.schedule('report', '* * * * * *', work(300)),
+    )
+    fleet.storeFor = undefined
+    fleet.startAll('abc', 3000)
+    fleet.storeFor = storeFor
+    await fleet.deploy('new', undefined, () => cluster.advanceByAsync(2000))
+    cluster.scheduler.advanceTo(19_900)
+    for (const host of cluster.names) fleet.crash(host)
+    cluster.advanceBy(3000)
+    fleet.startAll('xy', 8000)
+    expect([fleet.seconds, overlapping(fleet.calls)]).toEqual([range(1, 30), []])
+  })
+})
+
+test('a row of a later release is kept and reported', () => {
+  const { fleet, cluster, database, stored } = beforeRun('a', 0)
+  database.edit(recordsName, 'schedule:report', { state: '{"format":2}' })
+  cluster.advanceBy(2000)
+  expect([fleet.calls, stored(), kindsOf(fleet.diagnostics)]).toEqual([[], { format: 2 }, ['unknown-format']])
+})
+
+describe('a store is refused', () => {
+  test('together with a file', () => {
+    const gossip = new SimulatedCluster().prepare('a')
+    expect(() => createJobs(gossip, { store: memoryStore(), file: 'jobs.json' })).toThrow('either "file" or "store"')
+  })
+
+  test('after an outage, before the process claims a run in it, and the node drains', () => {
+    const { fleet, cluster } = withDatabase()
+    const other = new SimulatedDatabase(cluster.scheduler)
+    other.fateOf = () => 'refused'
+    fleet.start('a')
+    fleet.storeFor = (host) => other.storeFor(host, () => cluster.time(host))
+    const { gossip, jobs, work } = fleet.start('b')
+    cluster.advanceBy(6000)
+    expect(gossip.status).toBe('ready')
+    other.fateOf = () => undefined
+    for (const name of 'uvwxyz') jobs.once(name, work()).catch(nothing)
+    cluster.advanceBy(1100)
+    expect([fleet.calls, gossip.status]).toEqual([[], 'draining'])
+  })
+
+  test.each(['belongs to the cluster', 'uses another store'])('with the error "%s"', async (message) => {
+    const { fleet, cluster } = withDatabase()
+    await cluster.settle(fleet.start('a').jobs.once('known', nothing))
+    const isPeer = message === 'uses another store'
+    if (isPeer) fleet.storeFor = () => memoryStore()
+    const { jobs, work } = fleet.start('b', isPeer ? {} : { ...alone, options: { cluster: 'staging' } })
+    const results = [jobs.ready(), jobs.once('known', work()), jobs.once('new', work())]
+    await cluster.settle(Promise.allSettled(results))
+    for (const result of results) await expect(result).rejects.toThrow(message)
+    expect(() => jobs.schedule('report', '* * * * *', work())).toThrow(ConfigError)
+    expect(fleet.calls).toEqual([])
+  })
+})
+
+test('processes with different stores that meet later report that, and share no record [slow]', async () => {
+  const fleet = new JobFleet(nothing)
+  const { cluster } = fleet
+  fleet.storeFor = () => memoryStore()
+  const members = [fleet.start('a', alone), fleet.start('b', alone)]
+  cluster.advanceBy(1000)
+  cluster.start('bridge', { seeds: ['a', 'b'] })
+  await fleet.until(() => fleet.messagesOf('store-mismatch').length === 2)
+  for (const { jobs, work } of members) {
+    await cluster.settle(jobs.once('import', work()))
+    cluster.advanceBy(3000)
+  }
+  expect(fleet.calls).toMatchObject([{ node: 'a' }, { node: 'b' }])
+})

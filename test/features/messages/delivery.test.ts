@@ -1,0 +1,312 @@
+import type { Gap } from 'grapevine-rx/messages'
+import { SimulatedCluster } from 'grapevine-rx/testing'
+import { nodeMetrics } from '../../../src/integrations/metrics/node-metrics.js'
+import { advanceAsync, attach, numbers, silenceDials, startThree } from './simulated.js'
+
+const kilobyte = 'x'.repeat(1000)
+
+/** Leaves out the gaps that may be empty. */
+const certain = (received: readonly unknown[]): unknown[] =>
+  received.filter((one) => typeof one !== 'object' || (one as Gap).count !== undefined)
+
+describe('an interruption of 30 s only delays broadcasts', () => {
+  test.each<[string, (cluster: SimulatedCluster) => void]>([
+    ['a partition', (cluster) => cluster.network.partition(['b'])],
+    ['a paused receiver', (cluster) => cluster.pause('b')],
+    ['a cut link', (cluster) => cluster.network.cut('a', 'b')],
+    ['a link that loses all acknowledgements', (cluster) => cluster.network.setLink('b', 'a', { loss: 1 })],
+    ['repeated resets [slow]', (cluster) => cluster.resetConnections('b')],
+  ])('%s', async (_, interrupt) => {
+    const { cluster, a, b } = startThree()
+    for (const i of numbers(100)) {
+      a.broadcast('x', i)
+      cluster.advanceBy(20)
+      interrupt(cluster)
+      cluster.advanceBy(280)
+    }
+    cluster.network.heal()
+    cluster.resume('b')
+    cluster.advanceBy(20_000)
+    expect([certain(b.received), a.lost]).toEqual([numbers(100), []])
+  })
+})
+
+test('a minute of steady messages, some always unacknowledged, loses none and keeps its connection [slow]', async () => {
+  const { cluster, a, b } = startThree({}, { link: { latencyMs: 100 } })
+  const disconnected = jest.spyOn(cluster.gossip('a'), 'suspect')
+  for (const i of numbers(600)) {
+    a.send(b.name, 'x', i)
+    cluster.advanceBy(100)
+  }
+  expect([b.received, a.lost, a.diagnostics, disconnected.mock.calls]).toEqual([numbers(600), [], [], []])
+})
+
+test('a sender replaces a connection that silently drops everything, as after a NAT timeout', async () => {
+  const { cluster, b } = startThree()
+  cluster.start('d')
+  let epoch = 0
+  silenceDials(cluster, 'd', () => {
+    const dialledIn = epoch
+    return () => dialledIn < epoch
+  })
+  const d = attach(cluster, 'd')
+  for (; epoch < 2; epoch++) {
+    d.send(b.name, 'x', epoch)
+    cluster.advanceBy(7000)
+  }
+  expect(b.received).toEqual([0, 1])
+})
+
+test('a message arrives within 6 s if the port of its receiver is blocked during the handshake [slow]', () => {
+  const { cluster, a } = startThree({}, { link: { latencyMs: 80 } })
+  cluster.start('d')
+  const d = attach(cluster, 'd')
+  cluster.advanceBy(15_000) // the first connections are closed again
+  a.send(d.name, 'x', 1)
+  cluster.advanceBy(300) // the answer to the salt is on its way
+  cluster.network.blockInbound('d')
+  cluster.advanceBy(6000)
+  expect(d.received).toEqual([1])
+})
+
+test.each([
+  { namespaces: ['one'], withinMs: 9000 },
+  // Namespaces share a connection, but the messages without one dial their own, which reveals the block sooner.
+  { namespaces: ['one', 'two'], withinMs: 9000 },
+  { namespaces: ['one', undefined], withinMs: 5000 },
+])(
+  'messages of $namespaces arrive within $withinMs ms if a port is blocked just after it has accepted a connection [slow]',
+  ({ namespaces, withinMs }) => {
+    // These round trips allow a handshake more than 10 s.
+    const cluster = new SimulatedCluster({ seed: 7, link: { latencyMs: 300 } })
+    cluster.startMany(['a', 'b', 'c'])
+    const senders = namespaces.map((namespace) => attach(cluster, 'a', { namespace }))
+    const receivers = namespaces.map((namespace) => attach(cluster, 'b', { namespace }))
+    cluster.advanceBy(30_000)
+    for (const [from, to] of ['ab', 'ac', 'bc']) cluster.network.setLink(from!, to!, { latencyMs: 1 })
+    for (const [from, to] of ['ba', 'ca', 'cb']) cluster.network.setLink(from!, to!, { latencyMs: 1 })
+    for (const sender of senders) {
+      sender.send(cluster.gossip('b').name, 'x', 1)
+      cluster.advanceBy(1) // the connection is accepted, and the salt is not sent yet
+      cluster.network.blockInbound('b')
+      cluster.advanceBy(100)
+    }
+    cluster.advanceBy(withinMs)
+    expect(receivers.map(({ received }) => received)).toEqual(namespaces.map(() => [1]))
+  },
+)
+
+test('a connection closes after 10 s without traffic, and the next message opens another', () => {
+  const { cluster, a, b } = startThree()
+  const suspect = jest.spyOn(cluster.gossip('a'), 'suspect')
+  cluster.advanceBy(11_000)
+  cluster.resetConnections('b') // a sender would notice this on an open connection
+  cluster.advanceBy(100)
+  a.send(b.name, 'x', 1)
+  cluster.advanceBy(100)
+  expect([b.received, suspect.mock.calls]).toEqual([[1], []])
+})
+
+test('send with a list reaches only those peers, and one that has left causes no diagnostic', async () => {
+  const { cluster, a, b, c } = startThree()
+  a.send([b.name], 'x', 1)
+  cluster.leave('c')
+  await advanceAsync(cluster, 1000)
+  a.send([b.name, c.name], 'x', 2)
+  cluster.advanceBy(100)
+  expect([b.received, c.received, a.lost.length, a.diagnostics]).toEqual([[1, 2], [], 1, []])
+})
+
+test('a node with a lower maxPayloadBytes receives the larger messages of its peers', async () => {
+  const { cluster, b } = startThree({ maxPayloadBytes: 4096 })
+  cluster.start('d')
+  const d = attach(cluster, 'd')
+  d.send(b.name, 'x', kilobyte.repeat(2000))
+  d.send(b.name, 'x', 'next')
+  cluster.advanceBy(3000)
+  expect(b.received.map((text) => (text as string).length)).toEqual([2_000_000, 4])
+})
+
+describe('losses', () => {
+  test('after a partition of 60 s, lost$, gaps$ and the metrics show the loss without a further message [slow]', async () => {
+    const { cluster, a, b } = startThree()
+    const metrics = ['a', 'b'].map((host) =>
+      nodeMetrics(cluster.gossip(host)).metrics.find(({ name }) => name === 'grapevine.lost_messages')!,
+    )
+    cluster.network.partition(['b'])
+    for (const i of numbers(6)) {
+      a.send(b.name, 'x', i)
+      cluster.advanceBy(10_000)
+    }
+    cluster.network.heal()
+    cluster.advanceBy(30_000)
+    expect(a.lost.map(({ reason }) => reason)).toEqual([...Array<string>(5).fill('unreachable'), 'gone'])
+    expect(certain(b.received)).toEqual([5, 1].map((count) => ({ peer: a.name, count }))) // the expired queue, and the message after it
+    expect(metrics[0]!.read()).toContainEqual({ attributes: { direction: 'sent' }, value: 6 })
+    expect(metrics[1]!.read()).toContainEqual({ attributes: { direction: 'received' }, value: 6 })
+  })
+
+  test('a sender that leaves while a peer is paused reports the broadcasts that it drops', async () => {
+    const { cluster, a, b } = startThree()
+    cluster.pause('b')
+    cluster.advanceBy(10_000)
+    a.broadcast('x', 1)
+    cluster.leave('a')
+    await advanceAsync(cluster, 5000)
+    expect(a.lost).toMatchObject([{ peer: b.name, reason: 'unreachable' }])
+    expect(a.diagnostics).toMatchObject([{ kind: 'messages-lost', peer: b.name, count: 1 }])
+  })
+
+  test('a peer that returns after it was forgotten sees a gap, and then new messages [slow]', async () => {
+    const { cluster, a, b } = startThree({}, { options: { tuning: { failedGraceMs: 10_000 } } })
+    cluster.network.partition(['b'])
+    cluster.advanceBy(30_000)
+    expect(cluster.gossip('a').peers.has(b.name)).toBe(false)
+    a.broadcast('x', 'missed')
+    cluster.network.heal()
+    cluster.advanceBy(30_000)
+    expect(b.received).toContainEqual({ peer: a.name, count: 1 })
+    a.broadcast('x', 'new')
+    cluster.advanceBy(100)
+    expect(b.received.filter((value) => typeof value === 'string')).toEqual(['new'])
+  })
+
+  test('a live peer that acknowledges nothing causes a warning after 10 s, and a loss after 45 s [slow]', async () => {
+    const { cluster, a, b } = startThree()
+    cluster.network.setLink('a', 'b', { mtuBytes: 5000 })
+    a.broadcast('x', 'x'.repeat(6000))
+    cluster.advanceBy(11_000)
+    expect([a.lost, a.diagnostics]).toMatchObject([[], [{ kind: 'messages-delayed', peer: b.name }]])
+    cluster.advanceBy(35_000)
+    expect([a.lost, a.diagnostics[1]]).toMatchObject([[{ reason: 'unreachable' }], { kind: 'messages-lost', count: 1 }])
+  })
+
+  test('a large message that a wrong MTU holds up is reported within 30 s, and arrives after a repair', async () => {
+    const { cluster, a, b } = startThree()
+    cluster.network.setLink('a', 'b', { mtuBytes: 1400 })
+    const values = ['before', kilobyte.repeat(5), 'after']
+    for (const value of values) {
+      a.send(b.name, 'x', value)
+      cluster.advanceBy(10)
+    }
+    cluster.advanceBy(29_000)
+    expect(b.received).toEqual(['before'])
+    expect(a.diagnostics).toMatchObject([
+      { kind: 'messages-delayed', peer: b.name, message: expect.stringContaining('MTU') as string },
+    ])
+    cluster.network.heal()
+    cluster.advanceBy(10_000)
+    expect([b.received, a.lost]).toEqual([values, []])
+  })
+
+  test.each(['leave', 'restart'] as const)(
+    'a %s of the peer ends its queue, and a lost broadcast causes no warning',
+    async (how) => {
+      const { cluster, a, b } = startThree()
+      cluster[how]('b')
+      const successor = how === 'restart' ? attach(cluster, 'b') : b
+      a.broadcast('x', 1)
+      cluster.advanceBy(3000)
+      expect([a.lost, a.diagnostics, successor.received]).toMatchObject([[{ peer: b.name, reason: 'gone' }], [], []])
+    },
+  )
+})
+
+describe('queue limits', () => {
+  test('12,000 broadcasts of 1 KB in one loop all arrive [slow]', () => {
+    const { cluster, a, b, c } = startThree()
+    for (let i = 0; i < 12_000; i++) a.broadcast('x', kilobyte)
+    cluster.advanceBy(3000)
+    expect([b.received.length, c.received.length, a.lost]).toEqual([12_000, 12_000, []])
+  })
+
+  test('a burst that overflows one namespace causes no loss and no gap in another', () => {
+    const options = { maxUnackedBytes: 4096 }
+    const { cluster, a, b } = startThree(options)
+    const [sender, receiver] = ['a', 'b'].map((host) => attach(cluster, host, { ...options, namespace: 'library' }))
+    cluster.advanceBy(1000)
+    for (let i = 0; i < 20; i++) a.broadcast('x', kilobyte)
+    sender!.broadcast('x', 'unharmed')
+    cluster.advanceBy(1000)
+    expect([b.received.at(-1), receiver!.received]).toEqual([{ peer: a.name, count: 16 }, ['unharmed']])
+  })
+
+  test('a paused peer misses what exceeds an eighth of the limit and sees the gap in place; other peers miss nothing', () => {
+    const { cluster, a, b, c } = startThree({ maxUnackedBytes: 8 * 4096 })
+    cluster.pause('b')
+    a.send(b.name, 'unconfirmed')
+    cluster.advanceBy(2000)
+    for (let i = 0; i < 20; i++) {
+      a.broadcast('x', kilobyte)
+      cluster.advanceBy(60)
+    }
+    cluster.resume('b')
+    cluster.advanceBy(11_000)
+    a.send(b.name, 'x', 'later')
+    cluster.advanceBy(100)
+    expect(b.received).toEqual([...Array<string>(4).fill(kilobyte), { peer: a.name, count: 16 }, 'later'])
+    expect(c.received).toEqual(Array(20).fill(kilobyte))
+    expect(a.lost).toMatchObject(Array(16).fill({ peer: b.name, reason: 'full' }))
+    expect(a.diagnostics.map(({ count }) => count)).toEqual([1, 15])
+  })
+
+  test('a peer that has used up maxUnackedBytes does not block a healthy peer', async () => {
+    const { cluster, a, b, c } = startThree({ maxUnackedBytes: 4096 })
+    cluster.pause('b')
+    for (let i = 0; i < 5; i++) a.send(b.name, 'x', kilobyte)
+    a.send(c.name, 'x', 1)
+    cluster.advanceBy(100)
+    expect([a.lost, c.received]).toMatchObject([[{ peer: b.name, reason: 'full' }], [1]])
+  })
+
+  test('a broadcast counts once towards maxUnackedBytes', async () => {
+    const { cluster, a } = startThree({ maxUnackedBytes: 4096 })
+    for (let i = 0; i < 3; i++) a.broadcast('x', kilobyte)
+    cluster.advanceBy(100)
+    expect(a.lost).toEqual([])
+  })
+
+  test('broadcastPaced waits for a paused peer and loses nothing', async () => {
+    const { cluster, a, b, c } = startThree({ maxUnackedBytes: 8 * 4096 })
+    cluster.pause('b')
+    const sendAll = async (): Promise<void> => {
+      for (const i of numbers(100)) await a.broadcastPaced('x', i)
+    }
+    const sending = sendAll()
+    await advanceAsync(cluster, 500)
+    expect(c.received.length).toBeLessThan(20)
+    cluster.resume('b')
+    await advanceAsync(cluster, 500)
+    await sending
+    expect([b.received, c.received, a.lost]).toEqual([numbers(100), numbers(100), []])
+  })
+
+  test('sendPaced resolves while the queue holds less than a sixteenth of the limit', async () => {
+    const { cluster, a, b } = startThree({ maxUnackedBytes: 16 * 4096 })
+    cluster.pause('b')
+    const resolved: number[] = []
+    for (const i of numbers(6)) void a.sendPaced(b.name, 'x', kilobyte).then(() => resolved.push(i))
+    await advanceAsync(cluster, 20)
+    expect(resolved).toEqual(numbers(3))
+    cluster.resume('b')
+    await advanceAsync(cluster, 100)
+    expect(resolved).toEqual(numbers(6))
+  })
+
+  test('concurrent calls of sendPaced lose nothing, even beyond the limit', async () => {
+    const { cluster, a, b } = startThree({ maxUnackedBytes: 4096 })
+    const sending = numbers(100).map((i) => a.sendPaced(b.name, 'x', i))
+    cluster.advanceBy(100)
+    await Promise.all(sending)
+    expect(b.received).toEqual(numbers(100))
+  })
+
+  test('sendPaced stops waiting when its node closes, and the message appears on lost$', async () => {
+    const { cluster, a, b } = startThree({ maxUnackedBytes: 4096 })
+    cluster.pause('b')
+    const waits = [a.sendPaced(b.name, 'x', kilobyte.repeat(5)), a.close()]
+    cluster.advanceBy(500)
+    await Promise.all(waits)
+    expect(a.lost).toMatchObject([{ reason: 'gone' }])
+  })
+})

@@ -1,0 +1,171 @@
+// Each broadcast arrives, or its receiver sees a gap, also where the sender never had a queue for that receiver.
+import type { SimulatedCluster } from 'grapevine-rx/testing'
+import { NEVER } from 'rxjs'
+import { endpointKey } from '../../../src/features/messages/delivery/registration.js'
+import { advanceAsync, attach, numbers, startThree } from './simulated.js'
+
+const possibleGap = (peer: string | undefined) => ({ peer, count: undefined })
+
+test.each([1, 80, 300])(
+  'a calm deploy over links of %i ms causes no gap, and a ready node gets each later broadcast [slow]',
+  async (latencyMs) => {
+    const { cluster, a, b } = startThree({}, { link: { latencyMs } })
+    let sent = 0
+    const broadcastFor = async (ms: number, isDone = () => false) => {
+      for (let passedMs = 0; passedMs < ms && !isDone(); passedMs += 20) {
+        if (cluster.names.includes('a')) a.broadcast('x', sent++)
+        await advanceAsync(cluster, 20)
+      }
+    }
+    cluster.start('d')
+    const d = attach(cluster, 'd')
+    let sentBeforeReady = Infinity
+    void d.ready().then(() => {
+      sentBeforeReady = sent
+    })
+    await broadcastFor(6000, () => sent > sentBeforeReady + 5)
+    cluster.leave('a')
+    await broadcastFor(3000, () => !cluster.names.includes('a'))
+    cluster.advanceBy(70_000)
+    expect(b.received).toEqual(numbers(sent))
+    expect(d.received).toEqual(numbers(sent).slice(-d.received.length))
+    expect(d.received).toContain(sentBeforeReady)
+  },
+)
+
+describe('a receiver that leaves before a new sender has reached it', () => {
+  const leaveAfterBroadcast = (fault: (network: SimulatedCluster['network']) => void) => {
+    const { cluster, b } = startThree()
+    cluster.start('d')
+    const d = attach(cluster, 'd')
+    cluster.advanceBy(15_000) // the first connections are closed again
+    fault(cluster.network)
+    d.broadcast('x', 0)
+    cluster.runUntil(() => isBroadcaster(cluster, 'b', d.name), 1000, 10)
+    cluster.leave('b')
+    const leaveMs = cluster.runUntil(() => !cluster.names.includes('b'), 10_000, 10)
+    return { received: b.received, sender: d.name, leaveMs }
+  }
+
+  const isBroadcaster = (cluster: SimulatedCluster, host: string, peer: string): boolean =>
+    JSON.stringify(cluster.gossip(host).namespace('messages').value(peer, endpointKey)).includes('"broadcasts":null')
+
+  test.each(['drop', 'reject'] as const)('waits for the broadcast if its port is set to %s connections', (how) => {
+    const { received, leaveMs } = leaveAfterBroadcast((network) => network.blockInbound('b', how))
+    expect(received).toEqual([0])
+    expect(leaveMs).toBeLessThan(3000)
+  })
+
+  test('sees a gap after 5 s if the broadcast finds no way', () => {
+    const { received, sender, leaveMs } = leaveAfterBroadcast((network) => {
+      const { connections } = network.transportAt({ host: 'd', port: 7000 })!
+      jest.spyOn(connections!, 'dial$').mockReturnValue(NEVER)
+      network.blockInbound('d')
+    })
+    expect(received).toEqual([possibleGap(sender)])
+    expect(leaveMs).toBeLessThan(6500)
+  })
+})
+
+describe('a sender that starts while the receiver is paused', () => {
+  const broadcastDuringPause = () => {
+    const { cluster, b } = startThree()
+    cluster.pause('b')
+    cluster.advanceBy(10_000)
+    cluster.start('d')
+    const d = attach(cluster, 'd')
+    cluster.advanceBy(2000)
+    for (const i of numbers(3)) d.broadcast('x', i)
+    cluster.advanceBy(1000)
+    const resumeAfter = (ms: number): unknown[] => {
+      cluster.advanceBy(ms)
+      cluster.resume('b')
+      cluster.advanceBy(40_000)
+      return b.received
+    }
+    return { cluster, d, resumeAfter }
+  }
+
+  test('delivers its broadcasts, or tells their number [slow]', () => {
+    const { d, resumeAfter } = broadcastDuringPause()
+    expect([numbers(3), [{ peer: d.name, count: 3 }]]).toContainEqual(resumeAfter(1000))
+  })
+
+  test('tells their number in its goodbye [slow]', () => {
+    const { cluster, d, resumeAfter } = broadcastDuringPause()
+    cluster.leave('d')
+    expect(resumeAfter(5000)).toEqual([{ peer: d.name, count: 3 }])
+  })
+
+  test('causes a gap without a number if it crashes', () => {
+    const { cluster, d, resumeAfter } = broadcastDuringPause()
+    cluster.crash('d')
+    expect(resumeAfter(5000)).toEqual([possibleGap(d.name)])
+  })
+
+  test('causes a gap without a name if gossip has forgotten it before the receiver wakes [slow]', () => {
+    const { cluster, resumeAfter } = broadcastDuringPause()
+    cluster.leave('d')
+    expect(resumeAfter(70_000)).toEqual([possibleGap(undefined)])
+  })
+})
+
+test('a sender that closes its messages tells the number of the broadcasts that it could not deliver', () => {
+  const { cluster, a, b } = startThree()
+  cluster.network.partition(['b'])
+  cluster.advanceBy(8000)
+  for (const i of numbers(2)) a.broadcast('x', i)
+  void a.close()
+  cluster.advanceBy(1000)
+  cluster.network.heal()
+  cluster.advanceBy(10_000)
+  expect(b.received).toEqual([{ peer: a.name, count: 2 }])
+})
+
+test('a sender that had closed its messages before the receiver started causes no gap when it leaves', () => {
+  const { cluster, a } = startThree()
+  a.broadcast('x', 1)
+  void a.close()
+  cluster.advanceBy(1000)
+  cluster.start('d')
+  const d = attach(cluster, 'd')
+  cluster.advanceBy(3000)
+  cluster.leave('a')
+  cluster.advanceBy(5000)
+  expect([d.received, d.diagnostics]).toEqual([[], []])
+})
+
+test('a sender that opens and closes its messages again keeps the gap of the first ones [slow]', () => {
+  const { cluster, a, b } = startThree()
+  cluster.network.partition(['b'])
+  cluster.advanceBy(8000)
+  a.broadcast('x', 1)
+  void a.close()
+  cluster.advanceBy(1000)
+  cluster.network.heal()
+  cluster.advanceBy(2500)
+  expect(b.received).toEqual([])
+  void attach(cluster, 'a').close()
+  cluster.advanceBy(10_000)
+  expect(b.received).toEqual([{ peer: a.name, count: 1 }])
+})
+
+test('a sender that restarts without a goodbye causes one gap, and no diagnostic [slow]', () => {
+  const { cluster, a, b } = startThree()
+  cluster.restart('a')
+  attach(cluster, 'a')
+  cluster.advanceBy(40_000)
+  expect([b.received, b.diagnostics]).toEqual([[possibleGap(a.name)], []])
+})
+
+test('a peer that fails causes a gap after 25 s, and another when it returns [slow]', () => {
+  const { cluster, a, b } = startThree()
+  cluster.network.partition(['a'])
+  cluster.advanceBy(25_000)
+  expect(b.received).toEqual([])
+  cluster.advanceBy(10_000)
+  expect(b.received).toEqual([possibleGap(a.name)])
+  cluster.network.heal()
+  cluster.advanceBy(10_000)
+  expect(b.received).toEqual([possibleGap(a.name), possibleGap(a.name)])
+})

@@ -1,0 +1,179 @@
+import { EMPTY } from 'rxjs'
+import { createJobs } from '../../../src/features/jobs/index.js'
+import { createMessages } from '../../../src/features/messages/index.js'
+import { mapNamespaceOf } from '../../../src/features/shared-map/context.js'
+import { createSharedMap } from '../../../src/features/shared-map/index.js'
+import { MapRpc } from '../../../src/features/shared-map/rpc.js'
+import { replicaKey, mapRegistrationOf } from '../../../src/features/shared-map/format.js'
+import { EntryTable } from '../../../src/features/shared-map/entry-table.js'
+import { SimulatedCluster, simulationEpochMs } from '../../../src/tools/testing/index.js'
+import { contentOf, MapDeployment } from './support.js'
+
+afterEach(() => jest.restoreAllMocks())
+
+test('a new replica does not name a replica of which it has only heard', async () => {
+  const deployment = new MapDeployment()
+  const { cluster } = deployment
+  const seed = cluster.start('seed')
+  const messages = createMessages(seed, { namespace: 'map:flags' })
+  mapNamespaceOf(seed, 'flags').set(replicaKey, mapRegistrationOf(1))
+  messages.answer('compare', () => ({ id: 1, wallMs: simulationEpochMs, replicas: [{ name: 'gone:7000', id: 2 }] }))
+  const map = deployment.start('new')
+  await cluster.advanceByAsync(2000)
+  const response = await cluster.settle(messages.request('new:7000', 'compare', { root: 0, id: 1 }))
+  expect(map.isReady).toBe(false) // it waits for the replica that has gone
+  expect(response).toMatchObject({ replicas: [{ name: 'seed:7000', id: 1 }] })
+})
+
+test('new replicas become ready although one of them has heard of a replica that has gone [slow]', async () => {
+  const deployment = new MapDeployment({ seed: 2, link: { latencyMs: 2 } })
+  const { cluster } = deployment
+  const open = (name: string) => deployment.start(name, {}, { seeds: ['seed'] })
+  const ghost = createMessages(cluster.start('seed'), { namespace: 'map:flags' })
+  open('old')
+  cluster.advanceBy(4000)
+  cluster.pause('old')
+  const maps = [open('new-1')]
+  cluster.advanceBy(300)
+  await cluster.settle(ghost.request('new-1:7000', 'compare', { root: 0, id: 123 }))
+  await cluster.settle(ghost.close())
+  for (const name of ['new-2', 'new-3']) {
+    cluster.advanceBy(700)
+    maps.push(open(name))
+  }
+  cluster.advanceBy(300)
+  cluster.crash('old')
+  expect(cluster.runUntil(() => maps.every(({ isReady }) => isReady), 30_000, 500)).toBeDefined()
+})
+
+describe('a replica at rest', () => {
+  test('compares every 8 s, and with both partners after a write', () => {
+    const deployment = new MapDeployment()
+    const [a] = deployment.joinAll('a', 'b')
+    deployment.cluster.advanceBy(10_000)
+    const compare$ = jest.spyOn(MapRpc.prototype, 'compare$')
+    deployment.cluster.advanceBy(16_000)
+    expect(compare$).toHaveBeenCalledTimes(2 * 2)
+    compare$.mockClear()
+    a.set('x', 1)
+    deployment.cluster.advanceBy(2000)
+    expect(compare$).toHaveBeenCalledTimes(2 * 2)
+  })
+
+  test('pulls a write that it has missed as soon as another replica shows it a different hash', () => {
+    const deployment = new MapDeployment()
+    const [a, b] = deployment.joinAll('a', 'b')
+    jest.spyOn(MapRpc.prototype, 'push$').mockReturnValue(EMPTY)
+    for (const value of [1, 2]) {
+      deployment.cluster.advanceBy(10_000)
+      a.set('x', value)
+      deployment.cluster.advanceBy(1100)
+      expect(b.get('x')).toBe(value)
+    }
+  })
+})
+
+test('replicas do not rest while their entries differ', () => {
+  const deployment = new MapDeployment()
+  const [a] = deployment.joinAll('a', 'b')
+  jest.spyOn(MapRpc.prototype, 'push$').mockReturnValue(EMPTY)
+  jest.spyOn(EntryTable.prototype, 'bucketsDifferingFrom').mockReturnValue([])
+  a.set('x', 1)
+  deployment.cluster.advanceBy(5000)
+  const compare$ = jest.spyOn(MapRpc.prototype, 'compare$')
+  deployment.cluster.advanceBy(8000)
+  expect(compare$).toHaveBeenCalledTimes(2 * 8)
+})
+
+test('further idle maps of a node need no further timers', () => {
+  const timersOf = (names: readonly string[]): number => {
+    const cluster = new SimulatedCluster()
+    const gossip = cluster.start('a')
+    for (const name of names) createSharedMap(gossip, name)
+    cluster.advanceBy(10_000)
+    const schedule = jest.spyOn(cluster.scheduler, 'schedule')
+    cluster.advanceBy(10_000)
+    return schedule.mock.calls.length
+  }
+  // The gossip rounds have jitter, so one more may fall into that time.
+  expect(timersOf(['a', 'b', 'c'])).toBeLessThanOrEqual(timersOf(['a']) + 1)
+})
+
+test.each([
+  ['one pull if no bucket differs', 0, 1],
+  ['eight parallel pulls if all buckets differ', 1, 8],
+])('a full copy takes %s', (_, hashByte, pulls) => {
+  const deployment = new MapDeployment()
+  const seed = deployment.cluster.start('seed')
+  const messages = createMessages(seed, { namespace: 'map:flags' })
+  const responder = { id: 1, wallMs: simulationEpochMs }
+  const pull = jest.fn(() => responder)
+  mapNamespaceOf(seed, 'flags').set(replicaKey, mapRegistrationOf(1))
+  messages.answer('compare', () => ({ ...responder, purgedUntilMs: 0, hashes: Buffer.alloc(4096, hashByte) }))
+  messages.answer('pull', pull)
+  deployment.join('new')
+  expect(pull).toHaveBeenCalledTimes(pulls)
+})
+
+describe('on a link that needs longer than the usual timeout of a request', () => {
+  test('a writer sends its entries once, and gets their acknowledgement', async () => {
+    const deployment = new MapDeployment()
+    const { cluster } = deployment
+    const [a] = deployment.joinAll('a', 'b')
+    const push$ = jest.spyOn(MapRpc.prototype, 'push$')
+    cluster.network.setLinks({ bytesPerSecond: 10_000 })
+    a.set('large', 'x'.repeat(150_000))
+    expect(await cluster.settle(a.replicated({ timeoutMs: 40_000 }))).toBe(1)
+    expect(push$).toHaveBeenCalledTimes(1)
+  })
+
+  test('each job sends its claim once, and runs [slow]', () => {
+    const cluster = new SimulatedCluster()
+    const jobs = createJobs(cluster.start('a'))
+    createJobs(cluster.start('b'))
+    cluster.advanceBy(3000)
+    const confirm$ = jest.spyOn(MapRpc.prototype, 'confirm$')
+    const work = jest.fn(() => EMPTY)
+    const count = 200
+    cluster.network.setLinks({ bytesPerSecond: 5000 })
+    for (let i = 0; i < count; i++) void jobs.once(`import-${i}`, work)
+    expect(cluster.runUntil(() => work.mock.calls.length === count, 120_000, 500)).toBeGreaterThan(10_000)
+    expect(confirm$).toHaveBeenCalledTimes(count)
+  })
+})
+
+test('a full copy goes on where a pause has ended it [slow]', () => {
+  const deployment = new MapDeployment()
+  const { cluster } = deployment
+  const old = deployment.join('old')
+  const size = 4000
+  for (let i = 0; i < size; i++) old.set(`key-${i}`, 'x'.repeat(2000))
+  cluster.network.setLinks({ bytesPerSecond: 4e6 })
+  const put = jest.spyOn(EntryTable.prototype, 'put')
+  const copy = deployment.start('new')
+  deployment.untilSync(() => put.mock.calls.length > 0.7 * size)
+  cluster.pause('new')
+  cluster.advanceBy(3000)
+  cluster.resume('new')
+  deployment.untilSync(() => copy.isReady)
+  expect(contentOf(copy)).toEqual(contentOf(old))
+  // The rest may come twice, because the writer also lets the node fetch. A copy from the beginning would bring all entries twice.
+  expect(put.mock.calls.length).toBeLessThan(1.5 * size)
+})
+
+test('two replicas that wake from a pause do not take each other for current', async () => {
+  const deployment = new MapDeployment()
+  const { cluster } = deployment
+  cluster.start('seed')
+  const [a] = deployment.joinAll('a', 'b')
+  for (const name of ['a', 'b']) cluster.pause(name)
+  cluster.advanceBy(12_000)
+  deployment.start('new', {}, { seeds: ['seed'] }).set('x', 1)
+  cluster.advanceBy(1000)
+  for (const name of ['a', 'b']) {
+    for (const other of ['seed', 'new']) cluster.network.setLink(other, name, { latencyMs: 100 })
+    cluster.resume(name)
+  }
+  await cluster.settle(a.replicated())
+  expect(a.get('x')).toBe(1)
+})

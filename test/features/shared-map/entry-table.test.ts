@@ -1,0 +1,78 @@
+import fc from 'fast-check'
+import { interval } from 'rxjs'
+import type { MapEntry } from '../../../src/features/shared-map/entries.js'
+import { EntryTable } from '../../../src/features/shared-map/entry-table.js'
+import { SimulatedCluster } from '../../../src/tools/testing/index.js'
+
+const hourMs = 3_600_000
+
+/** A table whose horizon follows a clock that the test sets. */
+const ageingStore = (startMs: number) => {
+  const cluster = new SimulatedCluster()
+  const table = new EntryTable(startMs)
+  const time = { wallMs: startMs, monotonicMs: 0 }
+  table
+    .garbageCollection$(interval(1000, cluster.scheduler), { scheduler: cluster.scheduler, clock: () => time })
+    .subscribe()
+  const moveTo = (wallMs: number): void => {
+    time.wallMs = wallMs
+    cluster.advanceBy(1000)
+  }
+  return { table, moveTo }
+}
+
+describe('the table of a shared map', () => {
+  it('has hashes and a size that depend only on its entries and on the time, however the clock got there [slow]', () => {
+    const hours = fc.integer({ min: 0, max: 5 }).map((hour) => hour * hourMs)
+    const entry = fc.record(
+      {
+        key: fc.constantFrom('a', 'b', 'c', 'd'),
+        stamp: fc.nat(3),
+        writerId: fc.nat(1),
+        value: fc.nat(),
+        expiresAt: hours,
+      },
+      { requiredKeys: ['key', 'stamp', 'writerId', 'value'] },
+    )
+    const property = fc.property(fc.array(fc.oneof(entry, hours)), hours, (steps, endMs) => {
+      const { table, moveTo } = ageingStore(0)
+      const fresh = new EntryTable(endMs)
+      for (const step of [...steps, endMs]) {
+        if (typeof step === 'number') moveTo(step)
+        else table.put(step)
+      }
+      for (const kept of table.entries()) fresh.put(kept)
+      expect([table.root, table.bytes, table.hashes.equals(fresh.hashes)]).toEqual([fresh.root, fresh.bytes, true])
+    })
+    fc.assert(property, { numRuns: 50 })
+  })
+
+  it('keeps all deaths for an hour, then about 10,000 deletions and as many expiries, and each live entry [slow]', () => {
+    const { table, moveTo } = ageingStore(0)
+    const put = (key: string, content: Partial<MapEntry>) => table.put({ key, stamp: 1, writerId: 1, ...content })
+    put('live', { value: 1 })
+    put('large', { value: 'x'.repeat(5000), expiresAt: 1 })
+    for (let i = 1; i <= 100; i++) put(`deleted ${i}`, { expiresAt: i })
+    for (let i = 1; i <= 25_000; i++) put(`expired ${i}`, { value: 1, expiresAt: 1000 + i })
+    const countOf = (kind: string): number => [...table.entries()].filter(({ key }) => key.startsWith(kind)).length
+    moveTo(hourMs)
+    expect([countOf(''), table.purgedUntilMs]).toEqual([25_102, 0])
+    moveTo(2 * hourMs)
+    expect(['live', 'large', 'deleted', 'expired 25000'].map(countOf)).toEqual([1, 0, 100, 1])
+    expect(countOf('expired') / 10_240).toBeCloseTo(1)
+  })
+
+  it('has hashes in which the changes of two keys do not cancel out', () => {
+    const { random } = new SimulatedCluster()
+    const table = new EntryTable(0)
+    const changes = Array.from({ length: 2000 }, () => {
+      const entry = { key: `session-${random().toString(36).slice(2, 10)}`, writerId: 1, value: 1 }
+      table.put({ ...entry, stamp: 1_767_225_600_000_000 })
+      const { root } = table
+      table.put({ ...entry, stamp: 1_767_225_600_001_000 })
+      return (table.root - root) >>> 0
+    })
+    const opposites = new Set(changes.map((change) => -change >>> 0))
+    expect(changes.filter((change) => opposites.has(change))).toHaveLength(0)
+  })
+})

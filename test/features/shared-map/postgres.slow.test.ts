@@ -1,0 +1,36 @@
+import pg from 'pg'
+import { createGossip } from '../../../src/gossip/index.js'
+import { createSharedMap, type SharedMap } from '../../../src/features/shared-map/index.js'
+import { postgresStore } from '../../../src/features/storage/index.js'
+import { usePostgres } from '../../support/postgres.js'
+
+const { connectionString } = usePostgres()
+
+/** Runs a node without peers, and stops it without a handover. */
+const withMap = async <T>(use: (map: SharedMap) => T | Promise<T>): Promise<T> => {
+  const pool = new pg.Pool({ connectionString })
+  const gossip = createGossip({ cluster: 'shop' })
+  const map = createSharedMap(gossip, 'flags', { store: postgresStore(pool) })
+  try {
+    await gossip.start()
+    await gossip.ready()
+    return await use(map)
+  } finally {
+    await gossip.stop()
+    await pool.end()
+  }
+}
+
+test('PostgreSQL keeps the concurrent writes of three nodes to the same rows, with any strings', async () => {
+  const entriesOf = (writer: string) => Array.from({ length: 2000 }, (_, i) => [`${writer}\0${i}`, '\ud800'] as const)
+  const writers = ['a', 'b', 'c']
+  const write = (writer: string) =>
+    withMap((map) => {
+      for (const [key, value] of entriesOf(writer)) map.set(key, value)
+      return map.replicated({ timeoutMs: 30_000 })
+    })
+  await Promise.all(writers.map(write))
+  expect(await withMap((map) => Object.fromEntries(map.entries()))).toEqual(
+    Object.fromEntries(writers.flatMap(entriesOf)),
+  )
+}, 60_000)

@@ -1,0 +1,345 @@
+import { firstValueFrom } from 'rxjs'
+import { ConfigError } from '../../../src/gossip/index.js'
+import { createMessages } from '../../../src/features/messages/index.js'
+import { rowTypeOf } from '../../../src/features/shared-map/bucket-rows.js'
+import { bucketOf } from '../../../src/features/shared-map/entry-table.js'
+import { rowFormat } from '../../../src/features/shared-map/format.js'
+import { createSharedMap } from '../../../src/features/shared-map/index.js'
+import { memoryStore, type SimulatedCluster } from '../../../src/tools/testing/index.js'
+import { goldenExamples } from '../../compatibility/formats/golden.js'
+import { type Fate, SimulatedDatabase } from '../storage/simulated-database.js'
+import { contentOf, MapDeployment } from './support.js'
+
+const type = rowTypeOf('flags')
+let deployment: MapDeployment
+let cluster: SimulatedCluster
+let database: SimulatedDatabase
+
+beforeEach(() => {
+  deployment = new MapDeployment({ link: { latencyMs: 5 } })
+  cluster = deployment.cluster
+  database = new SimulatedDatabase(cluster.scheduler)
+})
+
+const open = (host: string, of = database) =>
+  deployment.start(host, { store: of.storeFor(host, () => cluster.time(host)) })
+
+const join = (host: string, of = database) => {
+  const map = open(host, of)
+  cluster.runUntil(() => map.isReady, 30_000, 50)
+  expect(map.isReady).toBe(true)
+  return map
+}
+
+const setFate = (fate?: Fate, of = database): void => {
+  of.fateOf = () => fate
+}
+
+const rowOf = (key: string, of = database) => of.rowOf(type, String(bucketOf(key)))
+
+/** Moves the clock of a process forward, and lets it poll the store. */
+const skipTime = (host: string, ms: number): void => {
+  cluster.time(host).step(ms)
+  cluster.advanceBy(5100)
+}
+
+/** What a new process finds after all processes were killed. */
+const survivors = (): object => {
+  for (const host of cluster.names) cluster.crash(host)
+  setFate()
+  return contentOf(join('next'))
+}
+
+describe('a shared map with a store', () => {
+  it('keeps replicated writes, deletions and expiries through a kill of all processes', async () => {
+    const a = join('a')
+    a.set('deleted', 1)
+    a.set('\0', '\ud800')
+    a.set('expires', 1, { ttlMs: 60_000 })
+    await cluster.settle(a.replicated())
+    a.delete('deleted')
+    await cluster.settle(a.replicated())
+    expect(survivors()).toEqual({ '\0': '\ud800', expires: 1 })
+    cluster.time('next').step(60_000)
+    expect(deployment.on('next').get('expires')).toBeUndefined()
+  })
+
+  it('erases an expired value from an idle row, once, and its entry still defeats an older write', async () => {
+    const a = join('a')
+    a.set('session', 'older')
+    await cluster.settle(a.replicated())
+    const older = rowOf('session')!
+    a.set('session', 'secret', { ttlMs: 60_000 })
+    await cluster.settle(a.replicated())
+    skipTime('a', 360_000)
+    const erased = rowOf('session')!
+    expect(erased.meta).not.toContain('secret')
+    skipTime('a', 360_000)
+    expect([rowOf('session'), survivors()]).toEqual([erased, {}])
+    database.edit(type, older.id, older)
+    cluster.advanceBy(5100)
+    expect([rowOf('session')?.meta, contentOf(deployment.on('next'))]).toEqual([erased.meta, {}])
+  })
+
+  it('restores a value that a node with a wrong clock has erased early', async () => {
+    const a = join('a')
+    join('b')
+    a.set('session', 'valid', { ttlMs: 600_000 })
+    await cluster.settle(a.replicated())
+    cluster.advanceBy(5100)
+    const savers: string[] = []
+    database.fateOf = ({ method, host }) => {
+      if (method === 'save') savers.push(host)
+      return undefined
+    }
+    skipTime('b', 1_800_000)
+    cluster.advanceBy(15_000)
+    expect([savers, survivors()]).toEqual([['b', 'a'], { session: 'valid' }])
+  })
+
+  it('rejects replicated() at once if a row violates a constraint, and saves the other rows', async () => {
+    const a = join('a')
+    database.fateOf = ({ writes }) =>
+      writes.some(({ meta }) => meta.includes('forbidden')) ? 'violates a constraint' : undefined
+    a.set('x', 'forbidden')
+    a.set('y', 1)
+    await expect(cluster.settle(a.replicated(), 200)).rejects.toThrow('a row violates a constraint')
+    expect(rowOf('y')).toBeDefined()
+    a.set('x', 'allowed')
+    await cluster.settle(a.replicated())
+    expect(survivors()).toEqual({ x: 'allowed', y: 1 })
+  })
+
+  it('excludes a file, and refuses an object that is no store', () => {
+    const gossip = cluster.prepare('a')
+    expect(() => createSharedMap(gossip, 'x', { store: memoryStore(), file: 'x.json' })).toThrow(/exclude each other/)
+    expect(() => createSharedMap(gossip, 'x', { store: {} as never })).toThrow(ConfigError)
+  })
+
+  it('works with a synchronous store on a running node, also after a second map of its name was refused', async () => {
+    const store = memoryStore()
+    const gossip = cluster.start('a')
+    const first = createSharedMap(gossip, 'flags', { store })
+    const list = jest.fn(() => [])
+    expect(() => createSharedMap(gossip, 'flags', { store: { ...memoryStore(), list } })).toThrow(/already/)
+    first.set('x', 1)
+    await cluster.settle(first.close())
+    const second = createSharedMap(gossip, 'flags', { store })
+    await cluster.settle(second.ready())
+    expect(second.get('x')).toBe(1)
+    expect(list).not.toHaveBeenCalled()
+  })
+
+  it('does not take a visible row for a commit, and saves again after a failover', async () => {
+    const a = join('a')
+    setFate('not durable')
+    a.set('x', 1)
+    await expect(cluster.settle(a.replicated({ timeoutMs: 500 }))).rejects.toThrow(/the connection was reset/)
+    expect(database.failOver()).not.toEqual([])
+    setFate()
+    cluster.advanceBy(1100)
+    expect(survivors()).toEqual({ x: 1 })
+  })
+
+  it('does not count a write as committed that was made during a save', async () => {
+    const a = join('a')
+    setFate({ requestMs: 100, replyMs: 100 })
+    a.set('x', 1)
+    const first = a.replicated()
+    cluster.advanceBy(250)
+    setFate('refused')
+    a.set('x', 2)
+    const second = expect(a.replicated({ timeoutMs: 500 })).rejects.toThrow(/refuses/)
+    await cluster.settle(Promise.all([first, second]))
+  })
+
+  it('commits a write although the client resends saves', async () => {
+    const a = join('a')
+    let saves = 0
+    database.fateOf = ({ method }) => (method === 'save' && ++saves <= 2 ? 'resent' : undefined)
+    a.set('x', 1)
+    await cluster.settle(a.replicated())
+    expect([saves, survivors()]).toEqual([3, { x: 1 }])
+  })
+
+  it('merges concurrent writes to one row, and spreads writes that have reached only the store', async () => {
+    const a = join('a')
+    const b = join('b')
+    const neighbour = Array.from({ length: 5000 }, (_, i) => `k${i}`).find((key) => bucketOf(key) === bucketOf('x'))!
+    cluster.network.cut('a', 'b')
+    a.set('x', 1)
+    a.set('y', 1)
+    b.set(neighbour, 2)
+    await cluster.settle(Promise.all([a.replicated({ peers: 0 }), b.replicated({ peers: 0 })]))
+    cluster.crash('a')
+    cluster.advanceBy(5100)
+    expect([contentOf(b), survivors()]).toEqual(Array(2).fill({ x: 1, y: 1, [neighbour]: 2 }))
+  })
+
+  it('starts from a ready peer during an outage, lets that peer leave, and saves its writes afterwards', () => {
+    const a = join('a')
+    setFate('hangs')
+    a.set('x', 1)
+    expect(join('b').get('x')).toBe(1)
+    cluster.leave('a')
+    cluster.advanceBy(5500)
+    expect(cluster.names).toEqual(['b'])
+    setFate()
+    cluster.advanceBy(6100)
+    expect(survivors()).toEqual({ x: 1 })
+  })
+
+  it('stays unready during an outage while no peer has the stored entries', async () => {
+    const a = join('a')
+    a.set('x', 1)
+    await cluster.settle(a.replicated())
+    cluster.crash('a')
+    setFate('refused')
+    const maps = [open('b'), open('c')]
+    cluster.advanceBy(10_000)
+    expect([...maps.map(({ isReady }) => isReady), cluster.gossip('b').status]).toEqual([false, false, 'starting'])
+    expect(deployment.diagnosticsOf('store-failed')).toHaveLength(2)
+    database.fateOf = ({ host }) => (host === 'c' ? 'refused' : undefined)
+    await cluster.settle(Promise.all(maps.map((map) => map.ready())))
+    expect(maps.map(contentOf)).toEqual([{ x: 1 }, { x: 1 }])
+  })
+
+  it('has saved the entries of a process without a store when that has left', async () => {
+    const old = deployment.join('old')
+    old.set('early', 1)
+    join('new')
+    old.set('late', 2)
+    await deployment.leave('old')
+    expect([survivors(), deployment.diagnostics]).toEqual([{ early: 1, late: 2 }, []])
+  })
+
+  it('reports unsaved writes when the last replica closes during an outage', async () => {
+    const a = join('a')
+    const b = join('b')
+    setFate('refused')
+    a.set('x', 1)
+    await cluster.settle(a.close())
+    await cluster.settle(b.close())
+    expect(deployment.diagnosticsOf('not-handed-over')).toMatchObject([{ host: 'b' }])
+  })
+
+  it('saves without a call of replicated(), restores a row that has gone back, and is otherwise idle', () => {
+    join('a').set('x', 1)
+    cluster.advanceBy(600)
+    const { id, meta } = rowOf('x')!
+    database.edit(type, id, { version: 1, meta: '{"format":1,"entries":[]}' })
+    cluster.advanceBy(5100)
+    const restored = rowOf('x')
+    cluster.advanceBy(5100)
+    expect(rowOf('x')).toEqual({ ...restored, meta })
+  })
+
+  it('lets five writers of one key all commit [slow]', async () => {
+    const maps = ['a', 'b', 'c', 'd', 'e'].map((host) => join(host))
+    setFate({ requestMs: 10, replyMs: 10 })
+    const untilMs = cluster.scheduler.now() + 12_000
+    const commits = maps.map(async (map) => {
+      let count = 0
+      for (; cluster.scheduler.now() < untilMs; count++) {
+        map.set('x', count)
+        await map.replicated({ peers: 0 })
+      }
+      return count
+    })
+    expect(Math.min(...(await cluster.settle(Promise.all(commits))))).toBeGreaterThan(10)
+  })
+
+  it('saves and loads a map with entries in all buckets [slow]', async () => {
+    const a = join('a')
+    for (let i = 0; i < 20_000; i++) a.set(`key ${i}`, i)
+    await cluster.settle(a.replicated())
+    expect(survivors()).toEqual(contentOf(a))
+  })
+})
+
+describe('the identity of the store of a map', () => {
+  let other: SimulatedDatabase
+  beforeEach(() => {
+    other = new SimulatedDatabase(cluster.scheduler)
+  })
+
+  it('refuses a cluster of another name', async () => {
+    const store = memoryStore()
+    deployment.join('a', { store })
+    const staging = new MapDeployment({ options: { cluster: 'staging' } })
+    await expect(staging.cluster.settle(staging.start('a', { store }).ready())).rejects.toThrow(
+      /belongs to the cluster/,
+    )
+  })
+
+  it('refuses a joining process with another store, and keeps its node unready', async () => {
+    const a = join('a')
+    setFate({ requestMs: 200, replyMs: 200 }, other)
+    const b = open('b', other)
+    cluster.advanceBy(500)
+    b.set('ofB', 1)
+    await expect(cluster.settle(b.ready())).rejects.toThrow(ConfigError)
+    await expect(cluster.settle(cluster.gossip('b').ready())).rejects.toThrow(/uses another store/)
+    a.set('ofA', 1)
+    expect(await cluster.settle(a.replicated({ timeoutMs: 100 }))).toBe(0)
+    expect([a.get('ofB'), b.get('ofA')]).toEqual([undefined, undefined])
+  })
+
+  it('refuses a process that finds another store after an outage, before it saves the entries of its peers', async () => {
+    join('a').set('x', 1)
+    setFate('refused', other)
+    const b = join('b', other)
+    setFate(undefined, other)
+    cluster.advanceBy(1100)
+    await expect(b.replicated()).rejects.toThrow(ConfigError)
+    expect([rowOf('x', other), cluster.gossip('b').status]).toEqual([undefined, 'draining'])
+  })
+
+  it('checks the store id in RPCs, because gossip may not show it yet', async () => {
+    const a = join('a')
+    a.set('x', 1)
+    const b = createMessages(cluster.start('b', { seeds: ['a'] }), { namespace: 'map:flags' })
+    const ask = (topic: string, value: unknown) => cluster.settle(firstValueFrom(b.request('a:7000', topic, value)))
+    expect(await ask('compare', { root: 0, id: 1, storeId: 'other' })).not.toHaveProperty('hashes')
+    for (const topic of ['push', 'confirm'])
+      await expect(ask(topic, { entries: [], storeId: 'other' })).rejects.toThrow(/uses another store/)
+    b.answer('compare', () => ({ id: 1, wallMs: 0, storeId: 'other' }))
+    await expect(ask('fetch', 1)).rejects.toThrow(/uses another store/)
+  })
+
+  it('reports processes with different stores that meet later, and keeps their entries apart', async () => {
+    const a = join('a')
+    const b = deployment.join('b', { store: memoryStore() }, { seeds: [] })
+    cluster.start('bridge', { seeds: ['a', 'b'] })
+    cluster.runUntil(() => deployment.diagnosticsOf('store-mismatch').length === 2, 120_000)
+    a.set('x', 'a')
+    b.set('x', 'b')
+    expect(await cluster.settle(Promise.all([a.replicated(), b.replicated()]))).toEqual([0, 0])
+    cluster.advanceBy(2000)
+    expect([a.get('x'), b.get('x'), deployment.diagnosticsOf('store-mismatch').length]).toEqual(['a', 'b', 2])
+  })
+})
+
+describe('the format of the rows of a map', () => {
+  const golden = goldenExamples(rowFormat) as { type: string; id: string; meta: object; erased: object }
+
+  it.each([
+    [JSON.stringify(golden.meta), { beta: true }],
+    [JSON.stringify(golden.erased), {}],
+  ])('is read and written as in the golden example %s', (meta, content) => {
+    database.edit(golden.type, golden.id, { state: '{}', meta })
+    expect(contentOf(join('a'))).toEqual(content)
+    database.edit(golden.type, golden.id, { meta: '{"format":1,"entries":[]}' })
+    cluster.advanceBy(5100)
+    expect(rowOf('beta')).toMatchObject({ state: '{}', meta })
+  })
+
+  it('is neither overwritten nor taken for empty in a later version', () => {
+    database.edit(golden.type, golden.id, { state: '{}', meta: '{"format":2}' })
+    const a = open('a')
+    a.set('beta', false)
+    cluster.advanceBy(8000)
+    expect([a.isReady, rowOf('beta')?.meta]).toEqual([false, '{"format":2}'])
+    expect(deployment.diagnosticsOf('unknown-format')).toHaveLength(1)
+  })
+})

@@ -1,0 +1,87 @@
+import { ifError } from 'node:assert'
+import { type Store, postgresStore, sqliteStore, type StoreRow } from 'grapevine-rx/storage'
+import { checkStore, memoryStore } from 'grapevine-rx/testing'
+import { map, mergeMap, type Observable } from 'rxjs'
+import { type Awaitable, awaited$ } from '../../../src/features/common/awaited.js'
+
+const resultOf$ = <T>(factory: () => Awaitable<T>): Observable<T> => awaited$(factory, ifError)
+
+test('the memory store keeps the rules of a store', () => expect(checkStore(memoryStore())).resolves.toBe(undefined))
+
+test.each<[string, <T>(result$: Observable<T>) => Awaitable<T>]>([
+  ['an Observable', (result$) => result$],
+  ['a promise of an Observable', (result$) => Promise.resolve(result$)],
+])('the methods of a store may return %s', async (_, wrap) => {
+  const store = memoryStore()
+  const wrapped: Store = {
+    load: (...input) => wrap(resultOf$(() => store.load(...input))),
+    save: (...input) => wrap(resultOf$(() => store.save(...input))),
+    due: (...input) => wrap(resultOf$(() => store.due(...input))),
+    list: (...input) => wrap(resultOf$(() => store.list(...input))),
+  }
+  await expect(checkStore(wrapped)).resolves.toBe(undefined)
+})
+
+describe('checkStore names the rule that is broken by a store that', () => {
+  const mistakes: Record<string, { rule: string; change: (store: Store) => Partial<Store> }> = {
+    'overwrites any version': {
+      rule: 'save writes only the rows that have the expected version',
+      change: (store) => ({
+        save: (type, writes) =>
+          resultOf$(() =>
+            store.load(
+              type,
+              writes.map(({ id }) => id),
+            ),
+          ).pipe(
+            map((rows) => new Map((rows as StoreRow[]).map(({ id, version }) => [id, version]))),
+            map((versions) => writes.map((write) => ({ ...write, expectedVersion: versions.get(write.id) ?? 0 }))),
+            mergeMap((forced) => resultOf$(() => store.save(type, forced))),
+          ),
+      }),
+    },
+    'accepts only rising versions': {
+      rule: 'save may replace a version with a lower one',
+      change: (store) => ({
+        save: (type, writes) =>
+          store.save(
+            type,
+            writes.filter(({ version, expectedVersion }) => version > expectedVersion),
+          ),
+      }),
+    },
+    'gives a bigint as a string': {
+      rule: 'versions and times are numbers of up to 53 bits: the column "version" must be a number',
+      change: (store) => ({
+        load: (type, ids) =>
+          resultOf$(() => store.load(type, ids)).pipe(
+            map((rows) => rows.map((row) => ({ ...row, version: String((row as StoreRow).version) as never }))),
+          ),
+      }),
+    },
+    'ignores the case of ids': {
+      rule: 'ids that differ in any way have different rows',
+      change: (store) => ({
+        load: (type, ids) =>
+          store.load(
+            type,
+            ids.map((id) => id.toLowerCase()),
+          ),
+      }),
+    },
+    'ignores the limit of due': {
+      rule: 'due returns the earliest rows whose time has come',
+      change: (store) => ({ due: (types, nowMs) => store.due(types, nowMs, Infinity) }),
+    },
+  }
+
+  test.each(Object.entries(mistakes))('%s', async (_, { rule, change }) => {
+    const store = memoryStore()
+    await expect(checkStore({ ...store, ...change(store) })).rejects.toThrow(`- ${rule}`)
+  })
+})
+
+test('a store refuses a connection string or a path in place of its database', () => {
+  expect(() => postgresStore('postgres://db' as never)).toThrow('must be a Pool of the package "pg"')
+  for (const path of ['', ':memory:', 7]) expect(() => sqliteStore(path as never)).toThrow('must be the path of a file')
+})

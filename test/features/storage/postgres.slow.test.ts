@@ -1,0 +1,278 @@
+import { randomBytes } from 'node:crypto'
+import { ConfigError } from 'grapevine-rx'
+import { NotSavedError, postgresStore, type SqlStore, type Store, type StoreWrite } from 'grapevine-rx/storage'
+import { checkStore } from 'grapevine-rx/testing'
+import pg from 'pg'
+import postgres from 'postgres'
+import { neverDue } from '../../../src/features/storage/store.js'
+import { blockWith } from '../../docs/support.js'
+import { reservePorts } from '../../support/ports.js'
+import { drivers, endPools, poolOfGuide } from '../../support/postgres-pools.js'
+import { PostgresServer, startPgBouncer } from '../../support/postgres-server.js'
+import type { RunningProcess } from '../../support/processes.js'
+
+jest.setTimeout(60_000)
+
+let ports: Record<'PostgreSQL' | 'PgBouncer' | 'closed', number>
+let server: PostgresServer
+let pgBouncer: RunningProcess
+let admin: pg.Client
+
+const urlOf = (target: keyof typeof ports, role = 'postgres'): string =>
+  `postgresql://${role}@127.0.0.1:${ports[target]}/postgres`
+
+const write = (id: string, expectedVersion = 0, state = '1'): StoreWrite => ({
+  id,
+  expectedVersion,
+  version: expectedVersion + 1,
+  state,
+  meta: '{}',
+  ...neverDue,
+})
+
+const dropTables = () => admin.query('DROP SCHEMA IF EXISTS grapevine CASCADE')
+
+const beforeEachInsert = (statement: string) =>
+  admin.query(`
+    CREATE FUNCTION grapevine.fault() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN ${statement}; RETURN NEW; END';
+    CREATE TRIGGER fault BEFORE INSERT ON grapevine.rows FOR EACH ROW EXECUTE FUNCTION grapevine.fault()`)
+
+type Plan = Record<'Shared Hit Blocks' | 'Shared Read Blocks' | 'WAL Bytes', number>
+
+/** Runs a call of the store, and returns what its statement has cost. */
+const planOf = async (call: (store: Store) => unknown): Promise<Plan> => {
+  const plans: Plan[] = []
+  const query = async (text: string, values?: unknown[]) => {
+    const explain = `EXPLAIN (ANALYZE, BUFFERS, WAL, FORMAT JSON) ${text}`
+    const { rows } = await admin.query<{ 'QUERY PLAN': [{ Plan: Plan }] }>(explain, values)
+    plans.push(rows[0]!['QUERY PLAN'][0].Plan)
+    return { rows: [] }
+  }
+  await call(postgresStore({ query }))
+  return plans[0]!
+}
+
+const pagesOf = (plan: Plan): number => plan['Shared Hit Blocks'] + plan['Shared Read Blocks']
+
+beforeAll(async () => {
+  const port = await reservePorts()
+  ports = { PostgreSQL: port, PgBouncer: port + 1, closed: port + 2 }
+  server = new PostgresServer({ port })
+  await server.start()
+  pgBouncer = await startPgBouncer(server, ports.PgBouncer)
+  admin = new pg.Client(server.connectionString)
+  await admin.connect()
+  // With this `extra_float_digits`, the server would round a version that is read as a float.
+  await admin.query(`
+    ALTER ROLE postgres SET extra_float_digits = 0;
+    CREATE ROLE app LOGIN;
+    CREATE ROLE isolated LOGIN SUPERUSER;
+    ALTER ROLE isolated SET default_transaction_isolation = serializable`)
+})
+
+afterEach(async () => {
+  await endPools()
+  await dropTables()
+})
+
+afterAll(async () => {
+  await admin.end()
+  await pgBouncer.end('SIGKILL')
+  await server.remove()
+})
+
+describe.each(drivers)('with the package %s', (driver) => {
+  const storeAt = (...address: Parameters<typeof urlOf>): SqlStore =>
+    postgresStore(poolOfGuide(driver, urlOf(...address)))
+
+  test.each(['PostgreSQL', 'PgBouncer'] as const)('the store keeps the rules of a store on %s', (target) =>
+    expect(checkStore(storeAt(target))).resolves.toBe(undefined),
+  )
+
+  describe('setUp', () => {
+    test.each([
+      ['PostgreSQL', 'postgres'],
+      ['PostgreSQL', 'isolated'],
+      ['PgBouncer', 'postgres'],
+    ] as const)('runs on several connections to %s at once, as the role %s', async (target, role) => {
+      const store = storeAt(target, role)
+      for (let round = 0; round < 3; round++) {
+        await dropTables()
+        await Promise.all(Array.from({ length: 6 }, () => store.setUp()))
+        expect(await store.save('any', [write('a')])).toEqual(['a'])
+      }
+    })
+
+    test('needs only the rights of the guide once an operator has run its SQL', async () => {
+      const store = storeAt('PostgreSQL', 'app')
+      await expect(store.setUp()).rejects.toMatchObject({
+        code: 'CONFIG',
+        message: expect.stringContaining('setUpSql') as string,
+      })
+      for (let i = 0; i < 2; i++) await admin.query(store.setUpSql)
+      for (const start of ['GRANT', 'ALTER ROLE']) await admin.query(blockWith('docs/guides/database.md', start))
+      await expect(checkStore(store)).resolves.toBe(undefined)
+    })
+
+    test('keeps each schema apart, and keeps its rows at a later call', async () => {
+      const store = storeAt('PostgreSQL')
+      const other = postgresStore(poolOfGuide(driver, urlOf('PostgreSQL')), { schema: `Staging-${driver}` })
+      await other.setUp()
+      await other.save('kept', [write('a')])
+      await Promise.all([store.setUp(), other.setUp()])
+      expect([await store.list('kept', '', 10), await other.list('kept', '', 10)]).toEqual([[], ['a']])
+    })
+  })
+
+  describe('and existing tables,', () => {
+    let store: SqlStore
+
+    beforeEach(async () => {
+      store = storeAt('PostgreSQL')
+      await store.setUp()
+      await store.save('any', [write('a'), write('b')])
+    })
+
+    test('setUp refuses a later version by name', async () => {
+      await admin.query('CREATE OR REPLACE VIEW grapevine.schema_version AS SELECT 2 AS version')
+      await expect(store.setUp()).rejects.toThrow(/the schema "grapevine" has version 2 .* only version 1/)
+    })
+
+    test('a manual UPDATE changes the version, so a save from a cache cannot undo it', async () => {
+      await admin.query(`UPDATE grapevine.rows SET state = '7'`)
+      expect(await store.save('any', [write('a', 1)])).toEqual([])
+      expect(await store.load('any', ['a'])).toMatchObject([{ state: '7' }])
+    })
+
+    test('a manual UPDATE cannot set a state to NULL, but may pass over a tombstone', async () => {
+      await store.save('any', [{ ...write('b', 1), state: null }])
+      await expect(admin.query('UPDATE grapevine.rows SET state = NULL')).rejects.toThrow("state of any 'a' to NULL")
+      await admin.query('UPDATE grapevine.rows SET state = to_json(state::text::int + 1)')
+      expect(await store.list('any', '', 10)).toEqual(['a'])
+    })
+
+    test.each(['TRUNCATE', 'DROP TABLE'])('the store is new after a %s of all tables', async (statement) => {
+      const { rows } = await admin.query<{ tablename: string }>(
+        `SELECT * FROM pg_tables WHERE schemaname = 'grapevine'`,
+      )
+      for (const { tablename } of rows) await admin.query(`${statement} grapevine.${tablename}`)
+      await store.setUp()
+      expect(await store.save('any', [write('a')])).toEqual(['a'])
+    })
+
+    test('no row is created while the table lacks its primary key', async () => {
+      await admin.query('ALTER TABLE grapevine.rows DROP CONSTRAINT rows_pkey')
+      await expect(store.save('any', [write('a')])).rejects.toMatchObject({ code: 'NOT_SAVED', isPermanent: true })
+    })
+
+    test.each([[['a']], [['a', 'b']]])(
+      'a save of %j does not write an unchanged state of 100 kB again',
+      async (ids) => {
+        const state = JSON.stringify(randomBytes(50_000).toString('hex'))
+        const writesAt = (version: number) => ids.map((id) => write(id, version, state))
+        await store.save('any', writesAt(1))
+        const plan = await planOf((one) => one.save('any', writesAt(2)))
+        expect(plan['WAL Bytes']).toBeLessThan(2500)
+        expect(await store.load('any', ['a'])).toMatchObject([{ version: 3, state }])
+      },
+    )
+
+    test('an open transaction blocks no other row, and an insert soon stops waiting for it', async () => {
+      await admin.query(`BEGIN; UPDATE grapevine.rows SET state = '7' WHERE id = 'a'`)
+      expect(await store.save('any', [write('a', 1), write('b', 1)])).toEqual(['b'])
+      expect(await store.save('any', [write('a', 1)])).toEqual([])
+      await expect(store.save('any', [write('a')])).rejects.toThrow(NotSavedError)
+      await admin.query('ROLLBACK')
+    })
+
+    test.each([
+      { error: 'check_violation', isPermanent: true },
+      { error: 'invalid_text_representation', isPermanent: true },
+      { error: 'program_limit_exceeded', isPermanent: true },
+      { error: 'raise_exception', isPermanent: true },
+      { error: 'disk_full', isPermanent: false },
+    ])(
+      'a save that meets $error says that it has written nothing, and whether a retry can help',
+      async ({ error, isPermanent }) => {
+        await beforeEachInsert(`RAISE ${error}`)
+        await expect(store.save('any', [write('a', 1), write('c')])).rejects.toMatchObject({
+          code: 'NOT_SAVED',
+          isPermanent,
+        })
+        expect(await store.load('any', ['a', 'c'])).toMatchObject([{ id: 'a', version: 1 }])
+      },
+    )
+
+    test('a save whose connection ends leaves its outcome open', async () => {
+      await beforeEachInsert('PERFORM pg_terminate_backend(pg_backend_pid()), pg_sleep(10)')
+      await expect(store.save('any', [write('c')])).rejects.not.toBeInstanceOf(NotSavedError)
+    })
+  })
+
+  test('a save that cannot connect says that it has written nothing', () =>
+    expect(storeAt('closed').save('any', [write('a')])).rejects.toThrow(NotSavedError))
+})
+
+test('a single connection is refused, because it may be in a transaction', async () => {
+  const sql = postgres(server.connectionString)
+  expect(() => postgresStore(admin)).toThrow(ConfigError)
+  expect(() => postgresStore(sql)).not.toThrow()
+  await expect(sql.begin((transaction) => postgresStore(transaction))).rejects.toThrow(ConfigError)
+  await sql.end()
+})
+
+test('postgres.js is refused with query_timeout, which would cancel the wait for a standby', () => {
+  expect(() => postgresStore(postgres(server.connectionString, { query_timeout: 5 }))).toThrow('"query_timeout"')
+})
+
+test('setUp refuses a database whose encoding cannot hold all strings', async () => {
+  const storeWith = async (encoding: string): Promise<SqlStore> => {
+    await admin.query(`CREATE DATABASE "${encoding}" TEMPLATE template0 ENCODING '${encoding}'`)
+    return postgresStore(poolOfGuide('pg', new URL(encoding, urlOf('PostgreSQL')).href))
+  }
+  const refused = (await storeWith('WIN1252')).setUp()
+  await expect(refused).rejects.toThrow(ConfigError)
+  await expect(refused).rejects.toThrow('the encoding "WIN1252"')
+  await expect(checkStore(await storeWith('SQL_ASCII'))).resolves.toBe(undefined)
+})
+
+test('an empty poll does not keep visiting the rows of timers that have fired', async () => {
+  await postgresStore(poolOfGuide('pg', server.connectionString)).setUp()
+  await admin.query(`
+    ALTER TABLE grapevine.rows SET (autovacuum_enabled = false);
+    INSERT INTO grapevine.rows (type, id, state, meta, due_ms)
+    SELECT i % 3, i, '{}', repeat('m', 300), CASE WHEN i % 199 = 0 THEN i END FROM generate_series(1, 60000) i;
+    ANALYZE grapevine.rows`)
+  await admin.query('UPDATE grapevine.rows SET due_ms = id::int WHERE id::int % 23 = 0')
+  await admin.query('UPDATE grapevine.rows SET due_ms = NULL WHERE due_ms IS NOT NULL')
+  const poll = () => planOf((store) => store.due(['0', '1', '2'], Date.now(), 500))
+  await poll()
+  expect(pagesOf(await poll())).toBeLessThan(100)
+})
+
+describe('the server reads only a few pages for each row of a call', () => {
+  const batchSize = 16
+  const writes = (length: number, expectedVersion: number): StoreWrite[] =>
+    Array.from({ length }, (_, i) => ({
+      ...write(`id-${i}`, expectedVersion, `"${'x'.repeat(200)}"`),
+      eventKind: 'mail',
+      eventDueMs: i,
+    }))
+
+  const pagesPerRow = async (call: (store: Store) => unknown): Promise<number> =>
+    pagesOf(await planOf(call)) / batchSize
+
+  test.each(['analyzed', 'new'])('if the type is %s', async (type) => {
+    const store = postgresStore(poolOfGuide('pg', server.connectionString))
+    await store.setUp()
+    await admin.query('ALTER TABLE grapevine.rows SET (autovacuum_enabled = false)')
+    await store.save('analyzed', writes(5000, 0))
+    await admin.query('ANALYZE grapevine.rows')
+    await store.save('new', writes(3000, 0))
+    const batch = writes(batchSize, 1)
+    const ids = batch.map(({ id }) => id)
+    expect(await pagesPerRow((one) => one.load(type, ids))).toBeLessThan(5)
+    expect(await pagesPerRow((one) => one.due([type], 10_000, batchSize))).toBeLessThan(2)
+    expect(await pagesPerRow((one) => one.save(type, batch))).toBeLessThan(25)
+  })
+})

@@ -1,0 +1,307 @@
+import { ConfigError, createGossip } from 'grapevine-rx'
+import { createEntities } from 'grapevine-rx/entities'
+import { storeSeeds } from 'grapevine-rx/storage'
+import { memoryStore } from 'grapevine-rx/testing'
+import { timer } from 'rxjs'
+import { seedsFormat, seedsType } from '../../../src/features/storage/seed-row.js'
+import { goldenExamples } from '../../compatibility/formats/golden.js'
+import { hostsOf, SeededCluster } from './seeded-cluster.js'
+import { type Fate, refusingEveryTenthCall } from './simulated-database.js'
+
+test.each<Fate | undefined>([undefined, 'reply lost', 'resent', 'not durable'])(
+  'concurrent starts form one cluster if the fate of the first save is %s',
+  async (fate) => {
+    const shop = new SeededCluster()
+    const fates = [fate]
+    shop.database.fateOf = ({ method, type }) => (method === 'save' && type === seedsType ? fates.pop() : undefined)
+    await shop.joinAll(['a', 'b', 'c'], 4000)
+    await shop.expectOneCluster()
+    expect(shop.founders).toHaveLength(1)
+  },
+)
+
+test('a node bootstraps at once on an empty store, after a crash at its own address, and after all have left', async () => {
+  const shop = new SeededCluster()
+  await shop.cluster.settle(shop.start('a').namespace('test').membersKnown$, 100)
+  shop.cluster.crash('a')
+  await shop.joinAll(['a'], 100)
+  await shop.form(['b', 'c'])
+  await shop.leaveAll(['a', 'b', 'c'])
+  await shop.joinAll(['d'], 100)
+  expect(shop.diagnostics.filter(({ kind }) => kind !== 'unencrypted')).toEqual([])
+})
+
+test('the last listed member leaves when a peer that stays has listed itself', async () => {
+  const shop = await new SeededCluster().form(['a'])
+  await shop.joinAll(['b'])
+  await shop.cluster.advanceByAsync(100)
+  expect(shop.listedHosts).toEqual(['a'])
+  await shop.leaveAll(['a'])
+  expect(shop.listedHosts).toEqual(['b'])
+})
+
+describe('after an orderly stop of all, the row is empty', () => {
+  test.each([0, 20, 200])('if the leaves are %i ms apart, and gossip takes 80 ms', async (gapMs) => {
+    const shop = await new SeededCluster(1, 80).form(['a', 'b'])
+    shop.on('a').delayLeave('state', timer(300, shop.cluster.scheduler), { isHandover: true })
+    shop.cluster.leave('a')
+    await shop.cluster.advanceByAsync(gapMs)
+    await shop.leaveAll(['a', 'b'])
+    expect(shop.listedHosts).toEqual([])
+  })
+
+  test('if the database refuses a call', async () => {
+    const shop = await new SeededCluster().form(['a'])
+    const fates: Fate[] = ['refused']
+    shop.database.fateOf = () => fates.pop()
+    await shop.leaveAll(['a'])
+    expect(shop.listedHosts).toEqual([])
+  })
+
+  test('if a node leaves before it has learned of its election', async () => {
+    const shop = new SeededCluster()
+    shop.database.fateOf = () => ({ requestMs: 1, replyMs: 100 })
+    shop.start('a')
+    await shop.until(() => shop.database.rowOf(seedsType, 'simulation') !== undefined)
+    await shop.leaveAll(['a'])
+    expect([shop.founders, shop.listedHosts]).toEqual([[], []])
+  })
+})
+
+describe('a node joins members whose ports are closed', () => {
+  test('after their next poll', async () => {
+    const shop = await new SeededCluster().form(['closed'])
+    shop.cluster.network.blockInbound('closed')
+    await shop.joinAll(['a'], 6000)
+    expect(shop.founders).toEqual(['closed'])
+  })
+
+  test.each(['drop', 'reject'] as const)('by a rule to %s, and gets their large values [slow]', async (how) => {
+    const shop = await new SeededCluster(1, 80).form(['closed'])
+    const keys = hostsOf('key', 20)
+    for (const key of keys) shop.on('closed').set(key, 'x'.repeat(8000))
+    shop.cluster.network.blockInbound('closed', how)
+    await shop.joinAll(['a'], 12_000)
+    expect(keys.filter((key) => shop.on('a').value('closed:7000', key) === undefined)).toEqual([])
+    expect(shop.founders).toEqual(['closed'])
+  })
+
+  test('over real sockets [slow]', async () => {
+    const options = { cluster: 'shop', seeds: storeSeeds(memoryStore()) }
+    const closed = createGossip({ ...options, advertise: '127.0.0.1:1' })
+    const joining = createGossip(options)
+    try {
+      for (const node of [closed, joining]) await Promise.all([node.start(), node.ready()])
+      expect([...joining.peers.keys()]).toEqual([closed.name])
+    } finally {
+      await Promise.all([closed.stop(), joining.stop()])
+    }
+  })
+
+  test('through an unlisted member, if its own port is closed, too [slow]', async () => {
+    const shop = await new SeededCluster().form(hostsOf('a', 6))
+    for (const host of [...shop.listedHosts, 'late']) shop.cluster.network.blockInbound(host)
+    await shop.joinAll(['late'], 35_000)
+    expect(shop.founders).toHaveLength(1)
+  })
+})
+
+test('the entry of a killed node expires although each process lives for 12 s, and every tenth call fails', async () => {
+  const shop = await new SeededCluster().form(['old'])
+  shop.crash('old')
+  shop.database.fateOf = refusingEveryTenthCall()
+  for (const host of ['first', 'second']) {
+    shop.start(host)
+    await shop.cluster.advanceByAsync(12_000)
+    shop.crash(host)
+  }
+  expect(shop.founders).toEqual(['old', 'second'])
+})
+
+test('40 waiting nodes keep the row at 32 entries, and make an entry expire no earlier than one does [slow]', async () => {
+  const shop = await new SeededCluster().form(['old'])
+  shop.crash('old')
+  for (const host of hostsOf('new', 40)) shop.start(host)
+  await shop.cluster.advanceByAsync(14_900)
+  expect([shop.founders, shop.listedHosts.length]).toEqual([['old'], 32])
+  expect(await shop.cluster.runUntilAsync(() => shop.founders.length === 2, 5000, 100)).toBeDefined()
+})
+
+describe('a node that is cut off from the members does not bootstrap', () => {
+  const setUp = async () => {
+    const shop = await new SeededCluster().form(['a'])
+    shop.start('blocked')
+    shop.cluster.network.partition(['blocked'])
+    await shop.cluster.advanceByAsync(100)
+    return shop
+  }
+
+  test('while a member renews its entry, and says why', async () => {
+    const shop = await setUp()
+    await shop.cluster.advanceByAsync(46_000)
+    expect([shop.founders, shop.messagesOf('not-joined')]).toEqual([['a'], [expect.stringContaining('firewalls')]])
+  })
+
+  test('if each call of the member waits 2 s for a connection', async () => {
+    const { cluster, database, founders } = await setUp()
+    database.fateOf = ({ host }) => (host === 'a' ? { requestMs: 2000, replyMs: 1 } : undefined)
+    await cluster.advanceByAsync(30_000)
+    expect(founders).toEqual(['a'])
+  })
+
+  test.each(['is down', 'takes no writes', 'is down while the node is paused'])(
+    'if the database %s, and the member reconnects last',
+    async (fault) => {
+      const { cluster, database, founders } = await setUp()
+      database.fateOf = ({ method }) => (fault === 'takes no writes' && method === 'load' ? undefined : 'refused')
+      if (fault.endsWith('paused')) cluster.pause('blocked')
+      await cluster.advanceByAsync(14_000)
+      database.fateOf = ({ host }) => (host === 'a' ? 'refused' : undefined)
+      if (fault.endsWith('paused')) cluster.resume('blocked')
+      await cluster.advanceByAsync(4000)
+      database.fateOf = () => undefined
+      await cluster.advanceByAsync(16_000)
+      expect(founders).toEqual(['a'])
+    },
+  )
+})
+
+test('after the loss of all machines, a new process serves its entities within 20 s', async () => {
+  const shop = await new SeededCluster().form(['old'])
+  shop.cluster.switchOff('machine-old')
+  const orders = createEntities(shop.start('new'), 'order', {
+    store: shop.database.storeFor('new', () => shop.cluster.time('new')),
+    initial: 0,
+    commands: { place: () => ({ state: 1, reply: 'placed' }) },
+  })
+  expect(
+    await shop.cluster.settle(
+      orders.ready().then(() => orders.dispatch('1', 'place')),
+      20_000,
+    ),
+  ).toBe('placed')
+})
+
+test('an observer finds the cluster, and never lists itself', async () => {
+  const shop = await new SeededCluster().form(['a'])
+  const observer = shop.start('tool', { observer: true })
+  await shop.cluster.advanceByAsync(3000)
+  expect([[...observer.peers.keys()], shop.listedHosts]).toEqual([['a:7000'], ['a']])
+})
+
+test('two machines that advertise the same address report it', async () => {
+  const shop = new SeededCluster()
+  for (const host of ['a', 'b']) shop.start(host, { advertise: '127.0.0.1' })
+  await shop.cluster.advanceByAsync(6000)
+  expect(shop.messagesOf('address-unreachable')).toContainEqual(expect.stringContaining('also lists 127.0.0.1:7000'))
+})
+
+test('a node of another cluster stops before it uses the store', async () => {
+  const shop = await new SeededCluster().form(['a'])
+  const staging = shop.start('b', { cluster: 'staging' })
+  await shop.cluster.advanceByAsync(100)
+  expect(staging.statusDetails).toMatchObject({ status: 'stopped', reason: expect.any(ConfigError) as Error })
+  expect(shop.database.rowOf(seedsType, 'staging')).toBeUndefined()
+})
+
+test('a constraint on the row stops a joining node with that cause, but no member', async () => {
+  const shop = await new SeededCluster().form(['a'])
+  shop.database.fateOf = ({ method }) => (method === 'save' ? 'violates a constraint' : undefined)
+  await shop.cluster.advanceByAsync(6000)
+  expect(shop.on('a').status).toBe('ready')
+  shop.cluster.crash('a')
+  const restarted = shop.start('a')
+  await shop.cluster.advanceByAsync(100)
+  expect(restarted.statusDetails).toMatchObject({
+    status: 'stopped',
+    reason: { message: expect.stringContaining('violates a constraint') as string },
+  })
+})
+
+test('a node reads the golden row, and writes entries of the same form', async () => {
+  const shop = new SeededCluster()
+  const golden = goldenExamples(seedsFormat)['a member and a waiting process'] as { entries: object[] }
+  shop.database.edit(seedsType, 'simulation', { state: JSON.stringify(golden) })
+  const meta = JSON.stringify(goldenExamples(seedsFormat)['meta of their ages'])
+  shop.database.edit(seedsType, 'ages:simulation', { meta })
+  await shop.joinAll(['c'])
+  const added = { address: 'c:7000', renewal: expect.any(Number) as number, processId: expect.any(Number) as number }
+  const { entries, ...header } = JSON.parse(shop.database.rowOf(seedsType, 'simulation')!.state!) as typeof golden
+  expect(header).toEqual({ format: 1 })
+  expect(entries).toEqual([golden.entries[1], added])
+})
+
+test.each(['{"format":2}', '{broken'])('the row %s is reported, and does not count as empty', async (state) => {
+  const shop = new SeededCluster()
+  shop.database.edit(seedsType, 'simulation', { state })
+  shop.start('a')
+  await shop.cluster.advanceByAsync(20_000)
+  expect([shop.founders, shop.messagesOf('unknown-format').length]).toEqual([[], 1])
+})
+
+test('a pool in place of a store, and a store in place of seeds, are refused with advice', () => {
+  expect(() => storeSeeds({ query: jest.fn() } as never)).toThrow('postgresStore(pool)')
+  expect(() => createGossip({ cluster: 'shop', seeds: memoryStore() as never })).toThrow('storeSeeds(store)')
+})
+
+describe.each([1, 2, 3])('eight nodes with the random seed %i [slow]', (seed) => {
+  const setUp = () => new SeededCluster(seed).form(hostsOf('a', 8))
+
+  test.each(['leave', 'crash', 'restart', 'lose their machines', 'leave during an outage'])(
+    'stay one cluster if all listed members %s while new nodes start',
+    async (fault) => {
+      const shop = await setUp()
+      const listed = shop.listedHosts
+      expect(listed).toHaveLength(5)
+      if (fault.endsWith('outage')) shop.database.fateOf = () => 'hangs'
+      if (fault.startsWith('leave')) await shop.leaveAll(listed)
+      else if (fault.endsWith('machines')) for (const host of listed) shop.cluster.switchOff(`machine-${host}`)
+      else for (const host of listed) shop.cluster.crash(host)
+      shop.database.fateOf = () => undefined
+      await shop.joinAll(fault === 'restart' ? listed : hostsOf('b', 3), 14_000)
+      await shop.expectOneCluster(30_000)
+      expect(shop.founders).toHaveLength(1)
+    },
+  )
+
+  test.each(['a', 'b'])(
+    'are replaced within 20 s after the loss of all machines, at the addresses %s',
+    async (prefix) => {
+      const shop = await setUp()
+      for (const host of shop.cluster.names) shop.cluster.switchOff(`machine-${host}`)
+      for (const host of hostsOf('a', 4)) shop.cluster.switchOn(`machine-${host}`)
+      await shop.joinAll(hostsOf(prefix, 4), 20_000)
+      await shop.expectOneCluster()
+      expect(shop.founders).toHaveLength(2)
+    },
+  )
+
+  test('merge with a cluster that has formed while they were cut off, and list five members again', async () => {
+    const shop = await setUp()
+    shop.cluster.network.partition(shop.cluster.names)
+    shop.database.fateOf = ({ host }) => (host.startsWith('a') ? 'refused' : undefined)
+    await shop.joinAll(hostsOf('b', 6), 20_000)
+    await shop.cluster.advanceByAsync(10_000)
+    shop.cluster.network.heal()
+    await shop.cluster.advanceByAsync(10_000)
+    expect(shop.cluster.gossip('b0').peers.size).toBe(5)
+    shop.database.fateOf = () => undefined
+    await shop.expectOneCluster(30_000)
+    await shop.cluster.advanceByAsync(6000)
+    expect(shop.listedHosts).toHaveLength(5)
+  })
+
+  test('keep their membership during an outage of the database, while a new node waits', async () => {
+    const shop = await setUp()
+    const events = jest.fn()
+    for (const host of shop.cluster.names) shop.cluster.gossip(host).membership$.subscribe(events)
+    shop.database.fateOf = () => 'hangs'
+    const late = shop.start('late')
+    await shop.cluster.advanceByAsync(60_000)
+    expect([events.mock.calls, late.status]).toEqual([[], 'joining'])
+    expect(shop.messagesOf('store-failed')).not.toEqual([])
+    shop.database.fateOf = () => undefined
+    await shop.expectOneCluster()
+    expect(shop.founders).toHaveLength(1)
+  })
+})

@@ -1,0 +1,60 @@
+// `sqliteStore` with the path of a file. A flag of Node hides `node:sqlite` from the tests that need a Node without it.
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join, resolve } from 'node:path'
+import { buildSync } from 'esbuild'
+import { execaSync } from 'execa'
+import { nodeWithSqlite } from '../../support/processes.js'
+
+const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-sqlite-'))
+const node = nodeWithSqlite()
+
+// SQLite removes its write-ahead log when the last connection closes.
+const contents = `
+  import { existsSync } from 'node:fs'
+  import { createGossip } from 'grapevine-rx'
+  import { createEntities } from 'grapevine-rx/entities'
+  import { sqliteStore, storeSeeds } from 'grapevine-rx/storage'
+
+  const file = process.argv[2]
+  const store = sqliteStore(file)
+  const commands = { add: (count) => ({ state: count + 1, reply: count + 1 }) }
+  const useUntil = async (end) => {
+    const gossip = createGossip({ cluster: 'sqlite', seeds: storeSeeds(store) })
+    const counters = createEntities(gossip, 'counter', { store, initial: 0, commands })
+    await gossip.start()
+    const count = await counters.dispatch('x', 'add')
+    const wasOpen = existsSync(file + '-wal')
+    await gossip[end]()
+    console.log(JSON.stringify({ count, wasOpen, isOpen: existsSync(file + '-wal') }))
+  }
+  useUntil('leave').then(() => useUntil('stop'))`
+
+const run = (file: string, ...flags: string[]) =>
+  execaSync(node, [...flags, 'program.cjs', file], { cwd: folder, reject: false })
+
+beforeAll(() => {
+  const stdin = { contents, resolveDir: resolve() }
+  buildSync({ stdin, tsconfig: 'tsconfig.json', bundle: true, platform: 'node', outfile: join(folder, 'program.cjs') })
+})
+
+afterAll(() => rmSync(folder, { recursive: true }))
+
+test('the store closes its file when the node has stopped, and opens it again for the next node', () => {
+  const expected = [1, 2].map((count) => JSON.stringify({ count, wasOpen: true, isOpen: false }))
+  expect(run('app.db')).toMatchObject({ stdout: expected.join('\n'), exitCode: 0 })
+})
+
+test('the store names a file that it cannot open', () => {
+  expect(run('missing/app.db').stderr).toMatch(/sqliteStore cannot open .*missing.*: unable to open/)
+})
+
+test('without node:sqlite, the store says what to install, and then loads the better-sqlite3 of the application', () => {
+  expect(run('app.db', '--no-experimental-sqlite').stderr).toContain('or run "npm install better-sqlite3@12"')
+
+  // The real package may compile for minutes.
+  mkdirSync(join(folder, 'node_modules'))
+  const driver = 'module.exports = function (path) { console.log(path); process.exit() }'
+  writeFileSync(join(folder, 'node_modules/better-sqlite3.js'), driver)
+  expect(run('app.db', '--no-experimental-sqlite').stdout).toMatch(/app\.db$/)
+})

@@ -1,0 +1,28 @@
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { execaSync } from 'execa'
+
+const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-sqlite-'))
+
+afterAll(() => rmSync(folder, { recursive: true }))
+
+// Node 20 has no node:sqlite.
+test('the store for SQLite passes its checks on Node 22', () => {
+  const program = ['--import=tsx', 'test/features/storage/sqlite-program.mjs', 'check', join(folder, 'entities.db')]
+  const { stdout: output } = execaSync('npx', ['--yes', '--package', 'node@22', 'node', '--no-warnings', ...program])
+  expect(output.split('\n')).toEqual([
+    'several processes create the table at once',
+    'the store keeps the rules of a store',
+    'a manual UPDATE changes the version',
+    'a manual UPDATE cannot destroy a state, but may pass over a tombstone',
+    'a plain INSERT gives a row that is due',
+    'a unique index refuses a row for good, by its name',
+    'a table without its primary key refuses a new row for good',
+    'emptied tables are a new store',
+    'a save with a rejected row says that it has written nothing',
+    'a save gives up while another process writes, and works afterwards',
+    'a save that waits for another process leaves the event loop free',
+    'setUp refuses a later version by name',
+  ])
+}, 120_000)

@@ -1,0 +1,162 @@
+import { ConfigError } from 'grapevine-rx'
+import { postgresStore, sqliteStore, type Store, type StoreRow } from 'grapevine-rx/storage'
+import { SimulatedCluster } from 'grapevine-rx/testing'
+import { firstValueFrom, interval, NEVER, type Observable, skip } from 'rxjs'
+import { identityFormat, identityType } from '../../../src/features/storage/identity.js'
+import { StoreClient } from '../../../src/features/storage/store-client.js'
+import { neverDue } from '../../../src/features/storage/store.js'
+import { goldenExamples } from '../../compatibility/formats/golden.js'
+import { SimulatedDatabase } from './simulated-database.js'
+
+const golden = goldenExamples(identityFormat)['a durable identity'] as { storeId: string }
+const write = { id: 'a', expectedVersion: 0, version: 1, state: '1', meta: '{}', ...neverDue }
+
+let cluster: SimulatedCluster
+let database: SimulatedDatabase
+let reports: string[]
+
+beforeEach(() => {
+  cluster = new SimulatedCluster()
+  database = new SimulatedDatabase(cluster.scheduler)
+  reports = []
+})
+
+/** The client of a new node that meets no other. */
+const clientOf = (clusterName: string, overrides: Partial<Store> = {}): StoreClient => {
+  const host = `host-${cluster.names.length}`
+  const gossip = cluster.start(host, { seeds: [], options: { cluster: clusterName } })
+  gossip.diagnostics$.subscribe(({ kind, message }) => kind.startsWith('store') && reports.push(`${kind}: ${message}`))
+  const store = { ...database.storeFor(host, () => cluster.time(host)), ...overrides }
+  return new StoreClient(gossip, store, { subject: 'the notes', timeoutMs: 100 })
+}
+
+const resultOf = <T>(source$: Observable<T>): Promise<T> => cluster.settle(firstValueFrom(source$))
+
+/** The id of the store, or the message of the refusal. */
+const verdictOf = async (client: StoreClient): Promise<string> => {
+  const verdict = await resultOf(client.identity$)
+  return verdict.kind === 'accepted' ? verdict.storeId : verdict.error.message
+}
+
+const storedIdentity = (): unknown => JSON.parse(database.rowOf(identityType, 'identity')?.state ?? 'null')
+
+describe('a new store', () => {
+  test('gets one id from nodes that start together', () => {
+    const clients = [1, 2, 3].map(() => clientOf('production'))
+    for (const { identity$ } of clients) identity$.subscribe()
+    cluster.advanceBy(50)
+    for (const { storeId } of clients) expect(storedIdentity()).toEqual({ ...golden, storeId })
+    expect(reports).toEqual([])
+  })
+
+  test('accepts no node while its id could still be lost in a failover', async () => {
+    database.fateOf = () => 'not durable'
+    const client = clientOf('production')
+    client.identity$.subscribe()
+    cluster.advanceBy(500)
+    database.failOver()
+    database.fateOf = () => undefined
+    const storeId = await verdictOf(client)
+    expect(storedIdentity()).toEqual({ ...golden, storeId })
+  })
+
+  test('is set up again after a failure, but not after a ConfigError', async () => {
+    const setUp = jest.fn().mockReturnValueOnce(NEVER).mockRejectedValue(new ConfigError('wrong version'))
+    const client = clientOf('production', { setUp })
+    expect([await verdictOf(client), await verdictOf(client)]).toEqual(['wrong version', 'wrong version'])
+    expect(reports).toEqual([
+      'store-failed: the notes: "setUp" of the store has failed: it has not answered within 100 ms',
+      'store-mismatch: wrong version',
+    ])
+  })
+
+  test('is not blamed by a process that is short of CPU, unless it hangs', async () => {
+    // Connecting and each query take a turn of the event loop, and here each turn takes longer than the timeout.
+    const tenRoundTrips$ = () => interval(1, cluster.time('host-0')).pipe(skip(9))
+    const client = clientOf('production', { setUp: tenRoundTrips$, list: () => NEVER })
+    cluster.core.costMs = 150
+    client.identity$.subscribe()
+    cluster.advanceBy(30_000)
+    expect([client.storeId, reports]).toEqual([expect.any(String), []])
+    expect(await resultOf(client.list$('note', '', 1))).toMatchObject({ kind: 'store-failed' })
+  })
+
+  const sqliteWith = (statement: object) => sqliteStore({ exec: () => undefined, prepare: () => statement as never })
+
+  test.each([
+    ['belongs to an ORM', postgresStore({ query: async () => [] } as never), '"query" returns [] instead of { rows }'],
+    ['only builds SQL', postgresStore({ unsafe: (sql: string) => ({ sql }) } as never), '"unsafe" returns no rows'],
+    ['prepares asynchronously', sqliteWith(Promise.resolve({})), 'needs a synchronous client'],
+    ['reads asynchronously', sqliteWith({ all: async () => [] }), 'needs a synchronous client'],
+    ['returns bigints', sqliteWith({ all: () => [{ one: 1n }] }), '"readBigInts"'],
+  ])('is refused if its client %s', async (_, store, cause) => {
+    expect(await verdictOf(clientOf('production', store))).toContain(cause)
+  })
+
+  test('is refused if its identity row violates a constraint', async () => {
+    database.fateOf = ({ method }) => (method === 'save' ? 'violates a constraint' : undefined)
+    expect(await verdictOf(clientOf('production'))).toContain('a row violates a constraint')
+  })
+})
+
+describe('the store of a cluster', () => {
+  const setIdentity = (identity: object | null): void =>
+    database.edit(identityType, 'identity', { state: identity && JSON.stringify(identity) })
+
+  beforeEach(() => setIdentity(golden))
+
+  test.each([{}, { shareWith: 'other' }, { adoptFrom: 'other' }])(
+    'refuses another cluster with the options %j',
+    async (options) => {
+      const client = clientOf('staging', options)
+      expect(await resultOf(client.save$('notes', [write]))).toMatchObject({ kind: 'store-failed', isInDoubt: false })
+      expect(await verdictOf(client)).toMatch(/belongs to the cluster "production".*"schema".*adoptFrom.*shareWith/)
+      expect([database.rowOf('notes', 'a'), storedIdentity()]).toEqual([undefined, golden])
+    },
+  )
+
+  test('accepts that cluster, and one that shares it, without a write', async () => {
+    database.fateOf = ({ method }) => (method === 'save' ? 'refused' : undefined)
+    expect(await verdictOf(clientOf('batch', { shareWith: 'production' }))).toBe(golden.storeId)
+    expect(await verdictOf(clientOf('production'))).toBe(golden.storeId)
+  })
+
+  test('is adopted once, with a new id', async () => {
+    const storeId = await verdictOf(clientOf('staging', { adoptFrom: 'production' }))
+    expect(storeId).not.toBe(golden.storeId)
+    expect(await verdictOf(clientOf('staging', { adoptFrom: 'production' }))).toBe(storeId)
+    expect(await verdictOf(clientOf('production'))).toContain('belongs to the cluster "staging"')
+  })
+
+  test('is refused if its identity has a later format', async () => {
+    setIdentity({ format: 2 })
+    expect(await verdictOf(clientOf('production'))).toMatch(/has version 2 .* only version 1/)
+  })
+
+  test.each([
+    ['lost its id', null],
+    ['a new id', { ...golden, storeId: 'other' }],
+  ])('is reported within a minute if it has %s', async (change, identity) => {
+    await verdictOf(clientOf('production'))
+    setIdentity(identity)
+    cluster.advanceBy(60_100)
+    expect(reports).toEqual([expect.stringContaining(`store-mismatch: the store has ${change}`)])
+  })
+
+  test.each([
+    ['each row must be an object, not null', null],
+    ['the column "version" must be a number, not 1n', { ...write, version: 1n }],
+    ['the column "state" must be a string or null, not {}', { ...write, state: {} }],
+  ])('is told that %s', async (problem, row) => {
+    const client = clientOf('production', { load: () => [row as unknown as StoreRow] })
+    expect(await resultOf(client.load$('notes', ['a']))).toMatchObject({
+      reason: `"load" of the store has failed: ${problem}`,
+    })
+  })
+})
+
+test.each([0, 2 ** 52])('1,000 writes that replace version %d all get different versions', (version) => {
+  const client = clientOf('production')
+  const versions = Array.from({ length: 1000 }, () => client.nextVersion(version))
+  expect(new Set([version, ...versions.filter(Number.isSafeInteger)]).size).toBe(1001)
+})

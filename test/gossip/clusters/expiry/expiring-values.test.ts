@@ -1,0 +1,199 @@
+import { simulationEpochMs } from '../../../../src/tools/testing/index.js'
+import { delta, row, set } from '../../core/support/make.js'
+import { RecordedCluster } from '../recorded-cluster.js'
+
+const day = 86_400_000
+
+describe('a value that expires', () => {
+  /** A node that gets the values of the peer p at the time 0. */
+  const reader = (clockOffsetMs = 0) => {
+    const cluster = new RecordedCluster()
+    const a = cluster.add('a', { clockOffsetMs })
+    const log: string[] = []
+    a.gossip.updates$.subscribe(({ kind, key }) => log.push(`${cluster.nowMs} ${kind} ${key}`))
+    return { cluster, a, log }
+  }
+
+  it('ends at its own deadline, on the exact millisecond', () => {
+    const { cluster, a, log } = reader()
+    a.tell(delta({ entries: [set(1, 'x', 1, 8), set(2, 'y', 2, 6), set(3, 'z', 3, 7)] }))
+    cluster.advanceBy(100)
+    expect(log.slice(3)).toEqual(['6 expired y', '7 expired z', '8 expired x'])
+    expect(a.updates.at(-1)).toMatchObject({ peer: 'p', previous: 1, version: 1 })
+  })
+
+  it('gets a new deadline from a new write, and none from a write without expiry', () => {
+    const { cluster, a, log } = reader()
+    a.tell(delta({ entries: [set(1, 'longer', 1, 50), set(2, 'lasting', 1, 50)] }))
+    cluster.advanceBy(40)
+    a.tell(delta({ fromVersion: 2, entries: [set(3, 'longer', 1, 50), set(4, 'lasting', 1)] }))
+    cluster.advanceBy(200)
+    expect(log.slice(4)).toEqual(['90 expired longer'])
+  })
+
+  it.each([day, -day])('keeps its deadline when the wall clock of the reader jumps by %i ms', (stepMs) => {
+    const { cluster, a, log } = reader()
+    a.tell(delta({ entries: [set(1, 'k', 1, 2000)] }))
+    cluster.time('a').step(stepMs)
+    cluster.advanceBy(3000)
+    expect(log).toEqual(['0 set k', '2000 expired k'])
+  })
+
+  it('ends although the timer for its deadline fires early', () => {
+    const { cluster, a } = reader()
+    jest.spyOn(cluster.time('a'), 'toSimulated').mockImplementation((ms) => Math.max(0.01, 0.95 * ms))
+    a.tell(delta({ entries: [set(1, 'k', 1, 50)] }))
+    expect(cluster.until(() => a.updates.length === 2, 52, 1)).toBeGreaterThanOrEqual(50)
+  })
+
+  it('shows its expiry on the wall clock of the reader', () => {
+    const { a } = reader(day)
+    a.tell(delta({ entries: [set(1, 'k', 1, 10_000)] }))
+    expect(a.updates[0]?.expiresAt).toBe(simulationEpochMs + day + 10_000)
+  })
+
+  it('is relayed with its remaining time, and afterwards as a tombstone with the same version', () => {
+    const cluster = new RecordedCluster()
+    const [a, b] = cluster.join('a', 'b')
+    for (const { gossip } of [a, b]) gossip.set('k', 1, { ttlMs: 100 })
+    a.tell(b.delta({ entries: [set(1, 'k', 1, 100)] }))
+    const sentAfter = (ms: number) => {
+      cluster.advanceBy(ms)
+      return a.replyTo([row({ name: 'teller' })]).deltas.flatMap(({ entries }) => entries)
+    }
+    expect(sentAfter(30)).toMatchObject(Array(2).fill({ kind: 'set', version: 1, remainingMs: 70 }))
+    expect(sentAfter(70)).toMatchObject(Array(2).fill({ kind: 'expired', version: 1, value: null }))
+  })
+
+  it('leaves its capacity to other values', () => {
+    const cluster = new RecordedCluster({ maxStateBytes: 10_000 })
+    const a = cluster.add('a')
+    a.tell(delta({ entries: [set(1, 'k', 'x'.repeat(8000), 50)] }))
+    cluster.advanceBy(50)
+    a.tell(delta({ name: 'q', entries: [set(1, 'k', 'x'.repeat(8000))] }))
+    expect([a.reported('limit-exceeded'), a.updatesOf('q')]).toEqual([[], ['set k@1']])
+  })
+})
+
+describe('an expiring value that is sent to a paused node', () => {
+  /** a sets a lease while b is paused. b then resumes, and reads what has waited in its sockets. */
+  const readAfterPause = (leaseMs: number) => {
+    const cluster = new RecordedCluster()
+    const [a, b] = cluster.join('a', 'b')
+    cluster.pause('b')
+    a.gossip.set('lease', 1, { ttlMs: leaseMs })
+    cluster.advanceBy(3500)
+    cluster.resume('b')
+    return { cluster, b }
+  }
+
+  it('is never emitted if it expired during the pause', () => {
+    const { cluster, b } = readAfterPause(3000)
+    cluster.advanceBy(10_000)
+    expect(b.updates).toEqual([])
+  })
+
+  it('arrives after the pause if it is still valid, and expires on time', () => {
+    const { cluster, b } = readAfterPause(8000)
+    cluster.advanceBy(1500)
+    expect(b.valuesOf('a')).toEqual({ lease: 1 })
+    cluster.advanceBy(3500)
+    expect(b.valuesOf('a')).toEqual({})
+  })
+
+  it('arrives even if the node runs for only 300 ms between pauses [slow]', () => {
+    const cluster = new RecordedCluster()
+    const [a, , c] = cluster.join('a', 'b', 'c')
+    a.gossip.set('lasting', 1)
+    a.gossip.set('lease', 2, { ttlMs: day })
+    for (let i = 0; i < 20; i++) {
+      cluster.pause('c')
+      cluster.advanceBy(1600)
+      cluster.resume('c')
+      cluster.advanceBy(300)
+    }
+    expect(c.valuesOf('a')).toEqual({ lasting: 1, lease: 2 })
+  })
+
+  it('does not block a goodbye or earlier writes in the same message', () => {
+    const cluster = new RecordedCluster()
+    const [a, b] = cluster.join('a', 'b')
+    cluster.pause('b')
+    a.gossip.set('lasting', 1)
+    a.gossip.set('lease', 2, { ttlMs: day })
+    cluster.leave('a')
+    cluster.advanceBy(2000)
+    cluster.resume('b')
+    cluster.advanceBy(10_000)
+    expect([b.eventsOf('a'), b.valuesOf('a')]).toEqual([['joined', 'left'], { lasting: 1 }])
+  })
+})
+
+// A deadline references its map, possibly for years.
+describe('a map with a pending expiry is cleared', () => {
+  const held = () => {
+    const cluster = new RecordedCluster({ failedGraceMs: 5000 })
+    const [a, b] = cluster.join('a', 'b')
+    a.gossip.set('lease', 2, { ttlMs: 365 * day })
+    cluster.advanceBy(100)
+    const map = b.state.peers.get('a')!.entries
+    expect(map.size).toBe(1)
+    return { cluster, a, b, map }
+  }
+
+  it.each([
+    ['restarts', 'restart'],
+    ['is forgotten', 'crash'],
+  ] as const)('when its owner %s', (_, fault) => {
+    const { cluster, map } = held()
+    cluster[fault]('a')
+    cluster.advanceBy(10_000)
+    expect(map.size).toBe(0)
+  })
+})
+
+describe('the expiry of a lease', () => {
+  it('follows a write that has waited in a stalled connection', () => {
+    const cluster = new RecordedCluster()
+    const [reader, writer] = cluster.join('reader', 'writer')
+    cluster.network.partition(['writer'])
+    writer.gossip.set('lease', 'job-1', { ttlMs: 5000 })
+    cluster.advanceBy(6000)
+    cluster.network.heal()
+    cluster.until(() => reader.updates.length > 0, 10_000)
+    cluster.advanceBy(2000)
+    expect(reader.updatesOf('writer')).toEqual(['set lease@1', 'expired lease@2'])
+  })
+
+  it('takes a new version if the lease was written just before a peer failed', () => {
+    const cluster = new RecordedCluster()
+    const [, writer] = cluster.join('reader', 'writer')
+    cluster.network.partition(['writer'])
+    while (writer.statuses['reader'] === 'alive') {
+      writer.gossip.set('lease', 'job-1', { ttlMs: 1000 })
+      cluster.advanceBy(10)
+    }
+    const { maxVersion } = writer.state.own
+    cluster.advanceBy(1000)
+    expect(writer.state.own.maxVersion).toBe(maxVersion + 1)
+  })
+
+  it('takes a new version if a peer does not answer, but has not failed', () => {
+    const cluster = new RecordedCluster()
+    const [, writer] = cluster.join('reader', 'writer')
+    cluster.pause('reader')
+    writer.gossip.set('lease', 'job-1', { ttlMs: 3000 })
+    cluster.advanceBy(3000)
+    expect([writer.statuses, writer.state.own.maxVersion]).toEqual([{ reader: 'alive' }, 2])
+  })
+
+  it('takes no version while all live peers answer', () => {
+    const cluster = new RecordedCluster()
+    const [, writer] = cluster.join('reader', 'writer', 'crashed')
+    cluster.crash('crashed')
+    cluster.advanceBy(5000)
+    writer.gossip.set('lease', 'job-1', { ttlMs: 5000 })
+    cluster.advanceBy(6000)
+    expect(writer.state.own.maxVersion).toBe(1)
+  })
+})

@@ -1,0 +1,50 @@
+import type { Diagnostic } from '../../../../src/gossip/node/contract/diagnostic.js'
+import { SimulatedCluster } from '../../../../src/tools/testing/index.js'
+
+/** Starts a cluster, and then a node that advertises an address. Returns what is reported and which peers fail in two minutes. */
+const run = (peers: number, advertise: string, isSilent = false) => {
+  const cluster = new SimulatedCluster({ seed: 5 })
+  const names = Array.from({ length: peers }, (_, i) => `n${i}`)
+  cluster.startMany(names)
+  if (isSilent) cluster.network.partition(['nowhere'])
+  const failed: string[] = []
+  const reports: (Diagnostic & { readonly atMs: number })[] = []
+  const beginMs = cluster.scheduler.now()
+  const node = cluster.start('behind', { seeds: names.slice(0, 2), options: { name: 'behind', advertise } })
+  for (const gossip of [node, ...names.map((name) => cluster.gossip(name))]) {
+    gossip.failures$.subscribe(({ peer }) => failed.push(peer))
+    gossip.diagnostics$.subscribe((diagnostic) =>
+      reports.push({ ...diagnostic, atMs: cluster.scheduler.now() - beginMs }),
+    )
+  }
+  cluster.advanceBy(120_000)
+  return { failed, reports }
+}
+
+describe.each([1, 2, 5, 30])('a node with %d peers that cannot reach its advertised address', (peers) => {
+  it.each([
+    ['refuses connections', false],
+    ['is silent', true],
+  ])('reports this within 10 s, and no peer declares it failed, if the address %s', (_, isSilent) => {
+    const { failed, reports } = run(peers, 'nowhere:7000', isSilent)
+    expect(failed).toEqual([])
+    expect(reports[0]).toMatchObject({ kind: 'address-unreachable', severity: 'warning', address: 'nowhere:7000' })
+    expect(reports[0]?.message).toMatch(/ nowhere:7000, .*\(tried by n\d.*set the option "advertise"/)
+    expect(reports[0]?.atMs).toBeLessThanOrEqual(10_000)
+    expect(reports.every(({ kind }) => kind === 'address-unreachable')).toBe(true)
+  })
+})
+
+test('a node that its peers reach reports nothing', () => {
+  expect(run(5, 'behind:7000')).toEqual({ failed: [], reports: [] })
+})
+
+test('two nodes that advertise the same address are told so at once', () => {
+  const { failed, reports } = run(3, 'n0:7000')
+  const conflict = 'advertises the same address as this node, n0:7000: set the option "advertise"'
+  expect(failed).toEqual([])
+  expect(reports[0]).toMatchObject({ kind: 'address-unreachable' })
+  expect(reports[0]?.message).toContain(`behind ${conflict}`) // reported by n0
+  expect(reports[1]?.message).toContain(`n0:7000 ${conflict}`) // reported by the new node
+  expect(reports[1]?.atMs).toBeLessThan(1000)
+})

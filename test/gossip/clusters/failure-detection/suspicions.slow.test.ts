@@ -1,0 +1,143 @@
+import { SimulatedCluster, type SimulatedClusterOptions } from '../../../../src/tools/testing/index.js'
+import { MembershipLog } from '../../../support/membership-log.js'
+
+/** Small digests and few probers make dozens of nodes behave like thousands. */
+const small = { maxDigestBytes: 1024, probers: 10 }
+
+const hosts = (count: number): string[] => Array.from({ length: count }, (_, i) => `n${i}`)
+
+/** A settled cluster. Records its events and suspicions from now on. */
+const settled = (count: number, { settings = {}, seed = 3 }: SimulatedClusterOptions = {}, settleMs = 20_000) => {
+  const log = new MembershipLog()
+  const cluster = new SimulatedCluster({ seed, link: { latencyMs: 2, jitterMs: 2 }, settings, watch: log.watch })
+  cluster.startMany(hosts(count))
+  cluster.runUntilSettled()
+  cluster.advanceBy(settleMs)
+  log.seen.length = 0
+  const told = { suspicions: 0 }
+  cluster.network.tap((message) => {
+    if (message.type === 'rumor' && message.suspicions !== undefined) told.suspicions += 1
+  })
+  return { cluster, log, told }
+}
+
+const statusOf = (cluster: SimulatedCluster, observer: string, peer: string) =>
+  cluster.gossip(observer).peers.get(`${peer}:7000`)?.status
+
+describe('a crash', () => {
+  it('is detected by all 120 nodes within ten seconds, although digests list only a few', () => {
+    const { cluster, log } = settled(120, { settings: small })
+    cluster.crash('n7')
+    const isSeen = () => cluster.names.every((name) => statusOf(cluster, name, 'n7') === 'failed')
+    expect(cluster.runUntil(isSeen, 10_000)).toBeDefined()
+    cluster.advanceBy(10_000)
+    expect(new Set(log.of('failed'))).toEqual(new Set(['n7:7000']))
+    expect(log.of('recovered')).toEqual([])
+  })
+
+  it('among 200 idle nodes cannot be refuted by any heartbeat that is still on its way', () => {
+    const { cluster } = settled(200, {}, 30_000)
+    const { heartbeat } = cluster.node('n7').own
+    const suspected = new Set<number>()
+    cluster.network.tap((message) => {
+      if (message.type === 'rumor') for (const report of message.suspicions ?? []) suspected.add(report.heartbeat)
+    })
+    cluster.crash('n7')
+    const isSeen = () => cluster.names.every((name) => statusOf(cluster, name, 'n7') === 'failed')
+    expect(cluster.runUntil(isSeen, 1500)).toBeDefined()
+    expect(Math.min(...suspected)).toBeGreaterThanOrEqual(heartbeat)
+  })
+
+  it('has evidence that names the nodes whose probes failed', () => {
+    const { cluster, log } = settled(50, { settings: small })
+    cluster.crash('n7')
+    cluster.advanceBy(15_000)
+    const failures = log.seen.flatMap(({ event }) => (event.kind === 'failed' ? [event] : []))
+    expect(failures).toHaveLength(49)
+    for (const { evidence } of failures) expect(evidence.reporters).toBeGreaterThan(0)
+  })
+})
+
+describe('a peer that is paused for four seconds among a hundred', () => {
+  it('is never declared failed, and all suspicions of it end', () => {
+    const { cluster, log, told } = settled(100, { settings: small })
+    for (const name of ['n3', 'n40', 'n77']) {
+      cluster.pause(name)
+      cluster.advanceBy(4000)
+      cluster.resume(name)
+      cluster.advanceBy(11_000)
+    }
+    expect(told.suspicions).toBeGreaterThan(0)
+    expect(log.seen).toEqual([])
+    const suspected = cluster.names.flatMap((name) => [...cluster.node(name).peers.live].map((peer) => peer.suspicion))
+    expect(suspected.filter((suspicion) => suspicion !== undefined)).toEqual([])
+  })
+})
+
+describe('a partition', () => {
+  it.each([
+    ['in halves of 120', 120, 60, 25, 3, {}, 15],
+    ['of a tenth of 200', 200, 20, 40, 2, {}, 15],
+    ['in halves of 120 whose digests are limited to 1 KiB', 120, 60, 25, 3, { maxDigestBytes: 1024 }, 60],
+  ])('heals in time and causes no further failure: %s', (_, count, few, splitS, seed, settings, withinS) => {
+    const { cluster, log } = settled(count, { seed, settings })
+    cluster.network.partition(cluster.names.slice(0, few), cluster.names.slice(few))
+    cluster.advanceBy(splitS * 1000)
+    expect(log.of('failed').length).toBeGreaterThan(few * (count - few))
+    log.seen.length = 0
+    cluster.network.heal()
+    const isWhole = () => cluster.names.every((name) => cluster.node(name).peers.live.size === count - 1)
+    expect(cluster.runUntil(isWhole, withinS * 1000)).toBeDefined()
+    cluster.advanceBy(8000)
+    expect(log.of('failed')).toEqual([])
+  })
+})
+
+describe('two nodes that cannot reach each other', () => {
+  it('raise no suspicion: other nodes reach both', () => {
+    const { cluster, log, told } = settled(60, { settings: small })
+    cluster.network.cut('n3', 'n5')
+    cluster.advanceBy(120_000)
+    expect(log.seen).toEqual([])
+    expect(told.suspicions).toBe(0)
+  })
+})
+
+describe('two nodes with slow heartbeats that cannot reach each other', () => {
+  it.each([1, 2])('raise no suspicion, because indirect probes succeed (%d)', (seed) => {
+    const { cluster, told } = settled(30, { seed, settings: { ...small, heartbeatIntervalMs: 10_000 } }, 70_000)
+    cluster.network.cut('n3', 'n5')
+    cluster.advanceBy(320_000)
+    expect(told.suspicions).toBe(0)
+  })
+})
+
+describe('a partition of eight seconds', () => {
+  it('leaves no peer failed a few seconds after it heals', () => {
+    const { cluster, log } = settled(60, { settings: small })
+    cluster.network.partition(hosts(20))
+    cluster.advanceBy(8000)
+    cluster.network.heal()
+    const isWhole = () => cluster.names.every((name) => cluster.node(name).peers.live.size === 59)
+    expect(log.of('failed').length).toBeGreaterThan(0)
+    expect(cluster.runUntil(isWhole, 20_000)).toBeDefined()
+    log.seen.length = 0
+    cluster.advanceBy(30_000)
+    expect(log.seen).toEqual([])
+  })
+})
+
+describe('a restart', () => {
+  it('within half a second causes `restarted` events and no failure', () => {
+    const { cluster, log } = settled(60, { settings: small })
+    for (const name of ['n4', 'n30']) {
+      cluster.crash(name)
+      cluster.advanceBy(500)
+      cluster.restart(name)
+      cluster.advanceBy(8000)
+    }
+    expect(log.of('failed')).toEqual([])
+    expect(log.of('restarted')).toHaveLength(2 * 59)
+    expect(log.seen.filter(({ event }) => event.kind === 'restarted' || event.kind === 'joined')).toEqual(log.seen)
+  })
+})

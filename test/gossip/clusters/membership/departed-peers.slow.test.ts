@@ -1,0 +1,161 @@
+import type { Gossip, MembershipEvent } from '../../../../src/gossip/index.js'
+import { messageBytes } from '../../../../src/gossip/network/wire/codec.js'
+import { differences, SimulatedCluster } from '../../../../src/tools/testing/index.js'
+
+const names = (prefix: string, count: number): string[] => Array.from({ length: count }, (_, i) => `${prefix}${i}`)
+
+const started = (count: number, seed = 1, settings = {}): SimulatedCluster => {
+  const cluster: SimulatedCluster = new SimulatedCluster({ seed, settings })
+  cluster.startMany(names('old', count))
+  cluster.advanceBy(20_000)
+  return cluster
+}
+
+const eventsOf = (gossip: Gossip): MembershipEvent[] => {
+  const events: MembershipEvent[] = []
+  gossip.membership$.subscribe((event) => events.push(event))
+  return events
+}
+
+const kindsAbout = (name: string, events: readonly MembershipEvent[]): string[] =>
+  events.filter(({ peer }) => peer === `${name}:7000`).map(({ kind }) => kind)
+
+/** The bytes of three idle minutes, those for dead addresses included. */
+const idleBytes = (cluster: SimulatedCluster): number => {
+  let bytes = 0
+  cluster.advanceBy(20_000)
+  cluster.network.tap((message) => {
+    bytes += messageBytes(message)
+  })
+  cluster.advanceBy(180_000)
+  return bytes
+}
+
+describe('a cluster that has replaced 30 pods', () => {
+  it.each([
+    [3, 'leave'],
+    [3, 'crash'],
+    [12, 'leave'],
+    [12, 'crash'],
+  ] as const)('has at most 1.2 times the idle traffic of a new one: %d nodes, and pods that %s', (count, end) => {
+    const cluster = started(count)
+    const bytesBefore = idleBytes(cluster)
+    for (const name of names('pod', 30)) {
+      cluster.start(name)
+      cluster.advanceBy(2000)
+      cluster[end](cluster.names.at(-2)!)
+      cluster.advanceBy(18_000)
+    }
+    expect(idleBytes(cluster) / bytesBefore).toBeLessThan(1.2)
+  })
+})
+
+test('a small cluster stays at rest while it collects the tombstones of a deploy', () => {
+  const cluster = started(3)
+  const bytesBefore = idleBytes(cluster)
+  for (const key of names('key', 30)) {
+    cluster.gossip('old0').set(key, true)
+    cluster.gossip('old0').delete(key)
+    cluster.advanceBy(20_000)
+  }
+  expect(idleBytes(cluster) / bytesBefore).toBeLessThan(1.2)
+})
+
+test('a peer that left is forgotten with its values after a minute, and a failed one is kept', () => {
+  const cluster = started(4)
+  for (const name of ['old2', 'old3']) cluster.gossip(name).set('key', name)
+  cluster.advanceBy(1000)
+  cluster.leave('old2')
+  cluster.crash('old3')
+  const values = () => ['old2', 'old3'].map((name) => cluster.gossip('old0').value(`${name}:7000`, 'key'))
+  cluster.advanceBy(55_000)
+  expect(values()).toEqual(['old2', 'old3'])
+  cluster.advanceBy(10_000)
+  expect(values()).toEqual([undefined, 'old3'])
+})
+
+/** Digests of 1 kB are partial at 40 nodes, as the default ones are at a few hundred. */
+const sizes = [
+  { count: 5, settings: {} },
+  { count: 12, settings: {} },
+  { count: 40, settings: { maxDigestBytes: 1024 } },
+]
+
+describe.each(sizes)('among $count nodes, a node that has missed a deploy', ({ count, settings }) => {
+  /** `old1` is away while `old2` and `old3` leave. Two nodes start just before it returns, so they never hear of these. */
+  const afterDeploy = (seed: number, awayMs: number, fault: 'pause' | 'partition') => {
+    const cluster = started(count, seed, settings)
+    const events = eventsOf(cluster.gossip('old1'))
+    if (fault === 'pause') cluster.pause('old1')
+    else cluster.network.partition(['old1'], [...cluster.names.filter((name) => name !== 'old1'), 'new0', 'new1'])
+    cluster.advanceBy(10_000)
+    for (const name of ['old2', 'old3']) cluster.leave(name)
+    cluster.advanceBy(awayMs)
+    const eventsOfNew = cluster.startMany(['new0', 'new1']).map(eventsOf)
+    cluster.advanceBy(3000)
+    if (fault === 'pause') cluster.resume('old1')
+    else cluster.network.heal()
+    cluster.advanceBy(65_000)
+    return { cluster, events, eventsOfNew: eventsOfNew.flat() }
+  }
+
+  it.each([40_000, 80_000])('in a pause of %d ms sees the old peers leave, and brings none back', (awayMs) => {
+    for (let seed = 1; seed <= 40 / count; seed++) {
+      const { cluster, events, eventsOfNew } = afterDeploy(seed, awayMs, 'pause')
+      for (const name of ['old2', 'old3']) {
+        expect(kindsAbout(name, events)).toEqual(['left', 'forgotten'])
+        expect(kindsAbout(name, eventsOfNew)).toEqual([])
+      }
+      expect(differences(cluster)).toEqual([])
+    }
+  })
+
+  it('in a partition learns afterwards that the old peers have left', () => {
+    for (let seed = 1; seed <= 40 / count; seed++) {
+      const { cluster, events, eventsOfNew } = afterDeploy(seed, 80_000, 'partition')
+      for (const name of ['old2', 'old3']) {
+        expect(kindsAbout(name, events)).toEqual(['failed', 'left', 'forgotten'])
+        expect(kindsAbout(name, eventsOfNew)).toEqual([])
+      }
+      expect(differences(cluster)).toEqual([])
+    }
+  })
+})
+
+// A process that is only paused finds the goodbyes in its sockets. A suspended machine receives nothing.
+test('a suspended node with partial digests reports no failure of the 15 peers that have left meanwhile', () => {
+  const cluster = started(40, 1, { maxDigestBytes: 1024 })
+  const events = eventsOf(cluster.gossip('old1'))
+  cluster.pause('old1')
+  cluster.network.partition(['old1'])
+  cluster.advanceBy(10_000)
+  for (const name of cluster.names.slice(-15)) cluster.leave(name)
+  cluster.advanceBy(35_000)
+  cluster.network.heal()
+  cluster.resume('old1')
+  cluster.advanceBy(15_000)
+  expect(events.map(({ kind }) => kind)).toEqual(Array(15).fill('left'))
+})
+
+// In the second half of its grace time a peer is stored, but not gossiped. Its next generation must still spread.
+test.each([
+  [2, 'leave', 10_000],
+  [2, 'leave', 40_000],
+  [8, 'leave', 40_000],
+  [8, 'crash', 20_000],
+  [8, 'crash', 40_000],
+] as const)(
+  'a node that restarts before it is forgotten is accepted within 5 s: %d nodes, %s %d ms ago',
+  (count, end, goneMs) => {
+    const cluster = started(count - 1, 1, { failedGraceMs: 60_000 })
+    const options = { name: 'gone' }
+    cluster.start('gone', { options })
+    cluster.advanceBy(5000)
+    cluster[end]('gone')
+    cluster.advanceBy(goneMs)
+    expect(cluster.gossip('old0').peers.get('gone')?.status).toBe(end === 'leave' ? 'left' : 'failed')
+    cluster.start(end === 'leave' ? 'gone' : 'elsewhere', { options }).set('role', 'worker')
+    cluster.advanceBy(5000)
+    expect(differences(cluster)).toEqual([])
+  },
+)

@@ -1,0 +1,128 @@
+import { merge } from 'rxjs'
+import type { FlatOptions } from '../../../../src/gossip/node/options/config.js'
+import { delta, set } from '../../core/support/make.js'
+import { deltasIn, RecordedCluster } from '../recorded-cluster.js'
+import { hosts } from '../support.js'
+
+/** b writes this many values of 100 characters and leaves at once. Returns what a has seen. */
+const afterLastWrites = (count: number, settings: FlatOptions) => {
+  const cluster = new RecordedCluster(settings)
+  const [a, b] = cluster.join('a', 'b')
+  const kinds: string[] = []
+  merge(a.gossip.updates$, a.gossip.membership$).subscribe(({ kind }) => kinds.push(kind))
+  for (const key of hosts(count, 'k')) b.gossip.set(key, 'x'.repeat(100))
+  cluster.leave('b')
+  cluster.advanceBy(5000)
+  return { kinds, keys: Object.keys(a.valuesOf('b')!) }
+}
+
+const smallMessages = { maxMessageBytes: 2048, maxEntryBytes: 512 }
+
+describe('the last writes of a node that leaves', () => {
+  it.each([
+    ['in one message', 1, {}],
+    ['even if rumors are off', 1, { rumorFanout: 0 }],
+    ['in several messages', 50, smallMessages],
+  ])('arrive before it is reported as left, %s', (_, count, settings) => {
+    expect(afterLastWrites(count, settings).kinds).toEqual([...Array<string>(count).fill('set'), 'left'])
+  })
+
+  it('arrive from the oldest on if there are too many, and the departure arrives, too [slow]', () => {
+    const { kinds, keys } = afterLastWrites(2000, smallMessages)
+    expect(kinds.at(-1)).toBe('left')
+    expect(keys.length).toBeGreaterThan(50)
+    expect(keys).toEqual(hosts(keys.length, 'k'))
+  })
+
+  it('arrive if they were still waiting for a push', () => {
+    const cluster = new RecordedCluster()
+    const [a, b] = cluster.join('a', 'b')
+    b.gossip.set('x', 0)
+    cluster.advanceBy(5)
+    b.gossip.set('k', 1)
+    expect(a.valuesOf('b')).toEqual({ x: 0 })
+    cluster.leave('b')
+    cluster.advanceBy(100)
+    expect(a.valuesOf('b')).toMatchObject({ x: 0, k: 1 })
+  })
+
+  it('arrive even if its whole map does not fit into one message', () => {
+    const cluster = new RecordedCluster({ maxMessageBytes: 8192, maxEntryBytes: 512, rumorFanout: 0 })
+    const [a, b] = cluster.join('a', 'b')
+    for (const key of hosts(500, 'k')) b.gossip.set(key, `value ${key}`)
+    cluster.until(() => a.updates.length === 500, 10_000)
+    for (const key of hosts(10, 'k')) b.gossip.set(key, 'last')
+    cluster.leave('b')
+    cluster.advanceBy(100)
+    expect(a.updates).toHaveLength(510)
+  })
+})
+
+describe('a goodbye', () => {
+  it('goes to `goodbyeFanout` peers, and to the last one that has started an exchange', () => {
+    const cluster = new RecordedCluster({ goodbyeFanout: 2 })
+    cluster.join(...hosts(6))
+    const sent = cluster.recordMessages()
+    cluster.leave('n5')
+    cluster.advanceBy(100)
+    const told = sent.filter((each) => each.from === 'n5' && deltasIn([each]).some(({ status }) => status === 'left'))
+    expect([2, 3]).toContain(told.length)
+    expect(new Set(told.map(({ to }) => to)).size).toBe(told.length)
+  })
+
+  it.each([
+    { maxMessageBytes: 1400, maxEntryBytes: 300, joins: 4 },
+    { maxMessageBytes: 65_536, joins: 100 },
+  ])('arrives despite $joins pending joins, in messages of $maxMessageBytes bytes', ({ joins, ...limits }) => {
+    const cluster = new RecordedCluster({ ...limits, goodbyeFanout: 400 })
+    const [a, b] = cluster.join('a', 'b')
+    a.tell(...hosts(joins).map((name) => delta({ name })))
+    cluster.leave('a')
+    cluster.advanceBy(10)
+    expect(b.statuses.a).toBe('left')
+  })
+
+  it('includes the departure of a peer whose goodbye has just arrived', () => {
+    const cluster = new RecordedCluster()
+    const [a, b, c] = cluster.join('a', 'b', 'c')
+    cluster.network.partition(['b'])
+    cluster.leave('b')
+    a.tell(b.delta({ status: 'left' }))
+    cluster.leave('a')
+    cluster.advanceBy(100)
+    expect(c.statuses).toEqual({ a: 'left', b: 'left' })
+  })
+})
+
+describe('a peer whose goodbye overtakes its join', () => {
+  it.each([
+    ['joins, writes and leaves if it left after this node started', 4000, ['joined', 'set', 'left']],
+    ['stays hidden if it left before this node started', 6000, []],
+  ])('%s', (_, ageMs, expected) => {
+    const [a] = new RecordedCluster().join('a')
+    const kinds: string[] = []
+    merge(a.gossip.updates$, a.gossip.membership$).subscribe(({ kind }) => kinds.push(kind))
+    a.tell(delta({ status: 'left', ageMs, entries: [set(1, 'reload')] }))
+    expect(kinds).toEqual(expected)
+  })
+
+  it('takes no capacity from a failed peer if it stays hidden', () => {
+    const a = new RecordedCluster({ ...smallMessages, maxStateBytes: 2048 }).add('a')
+    const entries = [1, 2, 3].map((version) => set(version, `k${version}`, 'x'.repeat(400)))
+    a.tell(delta({ name: 'f', status: 'failed', entries }), delta({ name: 'l', status: 'left', ageMs: 10, entries }))
+    expect(a.statuses).toEqual({ f: 'failed', l: 'left' })
+  })
+
+  it('reaches all nodes with the value that it has set in between [slow]', async () => {
+    const cluster = new RecordedCluster({}, { link: { latencyMs: 1, jitterMs: 1 } })
+    const nodes = cluster.join(...hosts(10))
+    for (const name of hosts(3, 'script')) {
+      const { gossip } = cluster.add(name)
+      await cluster.settle(gossip.ready())
+      gossip.set('reload', true)
+      await cluster.settle(gossip.leave())
+      cluster.advanceBy(5000)
+      expect(nodes.map((node) => node.updatesOf(name))).toEqual(nodes.map(() => ['set reload@1']))
+    }
+  })
+})

@@ -1,0 +1,229 @@
+import type { FlatOptions } from '../../../../src/gossip/node/options/config.js'
+import { simulationEpochMs } from '../../../../src/tools/testing/index.js'
+import { row } from '../../core/support/make.js'
+import { RecordedCluster, type RecordedNode } from '../recorded-cluster.js'
+
+const hour = 3_600_000
+
+/** Three nodes that know each other; c holds a key. */
+const three = (settings: FlatOptions = {}) => {
+  const cluster = new RecordedCluster(settings)
+  const [a, b, c] = cluster.join('a', 'b', 'c')
+  c.gossip.set('k', 'former')
+  cluster.advanceBy(1000)
+  return { cluster, a, b, c }
+}
+
+test('a node keeps its generation when it receives its own state back, however late [slow]', () => {
+  const cluster = new RecordedCluster()
+  const sent = cluster.recordMessages()
+  const nodes = cluster.join('a', 'b', 'c')
+  for (const { gossip } of nodes) gossip.set('k', 1)
+  cluster.advanceBy(5000)
+  const senders = nodes.map(({ sender }) => sender)
+  for (const { to, message } of [...sent]) nodes.find(({ host }) => host === to)?.receive(message)
+  cluster.advanceBy(20_000)
+  expect(nodes.map(({ sender }) => sender)).toEqual(senders)
+  expect(nodes.flatMap(({ diagnostics }) => diagnostics)).toEqual([])
+})
+
+test('a node sends a valid reply although the second of two rows about it makes it change its generation', () => {
+  const { cluster, a, c } = three()
+  for (let i = 0; i < 8; i++) c.gossip.set('k', i)
+  const { own } = c.state
+  const { generation, maxVersion } = own
+  const { deltas } = c.replyTo(
+    [maxVersion - 1, maxVersion + 1].map((claimed) => row({ name: 'c', generation, maxVersion: claimed })),
+  )
+  expect(own.generation).toBeGreaterThan(generation)
+  expect(deltas.filter(({ fromVersion, toVersion }) => fromVersion > toVersion)).toEqual([])
+  cluster.advanceBy(5000)
+  expect(a.valuesOf('c')).toEqual({ k: 7 })
+})
+
+describe('a process whose clock is behind that of its dead predecessor', () => {
+  it.each([
+    ['at the same address', 'c', -hour, 8000],
+    ['with a clock that starts in 1970', 'c', -simulationEpochMs, 20_000],
+    ['at another address', 'new-c', -hour, 30_000],
+  ])('takes over the name %s', (_, host, clockOffsetMs, withinMs) => {
+    const { cluster, a, b } = three()
+    cluster.crash('c')
+    const again = cluster.add('c', { host, clockOffsetMs })
+    again.gossip.set('k', 'later')
+    cluster.advanceBy(withinMs)
+    for (const node of [a, b]) {
+      expect([node.gossip.peers.get('c'), node.valuesOf('c')]).toMatchObject([
+        { status: 'alive', address: { host } },
+        { k: 'later' },
+      ])
+    }
+    expect(again.diagnostics.map(({ kind }) => kind)).toEqual(['generation-raised'])
+  })
+
+  it('takes over the name although the last heartbeats of the predecessor arrive late [slow]', () => {
+    const { cluster, a, b } = three({ suspectPhi: 99 }) // b is slow to declare failures
+    cluster.network.partition(['a'])
+    cluster.advanceBy(6000) // only b hears the last heartbeats
+    cluster.network.partition(['b'])
+    cluster.crash('c')
+    const again = cluster.add('c', { host: 'new-c', clockOffsetMs: -hour })
+    cluster.advanceBy(9000)
+    cluster.network.heal()
+    cluster.advanceBy(40_000)
+    expect([a.statuses.c, b.statuses.c, again.isRunning, again.reported('name-conflict')]).toEqual([
+      'alive',
+      'alive',
+      true,
+      [],
+    ])
+  })
+})
+
+describe('a process that starts under the name of a live node', () => {
+  it.each([
+    ['a', 0],
+    ['c', 0],
+    ['a', -hour],
+  ])('stops, and nobody notices more than a diagnostic: seed %s, clock offset %i ms', (seed, clockOffsetMs) => {
+    const { cluster, a, b, c } = three()
+    const double = cluster.add('c', { host: 'other-c', seeds: [seed], clockOffsetMs })
+    double.gossip.set('k', 'double')
+    cluster.advanceBy(3000)
+    expect([c.isRunning, double.isRunning]).toEqual([true, false])
+    expect([a.eventsOf('c'), b.eventsOf('c'), a.valuesOf('c')]).toEqual([['joined'], ['joined'], { k: 'former' }])
+    for (const node of [a, b, c, double]) expect(node.reported('name-conflict')).toHaveLength(1)
+    expect(a.reported('name-conflict')[0]?.message).toMatch(/two processes use the name c: the one at c:\d+ keeps it/)
+  })
+
+  it('stops also if the live node has met nobody yet', () => {
+    const cluster = new RecordedCluster()
+    cluster.join('c')
+    cluster.add('c', { host: 'other-c' })
+    cluster.advanceBy(3000)
+    expect(cluster.names).toEqual(['c'])
+  })
+
+  it('takes the name if it cannot reach that node, which then stops [slow]', () => {
+    const { cluster, a } = three()
+    cluster.network.cut('c', 'other-c')
+    cluster.add('c', { host: 'other-c' })
+    cluster.until(() => !cluster.names.includes('c'), 120_000)
+    expect([cluster.names, a.eventsOf('c')]).toEqual([
+      ['a', 'b', 'other-c'],
+      ['joined', 'restarted'],
+    ])
+  })
+
+  it('takes the name if that node is frozen, which stops when it resumes', () => {
+    const { cluster, a } = three()
+    cluster.pause('c')
+    cluster.advanceBy(15_000)
+    cluster.add('c', { host: 'new-c' }).gossip.set('k', 'later')
+    cluster.advanceBy(15_000)
+    cluster.resume('c')
+    cluster.advanceBy(5000)
+    expect([cluster.names, a.valuesOf('c')]).toEqual([['a', 'b', 'new-c'], { k: 'later' }])
+    expect(a.eventsOf('c')).toEqual(['joined', 'failed', 'restarted'])
+  })
+})
+
+test('one of two processes that start together under one name stops', () => {
+  const cluster = new RecordedCluster()
+  cluster.join('a', 'b')
+  const both = ['a', 'b'].map((seed) => cluster.add('c', { host: `beside-${seed}`, seeds: [seed] }))
+  cluster.advanceBy(20_000)
+  expect(both.filter(({ isRunning }) => isRunning)).toHaveLength(1)
+})
+
+test.each<[string, number, (cluster: RecordedCluster) => void]>([
+  ['refuses connections', 1000, () => undefined],
+  ['belongs to another node', 2000, (cluster) => cluster.add('d', { host: 'c' })],
+  ['is silent', 6000, (cluster) => cluster.network.partition(['c'])],
+])('a process at a new address takes over its name if the old address %s, within %i ms', (_, withinMs, change) => {
+  const { cluster, a, b } = three()
+  cluster.crash('c')
+  change(cluster)
+  cluster.add('c', { host: 'new-c' }).gossip.set('k', 'later')
+  cluster.advanceBy(withinMs)
+  for (const node of [a, b]) {
+    expect([node.gossip.peers.get('c')?.address.host, node.valuesOf('c'), node.diagnostics]).toEqual([
+      'new-c',
+      { k: 'later' },
+      [],
+    ])
+    expect(node.eventsOf('c').filter((kind) => kind !== 'failed')).toEqual(['joined', 'restarted'])
+  }
+})
+
+describe('a copy of a machine, which has the same generation as the original', () => {
+  /** Starts c with the same random numbers and the same wall clock each time. */
+  const startCopy = (cluster: RecordedCluster, host = 'c'): RecordedNode => {
+    const random = jest.spyOn(cluster, 'random').mockReturnValue(0.5)
+    const node = cluster.add('c', { host, clockOffsetMs: -cluster.nowMs })
+    random.mockRestore()
+    return node
+  }
+  const original = () => {
+    const cluster = new RecordedCluster({ failedGraceMs: 30_000 })
+    const [a] = cluster.join('a', 'b')
+    const c = startCopy(cluster)
+    cluster.advanceBy(20_000)
+    return { cluster, a, c }
+  }
+
+  it('raises its generation if peers know versions that it has not written', () => {
+    const { cluster, a, c } = original()
+    for (const key of ['k', 'gone']) c.gossip.set(key, 'former')
+    cluster.advanceBy(100)
+    cluster.crash('c')
+    const copy = startCopy(cluster)
+    expect(copy.sender).toEqual(c.sender)
+    copy.gossip.set('k', 'later')
+    cluster.advanceBy(8000)
+    expect(copy.sender.generation).toBeGreaterThan(c.sender.generation)
+    expect(a.valuesOf('c')).toEqual({ k: 'later' })
+  })
+
+  it.each([20_000, 45_000])(
+    'is alive within 5 s despite its old heartbeat, %i ms after the original has crashed',
+    (goneMs) => {
+      const { cluster, a } = original()
+      cluster.crash('c')
+      cluster.advanceBy(goneMs)
+      startCopy(cluster)
+      cluster.advanceBy(5000)
+      expect(a.statuses.c).toBe('alive')
+    },
+  )
+
+  it('does not keep running beside the original', () => {
+    const { cluster, a, c } = original()
+    const copy = startCopy(cluster, 'clone')
+    cluster.advanceBy(40_000)
+    expect([[c, copy].filter(({ isRunning }) => isRunning).length, a.statuses.c]).toEqual([1, 'alive'])
+  })
+})
+
+describe('a process that moves to a machine whose clock is behind', () => {
+  it.each([
+    ['at once after a goodbye', 'leave', 2000, 100],
+    ['at once after a goodbye that no peer gossips any more', 'leave', 35_000, 100],
+    ['after it has watched its crashed predecessor', 'crash', 2000, 14_000],
+  ] as const)('is ready only when a peer accepts it: %s', (_, end, afterMs, withinMs) => {
+    const { cluster, a } = three()
+    cluster[end]('c')
+    cluster.advanceBy(afterMs)
+    const moved = cluster.add('c', { host: 'elsewhere', clockOffsetMs: -hour })
+    cluster.until(() => moved.gossip.status === 'ready', withinMs)
+    cluster.advanceBy(50)
+    expect(a.gossip.peers.get('c')).toMatchObject({ status: 'alive', generation: moved.sender.generation })
+  })
+})
+
+test('an established node first watches a later process that has left, because a third one may have its name', () => {
+  const { c } = three()
+  const { generation } = c.sender
+  c.tell(c.delta({ generation: generation + 1, address: { host: 'elsewhere', port: 7000 }, status: 'left' }))
+  expect(c.sender.generation).toBe(generation)
+})

@@ -1,0 +1,33 @@
+import { SimulatedCluster } from '../../../../src/tools/testing/index.js'
+
+const address = '172.17.0.2:7000'
+
+/** Containers on two machines discover the same inner address. `seed` is how the second one finds the cluster. */
+const run = (seed: string) => {
+  const cluster = new SimulatedCluster({ seed: 3 })
+  cluster.startMany(['n0', 'n1', 'n2'])
+  const reports: string[] = []
+  const reasons: (string | undefined)[] = []
+  for (const [name, seeds] of [
+    ['first', ['n0']],
+    ['second', [seed]],
+  ] as const) {
+    const node = cluster.start(name, { seeds, options: { advertise: address } })
+    node.diagnostics$.subscribe(({ kind, message }) => reports.push(`${kind}: ${message}`))
+    node.statusDetails$.subscribe({ next: ({ reason }) => reason && reasons.push(reason.message) })
+    cluster.advanceBy(4000)
+  }
+  cluster.advanceBy(60_000)
+  return { reports, reasons }
+}
+
+test.each([
+  ['each other', 'first'],
+  ['only a common peer', 'n1'],
+])('two nodes that discovered the same address are told so if they reach %s', (_, seed) => {
+  const { reports, reasons } = run(seed)
+  const told = `two nodes advertise the address ${address}`
+  expect(reasons).toEqual([expect.stringContaining(told)])
+  expect(reports).toContainEqual(expect.stringMatching(`^name-conflict: .*${told}.*set the option "advertise"`))
+  for (const report of reports) expect(report).toContain('"advertise"')
+})

@@ -1,0 +1,191 @@
+import { type Either, left, right } from 'fp-ts/lib/Either.js'
+import { merge, Subject } from 'rxjs'
+import type { FlatOptions } from '../../../src/gossip/node/options/config.js'
+import type { WireError } from '../../../src/gossip/core/state/messages/codec.js'
+import type {
+  Delta,
+  DigestMessage,
+  DigestRow,
+  Message,
+  Sender,
+} from '../../../src/gossip/core/state/messages/message.js'
+import type { Diagnostic, Gossip, Json, MembershipEvent, Update } from '../../../src/gossip/index.js'
+import type { Received, Transport, TransportProblem } from '../../../src/gossip/network/transport/transport.js'
+import { type NodeOptions, SimulatedCluster, type SimulatedClusterOptions } from '../../../src/tools/testing/index.js'
+import { addressOf, delta, liveMap } from '../core/support/make.js'
+import { generationAt } from '../core/support/settings.js'
+
+type Values = Record<string, Json>
+
+/** The envelope of a forged message. By default it comes from a node that does not exist. */
+export const from = (
+  sender: Sender = { name: 'teller', address: addressOf('teller'), generation: generationAt(0) },
+) => ({
+  cluster: 'simulation',
+  sender,
+})
+
+/** A node with a record of its public streams. A test can also give it forged messages. */
+export class RecordedNode {
+  readonly updates: Update<Values>[] = []
+  readonly events: MembershipEvent[] = []
+  readonly diagnostics: Diagnostic[] = []
+  readonly gossip: Gossip<Values>
+  /** The state of the node, for reading only. */
+  readonly state: Pick<ReturnType<SimulatedCluster['node']>, 'own' | 'peers'>
+  readonly #problems = new Subject<TransportProblem>()
+  readonly #forged = new Subject<Received>()
+
+  constructor(
+    cluster: SimulatedCluster<Values>,
+    readonly host: string,
+    options: NodeOptions<Values>,
+  ) {
+    const transports = jest.spyOn(cluster.network, 'transport')
+    this.gossip = cluster.prepare(host, options)
+    const transport = transports.mock.results[0]!.value as Transport
+    transports.mockRestore()
+    const { received$, problems$ } = transport
+    Object.assign(transport, { received$: merge(received$, this.#forged), problems$: merge(problems$, this.#problems) })
+    this.gossip.updates$.subscribe((update) => this.updates.push(update))
+    this.gossip.membership$.subscribe((event) => this.events.push(event))
+    this.gossip.diagnostics$.subscribe((diagnostic) => this.diagnostics.push(diagnostic))
+    cluster.run(host)
+    this.state = cluster.node(host)
+  }
+
+  get isRunning(): boolean {
+    return this.gossip.status !== 'stopped'
+  }
+
+  /** The sender in this node's messages. */
+  get sender(): Sender {
+    const { name, address, generation } = this.state.own
+    return { name, address, generation }
+  }
+
+  /** The status of each peer by name, including the peers that are hidden from the application. */
+  get statuses(): Record<string, string> {
+    return Object.fromEntries([...this.state.peers.all()].map(({ name, status }) => [name, status]))
+  }
+
+  /** The values that this node stores of a peer or of itself; `undefined` for an unknown peer. */
+  valuesOf(name: string): Values | undefined {
+    const { own, peers } = this.state
+    const member = name === own.name ? own : peers.get(name)
+    return member && liveMap(member.entries)
+  }
+
+  /** The kinds of its membership events about a peer, in order. */
+  eventsOf(peer: string): string[] {
+    return this.events.filter((event) => event.peer === peer).map(({ kind }) => kind)
+  }
+
+  /** Its updates of a peer in order, such as `set k@3`. */
+  updatesOf(peer: string): string[] {
+    return this.updates.filter((update) => update.peer === peer).map((u) => `${u.kind} ${u.key}@${u.version}`)
+  }
+
+  reported(kind: Diagnostic['kind']): Diagnostic[] {
+    return this.diagnostics.filter((diagnostic) => diagnostic.kind === kind)
+  }
+
+  /** A delta about this node, with its current heartbeat. */
+  delta(parts: Partial<Delta> = {}): Delta {
+    return delta({ ...this.sender, heartbeat: this.state.own.heartbeat, ...parts })
+  }
+
+  /**
+   * Hands the node a message at once, as if over a connection with a certificate, so that it may introduce any peer. Returns the list of
+   * the node's answers on that connection, which grows with later answers.
+   */
+  receive(message: Message): Message[] {
+    const { name } = message.sender
+    return this.#arrive(right(message), `${name}:40000`, [name])
+  }
+
+  /** Like `receive`, for data that the codec has refused. */
+  receiveInvalid(error: WireError): Message[] {
+    return this.#arrive(left(error), 'somewhere:40000')
+  }
+
+  /** Hands the node a problem of its transport. */
+  receiveProblem(problem: TransportProblem): void {
+    this.#problems.next(problem)
+  }
+
+  /** Hands the node a rumor with these deltas. */
+  tell(...deltas: readonly Delta[]): Message[] {
+    return this.receive({ type: 'rumor', ...from(), deltas })
+  }
+
+  /** Hands the node a digest, and returns its reply. */
+  replyTo(rows: readonly DigestRow[], parts: Partial<DigestMessage> = {}) {
+    const digest = { type: 'digest', ...from(), exchange: 1, to: `${this.host}:7000`, complete: true, rows } as const
+    return this.receive({ ...digest, ...parts }).find((answer) => answer.type === 'reply')!
+  }
+
+  #arrive(content: Either<WireError, Message>, address: string, names?: readonly string[]): Message[] {
+    const answers: Message[] = []
+    this.#forged.next({ from: address, names, content, reply: (answer) => void answers.push(answer) })
+    return answers
+  }
+}
+
+/** A message between two hosts. */
+export interface Sent {
+  readonly atMs: number
+  readonly from: string
+  readonly to: string
+  readonly message: Message
+}
+
+/** A simulated cluster whose nodes have short names, such as `a`, and are recorded. */
+export class RecordedCluster extends SimulatedCluster<Values> {
+  constructor(settings: FlatOptions = {}, options: SimulatedClusterOptions<Values> = {}) {
+    super({ ...options, settings })
+  }
+
+  get nowMs(): number {
+    return this.scheduler.now()
+  }
+
+  /** Starts a node, by default on the host of its name. */
+  add(name: string, { host = name, ...plan }: NodeOptions<Values> & { readonly host?: string } = {}): RecordedNode {
+    return new RecordedNode(this, host, { ...plan, options: { name, ...plan.options } })
+  }
+
+  /** Starts nodes, and lets five seconds pass, in which they must find each other. */
+  join<const N extends readonly string[]>(...names: N): { -readonly [I in keyof N]: RecordedNode } {
+    const nodes = names.map((name) => this.add(name))
+    this.advanceBy(5000)
+    for (const { gossip } of nodes) expect(gossip.peers.size).toBe(this.names.length - 1)
+    return nodes as { -readonly [I in keyof N]: RecordedNode }
+  }
+
+  /** Lets time pass until the condition holds, and returns that time. Throws after `withinMs`. */
+  until(condition: () => boolean, withinMs: number, stepMs?: number): number {
+    const tookMs = this.runUntil(condition, withinMs, stepMs)
+    if (tookMs === undefined) throw new Error(`not within ${withinMs} ms: ${condition.toString()}`)
+    return tookMs
+  }
+
+  /** Records the messages that are sent from now on, until the next tap. */
+  recordMessages(): Sent[] {
+    const sent: Sent[] = []
+    this.network.tap((message, from, to) => void sent.push({ atMs: this.nowMs, from: from.host, to: to.host, message }))
+    return sent
+  }
+
+  /** Lets time pass, and returns the messages of that time. */
+  messagesWithin(ms: number): Sent[] {
+    const sent = this.recordMessages()
+    this.advanceBy(ms)
+    this.network.tap(undefined)
+    return sent
+  }
+}
+
+/** All deltas in these messages. */
+export const deltasIn = (sent: readonly Sent[]): Delta[] =>
+  sent.flatMap(({ message }) => ('deltas' in message ? message.deltas : []))

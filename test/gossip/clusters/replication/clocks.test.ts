@@ -1,0 +1,112 @@
+import { farFutureMs, makeGeneration } from '../../../../src/gossip/core/state/generation.js'
+import { simulationEpochMs } from '../../../../src/tools/testing/index.js'
+import { row, set } from '../../core/support/make.js'
+import { RecordedCluster } from '../recorded-cluster.js'
+
+const year = 365 * 86_400_000
+
+describe('a node with a wrong wall clock', () => {
+  it.each([40, -40])('joins like any other if the clock is off by %i years', (years) => {
+    const cluster = new RecordedCluster()
+    const a = cluster.add('a')
+    const wrong = cluster.add('wrong', { clockOffsetMs: years * year })
+    wrong.gossip.set('k', 1)
+    cluster.advanceBy(2000)
+    expect([a.valuesOf('wrong'), wrong.statuses]).toEqual([{ k: 1 }, { a: 'alive' }])
+  })
+
+  it('is ignored, and reported once, if the clock is more than 100 years ahead', () => {
+    const cluster = new RecordedCluster()
+    const a = cluster.add('a')
+    cluster.add('wrong', { clockOffsetMs: 101 * year })
+    cluster.advanceBy(20_000)
+    expect(a.statuses).toEqual({})
+    expect(a.reported('clock-skew')).toMatchObject([{ peer: 'wrong' }])
+  })
+})
+
+test.each([
+  ['at once', 0],
+  ['after they were declared failed', 5000],
+  ['after they were forgotten', 25_000],
+])(
+  'two of three nodes whose clocks were two years ahead rejoin within 10 s if they restart with correct clocks %s [slow]',
+  (_, awayMs) => {
+    const cluster = new RecordedCluster({ failedGraceMs: 20_000 })
+    const a = cluster.add('a')
+    for (const name of ['b', 'c']) cluster.add(name, { clockOffsetMs: 2 * year })
+    cluster.advanceBy(5000)
+    for (const name of ['b', 'c']) {
+      cluster.crash(name)
+      cluster.advanceBy(awayMs)
+      cluster.restart(name).set('back', true)
+      cluster.until(() => a.valuesOf(name)?.back === true, 10_000)
+    }
+    expect(a.statuses).toEqual({ b: 'alive', c: 'alive' })
+  },
+)
+
+test.each([2, -2])(
+  'a wall clock that steps by %i years on a running node fails no peer and delays no write',
+  (years) => {
+    const cluster = new RecordedCluster()
+    const [a, b, c] = cluster.join('a', 'b', 'c')
+    cluster.time('b').step(years * year)
+    for (const { gossip } of [a, b]) gossip.set('k', 1)
+    cluster.advanceBy(1000)
+    expect([b.valuesOf('a'), a.valuesOf('b')]).toEqual([{ k: 1 }, { k: 1 }])
+    cluster.advanceBy(10_000)
+    for (const { events } of [a, b, c]) expect(events.filter(({ kind }) => kind !== 'joined')).toEqual([])
+  },
+)
+
+describe('a forged message about the node itself', () => {
+  it.each([
+    ['two years ahead', makeGeneration(simulationEpochMs + 2 * year, () => 0)],
+    ['the highest that peers accept', makeGeneration(simulationEpochMs + 5000 + farFutureMs, () => 0.9999)],
+    ['the largest safe integer', Number.MAX_SAFE_INTEGER],
+  ])('does not lock the node out if its generation is %s [slow]', (_, generation) => {
+    const cluster = new RecordedCluster()
+    const [a, b] = cluster.join('a', 'b', 'c')
+    const forged = b.delta({ generation, entries: [set(1, 'k')] })
+    for (const node of [a, b]) node.tell(forged)
+    b.gossip.set('k', 'honest')
+    cluster.advanceBy(40_000)
+    expect([a.statuses, a.valuesOf('b')]).toEqual([{ b: 'alive', c: 'alive' }, { k: 'honest' }])
+  })
+
+  it('with an unreachable heartbeat does no lasting harm', () => {
+    const cluster = new RecordedCluster()
+    const [a, b, c] = cluster.join('a', 'b', 'c')
+    const forged = row({ name: 'b', generation: b.sender.generation, heartbeat: Number.MAX_SAFE_INTEGER })
+    for (const node of [a, c]) node.replyTo([forged])
+    cluster.advanceBy(40_000)
+    expect([a.statuses.b, c.statuses.b, b.reported('generation-raised').length]).toEqual(['alive', 'alive', 1])
+  })
+})
+
+describe('expiring values of a node whose wall clock steps forward', () => {
+  const stepped = (stepMs: number) => {
+    const cluster = new RecordedCluster()
+    const [owner, peer] = cluster.join('owner', 'peer')
+    owner.gossip.set('tag', 1, { ttlMs: 30_000 })
+    owner.gossip.set('lasting', 1)
+    cluster.advanceBy(1000)
+    cluster.time('owner').step(stepMs)
+    cluster.advanceBy(5000)
+    return { cluster, owner, peer }
+  }
+
+  it.each([1500, 20_000])('are not emitted again after a step of %i ms, and expire once', (stepMs) => {
+    const { cluster, owner, peer } = stepped(stepMs)
+    expect(peer.updatesOf('owner')).toEqual(['set tag@1', 'set lasting@2'])
+    cluster.advanceBy(24_000 - stepMs + 500)
+    expect([owner.valuesOf('owner'), peer.valuesOf('owner')]).toEqual([{ lasting: 1 }, { lasting: 1 }])
+    cluster.advanceBy(stepMs + 1000)
+    expect(peer.updatesOf('owner').slice(2)).toEqual(['expired tag@3'])
+  })
+
+  it('expire on all nodes at once if the step exceeds their remaining time', () => {
+    expect(stepped(year).peer.updatesOf('owner')).toEqual(['set tag@1', 'set lasting@2', 'expired tag@3'])
+  })
+})

@@ -1,0 +1,130 @@
+import type { Message } from '../../../../src/gossip/core/state/messages/message.js'
+import { set } from '../../core/support/make.js'
+import { deltasIn, from, RecordedCluster, type Sent } from '../recorded-cluster.js'
+import { hosts } from '../support.js'
+
+/** The entries that travel in these messages, such as `load=1`. */
+const entriesIn = (sent: readonly Sent[]): string[] =>
+  deltasIn(sent).flatMap(({ entries }) => entries.map(({ key, value }) => `${key}=${JSON.stringify(value)}`))
+
+describe('a node that writes', () => {
+  const writer = (settings = {}) => {
+    const cluster = new RecordedCluster(settings)
+    const [{ gossip }, b] = cluster.join('a', 'b')
+    return { cluster, gossip, b, sent: cluster.recordMessages() }
+  }
+
+  test('pushes the write at once, and once to each peer', () => {
+    const cluster = new RecordedCluster()
+    const [a, ...others] = cluster.join('a', ...hosts(3))
+    const sent = cluster.recordMessages()
+    a.gossip.set('load', 1)
+    cluster.advanceBy(5) // a new connection takes a round trip
+    for (const node of others) expect(node.updatesOf('a')).toEqual(['set load@1'])
+    cluster.advanceBy(3000)
+    expect(entriesIn(sent)).toHaveLength(others.length)
+  })
+
+  test('delivers steady writes after the latency of the link, and sends each once', () => {
+    const { cluster, gossip, b, sent } = writer()
+    for (const load of [1, 2, 3]) {
+      gossip.set('load', load)
+      cluster.advanceBy(3)
+      expect(b.valuesOf('a')).toEqual({ load })
+    }
+    cluster.advanceBy(100)
+    expect(entriesIn(sent)).toEqual(['load=1', 'load=2', 'load=3'])
+  })
+
+  test('sends neither a value that it overwrites before it returns to the event loop, nor an equal value', () => {
+    const { cluster, gossip, sent } = writer()
+    for (const load of [1, 2]) gossip.set('load', load)
+    cluster.advanceBy(100)
+    gossip.set('load', 2)
+    cluster.advanceBy(100)
+    expect(entriesIn(sent)).toEqual(['load=2'])
+  })
+
+  test('lets a peer pull the writes that exceed its window', () => {
+    const { cluster, gossip, b, sent } = writer()
+    for (const key of hosts(10, 'k')) gossip.set(key, 'x'.repeat(8000))
+    cluster.advanceBy(100)
+    expect([b.updates.length, entriesIn(sent).length]).toEqual([10, 10])
+    expect(entriesIn(sent.filter(({ message }) => message.type === 'rumor')).length).toBeLessThan(3)
+  })
+
+  test('loses no push if its timers fire early', () => {
+    const { cluster, gossip, b } = writer()
+    const time = cluster.time('a')
+    jest.spyOn(time, 'toSimulated').mockImplementation((ms) => Math.max(0.01, 0.95 * ms))
+    for (const load of [1, 2]) {
+      gossip.set('load', load)
+      cluster.advanceBy(1)
+    }
+    cluster.advanceBy(30)
+    expect(b.valuesOf('a')).toEqual({ load: 2 })
+  })
+})
+
+test.each([
+  ['announces it to a peer with a broken link if it comes from the writer', 'c', ['b']],
+  ['announces nothing if it comes from an exchange with a third node', 'b', []],
+])('a node that gets a write %s', (_, source, told) => {
+  const cluster = new RecordedCluster()
+  const [a, b, c] = cluster.join('a', 'b', 'c', 'd')
+  cluster.network.cut('b', 'c')
+  cluster.advanceBy(15_000)
+  cluster.network.partition(['c'])
+  c.gossip.set('k', 1)
+  const sent = cluster.recordMessages()
+  a.receive({ type: 'deltas', ...from((source === 'b' ? b : c).sender), deltas: [c.delta({ entries: [set(1, 'k')] })] })
+  cluster.advanceBy(100)
+  const rumors = sent.filter(({ from, message }) => from === 'a' && message.type === 'rumor')
+  expect([...new Set(rumors.map(({ to }) => to))]).toEqual(told)
+})
+
+describe('a node that hears of writes that it lacks', () => {
+  const pullsIn = (messages: readonly Message[]) => messages.filter((message) => message.type === 'pull')
+
+  /** a is cut off, and the test announces writes of c in the name of b or d. */
+  const lacking = () => {
+    const cluster = new RecordedCluster()
+    const [a, b, c, d] = cluster.join('a', 'b', 'c', 'd')
+    cluster.network.partition(['a'])
+    const announce = (by: typeof b, version: number): Message[] =>
+      a.receive({ type: 'rumor', ...from(by.sender), deltas: [c.delta({ fromVersion: version })] })
+    return { cluster, a, b, c, d, announce }
+  }
+
+  test('pulls them once, over the connection of the first announcement', () => {
+    const { b, d, announce } = lacking()
+    expect([announce(b, 7), announce(d, 7)]).toMatchObject([
+      [{ type: 'pull', rows: [{ name: 'c', maxVersion: 0 }] }],
+      [],
+    ])
+  })
+
+  test('pulls the rest of a cut answer at once', () => {
+    const { a, b, c, announce } = lacking()
+    const toB = announce(b, 7)
+    const deltas = [c.delta({ entries: [set(3, 'k')], toVersion: 3, senderMaxVersion: 7 })]
+    const further = a.receive({ type: 'deltas', ...from(b.sender), pull: pullsIn(toB)[0]!.pull, deltas })
+    expect(pullsIn([...toB, ...further]).map(({ rows }) => rows[0]?.maxVersion)).toEqual([0, 3])
+  })
+
+  test('turns to a node with fewer writes if the first one does not answer, and then leaves them to the rounds [slow]', () => {
+    const { cluster, b, d, announce } = lacking()
+    const toB = announce(b, 7)
+    const toD: Message[][] = []
+    for (let i = 0; i < 10; i++) {
+      cluster.advanceBy(100)
+      toD.push(announce(d, 5))
+    }
+    cluster.advanceBy(5000)
+    const pulls = (): number => pullsIn([...toB, ...toD.flat()]).length
+    const before = pulls()
+    cluster.advanceBy(10_000)
+    expect(pullsIn(toD.flat()).length).toBeGreaterThan(0)
+    expect(pulls()).toBe(before)
+  })
+})

@@ -1,0 +1,158 @@
+import { timer } from 'rxjs'
+import { SimulatedCluster } from '../../../../src/tools/testing/simulated-cluster.js'
+
+/** A worker renews a lease of 3 s each second. `ends` has the kinds of the ends that the gateway sees. */
+const fleet = (others = ['relay']) => {
+  const cluster = new SimulatedCluster()
+  const [gateway, worker] = cluster.startMany(['gateway', 'worker', ...others])
+  const renewals = timer(0, 1000, cluster.time('worker')).subscribe(worker.sink('lease', { ttlMs: 3000 }))
+  const endsAt = (node: typeof gateway): string[] => {
+    const ends: string[] = []
+    node.updates$.subscribe(({ kind }) => kind === 'set' || ends.push(kind))
+    return ends
+  }
+  const block = (name: string, ms: number): void => {
+    cluster.pause(name)
+    cluster.advanceBy(ms)
+    cluster.resume(name)
+  }
+  cluster.advanceBy(5500)
+  return { cluster, gateway, worker, renewals, ends: endsAt(gateway), endsAt, block }
+}
+
+describe('the lease of a healthy worker', () => {
+  it.each([1500, 2499, 3000, 20_000])('survives a pause of its reader of %i ms', (pauseMs) => {
+    const { cluster, ends, block } = fleet()
+    block('gateway', pauseMs)
+    cluster.advanceBy(4000)
+    expect(ends).toEqual([])
+  })
+
+  it('survives a cut link together with a pause of both other nodes', () => {
+    const { cluster, ends, block } = fleet()
+    cluster.network.cut('gateway', 'worker')
+    cluster.pause('gateway')
+    cluster.advanceBy(1000)
+    block('relay', 3500)
+    cluster.resume('gateway')
+    cluster.advanceBy(8000)
+    expect(ends).toEqual([])
+  })
+
+  it('survives a pause in which the connections of its reader were reset', () => {
+    const { cluster, ends, block } = fleet([])
+    cluster.pause('gateway')
+    cluster.advanceBy(3000)
+    cluster.resetConnections('worker')
+    block('gateway', 300)
+    cluster.advanceBy(2000)
+    expect(ends).toEqual([])
+  })
+
+  it('survives a pause in which a third node was cut off from the worker', () => {
+    const { cluster, ends, block } = fleet()
+    cluster.network.setLink('worker', 'gateway', { latencyMs: 200 })
+    cluster.pause('gateway')
+    cluster.advanceBy(2000)
+    cluster.network.cut('worker', 'relay')
+    block('gateway', 3500)
+    cluster.advanceBy(2000)
+    expect(ends).toEqual([])
+  })
+
+  it('survives a reader that runs one synchronous job after another', () => {
+    const { cluster, ends, block } = fleet()
+    for (let job = 0; job < 15; job++) {
+      block('gateway', 1500)
+      cluster.advanceBy(1)
+    }
+    expect(ends).toEqual([])
+  })
+
+  it('is known to a node that joins through a seed as that wakes', () => {
+    const { cluster, worker } = fleet()
+    cluster.pause('gateway')
+    cluster.advanceBy(3000)
+    const joiner = cluster.start('joiner')
+    cluster.advanceBy(100)
+    cluster.resume('gateway')
+    expect(cluster.runUntil(() => cluster.node('joiner').hasJoined, 3000, 1)).toBeDefined()
+    expect(joiner.value(worker.name, 'lease')).toBeDefined()
+  })
+
+  it.each([3000, 45_000])('ends as deleted if the worker finishes and leaves in a pause of %i ms', (pauseMs) => {
+    const { cluster, worker, renewals, ends, block } = fleet()
+    cluster.network.cut('gateway', 'worker')
+    renewals.unsubscribe()
+    worker.delete('lease')
+    cluster.leave('worker')
+    block('gateway', pauseMs)
+    cluster.advanceBy(2000)
+    expect(ends).toEqual(['deleted'])
+  })
+})
+
+describe('a lease that is no longer renewed', () => {
+  it('ends on a running reader at its deadline', () => {
+    const { cluster, ends } = fleet()
+    cluster.crash('worker')
+    expect(cluster.runUntil(() => ends.length > 0, 3000, 1)).toBe(2501)
+  })
+
+  it('stays readable while a woken reader waits for a dead writer, unlike the values of the reader', () => {
+    const { cluster, gateway, worker, ends, block } = fleet()
+    gateway.set('own', 1, { ttlMs: 2900 })
+    cluster.crash('worker')
+    block('gateway', 3000)
+    expect(gateway.value(gateway.name, 'own')).toBeUndefined()
+    cluster.advanceBy(900)
+    expect([ends, gateway.value(worker.name, 'lease')]).toEqual([[], 5])
+    cluster.advanceBy(100)
+    expect([ends, gateway.value(worker.name, 'lease')]).toEqual([['expired'], undefined])
+  })
+
+  it('ends on a reader that is always blocked, within 20 turns after its deadline', () => {
+    const { cluster, ends, block } = fleet()
+    cluster.crash('worker')
+    block('gateway', 3000)
+    for (let turn = 0; turn < 19; turn++) {
+      cluster.advanceBy(1)
+      block('gateway', 2000)
+    }
+    cluster.advanceBy(1)
+    expect(ends).toEqual(['expired'])
+  })
+})
+
+describe('an observer invents no expiry, and shows a true one', () => {
+  it.each<[string, (scene: ReturnType<typeof fleet>) => unknown]>([
+    ['crashes', ({ cluster }) => cluster.crash('gateway')],
+    ['restarts', ({ cluster }) => cluster.restart('gateway')],
+    ['is blocked', ({ block }) => block('gateway', 2900)],
+  ])('if its source %s', (_, fault) => {
+    const scene = fleet()
+    const { cluster, renewals, endsAt } = scene
+    const ends = endsAt(cluster.start('observer', { options: { observer: true } }))
+    cluster.advanceBy(2900)
+    fault(scene)
+    cluster.advanceBy(10_000)
+    expect(ends).toEqual([])
+    renewals.unsubscribe()
+    cluster.advanceBy(4200)
+    expect(ends).toEqual(['expired'])
+  })
+})
+
+test('an observer ends a lease although its overloaded source always holds some value', () => {
+  const { cluster, block } = fleet()
+  const observer = cluster.start('observer', { options: { observer: true } })
+  cluster.advanceBy(1000)
+  expect(observer.value('worker:7000', 'lease')).toBeDefined()
+  cluster.crash('worker')
+  timer(0, 100, cluster.scheduler).subscribe((i) => cluster.gossip('relay').set(`once:${i}`, 1, { ttlMs: 2000 }))
+  for (let turn = 0; turn < 25; turn++) {
+    block('gateway', 400)
+    cluster.advanceBy(20)
+  }
+  expect(observer.value('worker:7000', 'lease')).toBeUndefined()
+})

@@ -1,0 +1,35 @@
+import { NEVER } from 'rxjs'
+import { catchUps } from '../../../../src/gossip/core/failure-detection/catch-ups.js'
+import { inFramesOf } from '../support/scene.js'
+import { meet } from '../support/state.js'
+import { measureRoundTrip } from '../support/round-trips.js'
+
+const silence = { merged$: NEVER, outcomes$: NEVER, probeMessages$: NEVER }
+
+test.each([
+  ['with each heartbeat', 1, '                    p-p-p-p-p-', '--n-n-n-n-'],
+  ['every 8 round trips if those are long', 250, 'p---p---p-', '----n---n-'],
+])('a catch-up asks a silent peer and its helpers %s', (_, roundTripMs, probes, helpRequests) =>
+  inFramesOf(500, ({ state, scheduler, peers, network, hot, act, counts, see }) => {
+    const { p } = peers('p', 'a', 'b', 'c')
+    const { ask, asked$ } = network()
+    measureRoundTrip(state.roundTrips, roundTripMs)
+    act('-h-h-h-h-h', { h: () => meet(state, 'p', { heartbeat: p.heartbeat + 1 }) })
+
+    const requests$ = catchUps(hot('p', { p }), silence, ask, state, scheduler)
+    see(asked$, probes)
+    see(counts(requests$), helpRequests, { n: 6 })
+  }),
+)
+
+test('a catch-up asks again soon after the round trips have fallen', () =>
+  inFramesOf(500, ({ state, scheduler, peers, network, hot, act, see }) => {
+    const { ask, asked$ } = network()
+    const roundTrips = '-----f----'
+    const expected = '  p-----p-p-'
+
+    measureRoundTrip(state.roundTrips, 5000)
+    act(roundTrips, { f: () => [1, 1].forEach((ms) => measureRoundTrip(state.roundTrips, ms)) })
+    see(catchUps(hot('p', peers('p')), silence, ask, state, scheduler), '----------')
+    see(asked$, expected)
+  }))

@@ -1,0 +1,137 @@
+import { map, NEVER } from 'rxjs'
+import { doubts, probeOf } from '../../../../src/gossip/core/failure-detection/probes.js'
+import type { Status } from '../../../../src/gossip/core/state/messages/message.js'
+import { failedProbesOf, recordFalseAlarm } from '../../../../src/gossip/core/state/peers/phi-of-peer.js'
+import type { Replica } from '../../../../src/gossip/core/state/peers/replica.js'
+import { row } from '../support/make.js'
+import { digest, inFramesOf, requestTo, type Scene } from '../support/scene.js'
+import { measureRoundTrip } from '../support/round-trips.js'
+
+const failed = ({ failedProbes }: Replica) => [failedProbes?.unanswered, failedProbes?.unreachable]
+const counts = { s: [1, 0], u: [0, 1], b: [1, 1] } // silent, unreachable, both
+
+/** The doubts about p, with which an exchange starts at each `x`. */
+const doubtsOf = ({ state, act, network }: Scene, p: Replica, exchanges: string, answer: string) => {
+  const { requests, outcomes$ } = network({ p: answer })
+  act(exchanges, { x: () => requests.next(requestTo(p)) })
+  return doubts(outcomes$, NEVER, state)
+}
+
+test.each([
+  ['a reply in time as no failed probe', '                -r----', '------'],
+  ['a missing reply as unanswered', '                     ------', '--s---'],
+  ['a refusal as unanswered', '                           -x----', '-s----'],
+  ['an overdue refusal only once', '                      ----x-', '--s---'],
+  ['a failed connection as unreachable', '                -u----', '-u----'],
+  ['a connection that fails late as both', '              ----u-', '--s-b-'],
+  ['the reply of another process as unreachable', '       -o----', '-u----'],
+  ['its own digest as unreachable', '                     -e----', '-u----'],
+  ['a digest that it could not send as no failed probe', '-n----', '------'],
+])('a node counts %s', (_, answer, expected) =>
+  inFramesOf(125, (scene) => {
+    const { p } = scene.peers('p')
+    scene.see(doubtsOf(scene, p, 'x', answer).pipe(map(failed)), expected, counts)
+  }),
+)
+
+test('one failed attempt to connect counts once, however many exchanges wait for it', () =>
+  inFramesOf(125, (scene) => {
+    const { p } = scene.peers('p')
+    scene.see(doubtsOf(scene, p, '(xxx)', '-u').pipe(map(failed)), '-u--', counts)
+  }))
+
+test('after a false alarm, failed probes count only when the peer is silent too', () =>
+  inFramesOf(1000, (scene) => {
+    const { p } = scene.peers('p')
+    recordFalseAlarm(scene.state, p)
+    const exchanges = 'xxxxxxxx'
+    const expected = ' -------p'
+
+    scene.see(doubtsOf(scene, p, exchanges, 'u'), expected)
+  }))
+
+test.each([
+  ['2 s after a few slow replies', [1, 1, 1, 1, 1, 500, 500, 500, 500], '--pppppppp'],
+  ['8 s on a slow network', [500], '                                     --------pp'],
+])('a node that has probed a peer for another node ignores its failed probes for %s', (_, roundTripsMs, expected) =>
+  inFramesOf(1000, (scene) => {
+    const { p } = scene.peers('p')
+    for (const ms of roundTripsMs) measureRoundTrip(scene.state.roundTrips, ms)
+    p.helpedMs = 0
+    scene.see(doubtsOf(scene, p, 'xxxxxxxxxx', 'u'), expected)
+  }),
+)
+
+test('the backoff after false alarms doubles up to 64 rounds, and begins again when the peer answers this node', () =>
+  inFramesOf(8000, (scene) => {
+    const { p } = scene.peers('p')
+    const answers = ' -------------------------x--'
+    const alarms = '  aa-a---a-------a-------a--a-'
+    const expected = 'ab-c---d-------d-------d--a-'
+
+    doubtsOf(scene, p, answers, 'r').subscribe()
+    const endsMs$ = scene.hot(alarms).pipe(
+      map(() => {
+        recordFalseAlarm(scene.state, p)
+        return p.falseAlarms!.endsMs
+      }),
+    )
+    const lengths$ = endsMs$.pipe(map((endsMs) => endsMs - scene.scheduler.now()))
+    scene.see(lengths$, expected, { a: 8000, b: 16_000, c: 32_000, d: 64_000 })
+  }))
+
+test('the ack of a probe ends the doubts and the silence of a peer, even after its timeout', () =>
+  inFramesOf(250, ({ state, peers, act, network, hot, see }) => {
+    const { p } = peers('p')
+    const { requests, outcomes$ } = network({ p: '--r' })
+    failedProbesOf(state, p)
+    doubts(outcomes$, NEVER, state).subscribe()
+    const probes = '  ----x---'
+    const looks = '   -----l-l'
+    const expected = '-----d-a'
+
+    act(probes, { x: () => requests.next(probeOf(state, p)) })
+    see(hot(looks).pipe(map(() => [p.failedProbes !== undefined, p.silentMs])), expected, {
+      d: [true, 1250],
+      a: [false, 250],
+    })
+  }))
+
+test('a node doubts a peer that another node has declared failed, unless it has a newer heartbeat', () =>
+  inFramesOf(250, ({ state, peers, receive, see }) => {
+    peers('p')
+    const failedAt = (heartbeat: number) => digest('q', { rows: [row({ status: 'failed', heartbeat })] })
+    const digests = ' -o-f-'
+    const expected = '---p-'
+
+    see(doubts(NEVER, receive(digests, { o: failedAt(0), f: failedAt(1) }), state), expected)
+  }))
+
+describe('a reply without a newer heartbeat', () => {
+  /** The state after p has replied 200 ms after a request. It has this status by then. */
+  const repliedTo = (purpose: 'probe' | 'peer', status: Status) => {
+    let result = {}
+    inFramesOf(100, ({ state, peers, act, network }) => {
+      const { p } = peers('p')
+      const { requests, outcomes$ } = network({ p: '--r' })
+      const { rate } = state.lossRate
+      doubts(outcomes$, NEVER, state).subscribe()
+      act('-xs-l', {
+        x: () => requests.next({ ...requestTo(p), purpose }),
+        s: () => state.peers.setStatus(p, status),
+        l: () => {
+          result = [p.status, p.silentMs, state.lossRate.rate < rate]
+        },
+      })
+    })
+    return result
+  }
+
+  it.each([
+    ['to a probe ends the silence, and is no sample of the loss rate', 'probe', 'alive', ['alive', 100, false]],
+    ['to a probe revives a failed peer', 'probe', 'failed', ['alive', 100, false]],
+    ['to a probe does not revive a peer that left', 'probe', 'left', ['left', 400, false]],
+    ['to a round lowers the loss rate, and does not end the silence', 'peer', 'alive', ['alive', 400, true]],
+    ['to a round changes nothing if the peer has failed', 'peer', 'failed', ['failed', 400, false]],
+  ] as const)('%s', (_, purpose, status, expected) => expect(repliedTo(purpose, status)).toEqual(expected))
+})

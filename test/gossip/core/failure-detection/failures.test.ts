@@ -1,0 +1,105 @@
+import { map, sample, share } from 'rxjs'
+import { failures } from '../../../../src/gossip/core/failure-detection/failures.js'
+import { phiEvaluations } from '../../../../src/gossip/core/failure-detection/phi-evaluations.js'
+import { heardSuspicions, suspectedByOthers } from '../../../../src/gossip/core/failure-detection/suspicions.js'
+import { delta } from '../support/make.js'
+import { inFramesOf, like, rumor, type Scene, suspicion } from '../support/scene.js'
+import { meet } from '../support/state.js'
+import { measureRoundTrip } from '../support/round-trips.js'
+
+const told = (...report: Parameters<typeof suspicion>) => rumor('a', { suspicions: [suspicion(...report)] })
+
+const messages = {
+  1: told('a'), // p did not answer one, two or three nodes
+  2: told('ab'),
+  3: told('abc'),
+  u: told('', 'b'), // one or two nodes cannot connect to p
+  U: told('', 'bc'),
+  H: told('abc', '', 60), // p is suspected at a higher heartbeat
+  o: rumor('a', { deltas: [delta({ heartbeat: 50 })] }), // an old heartbeat
+  r: rumor('a', { deltas: [delta({ heartbeat: 51 })] }), // the refutation
+  a: rumor('a', { deltas: [delta({ status: 'failed' })] }), // a or b has declared p failed
+  b: rumor('b', { deltas: [delta({ status: 'failed' })] }),
+  l: rumor('a', { deltas: [delta({ status: 'left' })] }),
+}
+
+const failuresAfter = ({ state, scheduler, peers, receive }: Scene, marbles: string, others = 'abcd') => {
+  peers('p', ...others.split(''))
+  const suspects$ = suspectedByOthers(heardSuspicions(receive(marbles, messages), state), state).pipe(share())
+  return failures(suspects$, phiEvaluations(suspects$, state, scheduler), state, scheduler)
+}
+
+// prettier-ignore
+test.each([
+  ['fails 0.6 s after two nodes cannot connect to it',           'U----',
+                                                                 '---p-'],
+  ['fails 0.6 s after the second of them, however late that is', 'u-------U----',
+                                                                 '-----------p-'],
+  ['fails after 3 s if three nodes get no answer',               '3----------------',
+                                                                 '---------------p-'],
+  ['fails sooner when a confirmation arrives',                   '1-------3--------',
+                                                                 '---------------p-'],
+  ['fails at once if a confirmation arrives after those 3 s',    '1-----------------3-',
+                                                                 '------------------p-'],
+  ['gets the whole time again for a higher heartbeat',           '3---H----------------',
+                                                                 '-------------------p-'],
+  ['fails in spite of a heartbeat that does not refute',         '3-------o--------',
+                                                                 '---------------p-'],
+  ['does not fail if it refutes the suspicion in time',          '3-------------r--------------------',
+                                                                 '-----------------------------------'],
+  ['keeps its time although others have declared it failed',     '3ab-----------r--',
+                                                                 '-----------------'],
+  ['keeps its time although others have declared its crash',     'Uab--',
+                                                                 '---p-'],
+  ['does not fail if it leaves',                                 'U-l--',
+                                                                 '-----'],
+])('a suspect %s', (_, reports, expected) => inFramesOf(200, (scene) => scene.see(failuresAfter(scene, reports), expected)))
+
+test.each([
+  ['two declarations end a suspicion', '3---aab-', '------p-'],
+  ['two declarations end a suspected crash', 'U-ab----', '---p----'],
+  ['declarations count only after a confirmation', '2ab---3-', '------p-'],
+])('when round trips are long, %s', (_, reports, expected) =>
+  inFramesOf(1000, (scene) => {
+    measureRoundTrip(scene.state.roundTrips, 2000)
+    scene.see(failuresAfter(scene, reports), expected)
+  }),
+)
+
+test.each([
+  ['6 s with one reporter', '1', 6000],
+  ['4.1 s with two reporters', '2', 4108],
+])('the suspicion of a peer that has been silent for 10 s expires after %s', (_, reporters, afterMs) =>
+  inFramesOf(10_000, (scene) => {
+    const waitedMs$ = failuresAfter(scene, `-${reporters}`).pipe(map(() => Math.round(scene.scheduler.now() - 10_000)))
+    scene.see(waitedMs$.pipe(sample(scene.hot('--s'))), '--w', { w: afterMs })
+  }),
+)
+
+test.each([
+  ['does not fail by one report', '1', '-------------------------'],
+  ['fails by three reports', '     3', '---p---------------------'],
+])('a suspect whose heartbeats still arrive %s', (_, reports, expected) =>
+  inFramesOf(1000, (scene) => {
+    scene.see(failuresAfter(scene, reports), expected)
+    scene.act('h'.repeat(25), { h: () => meet(scene.state, 'p', { heartbeat: 1 + scene.scheduler.now() / 1000 }) })
+  }),
+)
+
+test.each([
+  [4999, '3 s', '  ---------------p-'],
+  [5000, '0.6 s', '---p-------------'],
+])('a crash that is reported %i ms after a refutation has %s', (agoMs, _, expected) =>
+  inFramesOf(200, (scene) => {
+    scene.state.peers.refutedMs = -agoMs
+    scene.see(failuresAfter(scene, 'U'), expected)
+  }),
+)
+
+test('the only peer fails 0.6 s after one node cannot connect, and the event has the evidence', () =>
+  inFramesOf(200, (scene) => {
+    const failures$ = failuresAfter(scene, 'u', '').pipe(map(({ lastFailure }) => lastFailure))
+    scene.see(failures$, '---f-', {
+      f: like({ peer: 'p', silentForMs: 600, evidence: like({ reporters: 1, unreachableFrom: ['b'] }) }),
+    })
+  }))

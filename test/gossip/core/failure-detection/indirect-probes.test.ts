@@ -1,0 +1,137 @@
+import { map, merge, NEVER } from 'rxjs'
+import { doubts } from '../../../../src/gossip/core/failure-detection/probes.js'
+import {
+  help,
+  indirectProbes,
+  probeMessages,
+  type Unreached,
+} from '../../../../src/gossip/core/failure-detection/indirect-probes.js'
+import { ofKind } from '../../../../src/lib/pure/operators.js'
+import type { IndirectProbe, RumorMessage } from '../../../../src/gossip/core/state/messages/message.js'
+import { failedProbesOf } from '../../../../src/gossip/core/state/peers/phi-of-peer.js'
+import { inFramesOf, rumor, type Scene } from '../support/scene.js'
+import { generationAt } from '../support/settings.js'
+import { measureRoundTrip } from '../support/round-trips.js'
+
+const probe = (sender: string, result: IndirectProbe['result'], generation = generationAt(0)) =>
+  rumor(sender, { probes: [{ name: 'p', generation, result, version: 0 }] })
+
+describe('a node whose probe of p has failed', () => {
+  /** Each `h` of the evaluations has a phi of `suspectPhi`, each `l` a lower one. */
+  const probing = (
+    scene: Scene,
+    helpers: string,
+    failure: 'unanswered' | 'unreachable',
+    evaluations: string,
+    results = '',
+    own = '',
+  ) => {
+    const { state, scheduler, peers, hot, receive, network } = scene
+    const { p } = peers('p')
+    peers(...helpers.split(''))
+    failedProbesOf(state, p)[failure] = 1
+    const { ask, outcomes$ } = network({ p: own })
+    doubts(outcomes$, NEVER, state).subscribe()
+    const unreachable = { a: probe('a', 'unreachable'), b: probe('b', 'unreachable'), c: probe('c', 'unreachable') }
+    const acks = { k: probe('a', 'ack'), s: probe('outsider', 'ack'), g: probe('a', 'ack', generationAt(1)) }
+    const messages$ = probeMessages(receive(results, { ...unreachable, ...acks }), state)
+    const evaluations$ = hot(evaluations, { l: { peer: p, phi: 2.9 }, h: { peer: p, phi: 3 } })
+    return indirectProbes(evaluations$, messages$, ask, state, scheduler)
+  }
+  const helpersOf = ({ unreachableFrom }: Unreached) => unreachableFrom.join('')
+
+  test.each([
+    [0, 3],
+    [3, 10],
+    [8, 12],
+  ])('asks helpers once, when phi reaches suspectPhi: at %i lost exchanges in ten, %i helpers', (lost, helpers) =>
+    inFramesOf(250, (scene) => {
+      for (let i = 0; i < 200; i++) scene.state.lossRate.record(i % 10 < lost)
+      const evaluations = 'llhhh'
+      const expected = '   --n--'
+
+      const requests$ = probing(scene, 'abcdefghijklmno', 'unanswered', evaluations).pipe(ofKind('send'))
+      scene.see(scene.counts(requests$), expected, { n: helpers })
+    }),
+  )
+
+  // The columns: the results of the helpers, the answer to the node's own new connection, and when it gives up.
+  test.each([
+    ['gives up after 1 s, even if phi falls meanwhile', '           ----------', '----', '--------n-'],
+    ['is content with the ack of a helper', '                       ---k------', '----', '----------'],
+    ['is content with an ack over its own new connection', '        ----------', '---r', '----------'],
+    ['ignores acks of outsiders, and about other generations', '    --s-g-----', '----', '--------n-'],
+    ['waits although no helper can connect, as long as it can', '   -abc------', '----', '--------a-'],
+    ['gives up as soon as neither it nor the helpers can connect', '-ab-c-----', '--u-', '----a-----'],
+  ])('%s', (_, results, own, expected) =>
+    inFramesOf(125, (scene) => {
+      const unreached$ = probing(scene, 'abc', 'unanswered', 'h-l-l-l-l', results, own).pipe(ofKind('unreached'))
+      scene.see(unreached$.pipe(map(helpersOf)), expected, { n: '', a: 'abc' })
+    }),
+  )
+
+  test('gives up sooner if the round-trip times fall meanwhile', () =>
+    inFramesOf(500, (scene) => {
+      const { roundTrips } = scene.state
+      const evaluations = 'h-l-l-l-l'
+      const roundTrip = '  -----f---'
+      const expected = '   ------n--'
+
+      measureRoundTrip(roundTrips, 5000)
+      scene.act(roundTrip, { f: () => [1, 1, 1].forEach((ms) => measureRoundTrip(roundTrips, ms)) })
+      const unreached$ = probing(scene, 'abc', 'unanswered', evaluations).pipe(ofKind('unreached'))
+      scene.see(unreached$.pipe(map(helpersOf)), expected, { n: '' })
+    }))
+
+  test.each([
+    ['1 s after a few slow replies', 4, '  --n------'],
+    ['8 round trips if most are slow', 6, '--------n'],
+  ])('waits for silent helpers for %s', (_, slowReplies, expected) =>
+    inFramesOf(500, (scene) => {
+      for (let i = 0; i < 10; i++) measureRoundTrip(scene.state.roundTrips, i < slowReplies ? 500 : 1)
+      const unreached$ = probing(scene, 'abc', 'unanswered', 'hllllllll').pipe(ofKind('unreached'))
+      scene.see(unreached$.pipe(map(helpersOf)), expected, { n: '' })
+    }),
+  )
+
+  test('gives up at once if it cannot connect and has no helper', () =>
+    inFramesOf(125, (scene) =>
+      scene.see(probing(scene, '', 'unreachable', '-h').pipe(map(({ kind }) => kind)), '-u-', { u: 'unreached' }),
+    ))
+})
+
+describe('a helper', () => {
+  // In the last column, p is a probe. The others are results for a requester: k for an ack, u for unreachable.
+  test.each([
+    ['tells the ack', '                                        a-----------', '--r', '        p-k---------'],
+    ['shares one probe, and probes again after its result', '  ab-----a----', '--u', '        p-(uu)-p-u--'],
+    ['says nothing if the peer is silent for 1 s', '           a-----------', '-----------r', 'p-----------'],
+    ['probes again for a request after its probe is overdue', 'a--------b--', '-----------r', 'p--------p-k'],
+  ])('%s', (_, requests, answer, expected) =>
+    inFramesOf(100, ({ state, scheduler, peers, receive, network, see }) => {
+      peers('p')
+      const { ask, asked$, outcomes$ } = network({ p: answer })
+      const messages$ = probeMessages(receive(requests, { a: probe('a', undefined), b: probe('b', undefined) }), state)
+      const results$ = help(messages$, outcomes$, ask, state, scheduler).pipe(
+        map(({ message }) => (message as RumorMessage).probes?.[0]?.result),
+      )
+      see(merge(asked$, results$), expected, { p: 'p', k: 'ack', u: 'unreachable' })
+    }),
+  )
+
+  test('asks no helpers itself for 2 s', () =>
+    inFramesOf(250, ({ state, scheduler, peers, receive, network, hot, see }) => {
+      const { p } = peers('p', 'a')
+      failedProbesOf(state, p).unanswered = 1
+      const { ask, outcomes$ } = network()
+      const requests = '   a---------'
+      const evaluations = '-hhhhhhhhh'
+      const expected = '   --------s-'
+
+      const messages$ = probeMessages(receive(requests, { a: probe('a', undefined) }), state)
+      const own$ = indirectProbes(hot(evaluations, { h: { peer: p, phi: 9 } }), NEVER, ask, state, scheduler)
+      see(merge(help(messages$, outcomes$, ask, state, scheduler), own$).pipe(map(({ kind }) => kind)), expected, {
+        s: 'send',
+      })
+    }))
+})

@@ -1,0 +1,123 @@
+import { filter, map, mergeAll, type Observable } from 'rxjs'
+import { viewRefreshes } from '../../../../src/gossip/core/failure-detection/catch-ups.js'
+import { ownPauses } from '../../../../src/gossip/core/failure-detection/local-health.js'
+import { withoutStaleLeases } from '../../../../src/gossip/core/expiry/stale-leases.js'
+import type { Input } from '../../../../src/gossip/core/inputs.js'
+import { filterMap } from '../../../../src/lib/pure/operators.js'
+import type { Arrival } from '../../../../src/gossip/core/replication/incoming-deltas.js'
+import type { Effect } from '../../../../src/gossip/core/state/journal.js'
+import { addressOf, delta, set } from '../support/make.js'
+import { inFramesOf, nodeOf, reply, report, requestTo, rumor, type Scene, suspicion } from '../support/scene.js'
+import { at, generationAt } from '../support/settings.js'
+
+describe('a pause of the own process', () => {
+  const messages: Record<string, Input> = {
+    s: { kind: 'message', ...rumor('p', { deltas: [delta()], suspicions: [suspicion('abc')] }) },
+    r: { kind: 'message', ...rumor('p', { deltas: [delta({ heartbeat: 51 })] }) },
+    n: {
+      kind: 'message',
+      ...rumor('a', { deltas: [delta({ name: 'me', address: addressOf('other'), generation: generationAt(5) })] }),
+    },
+    o: { kind: 'suspected', peer: 'unknown' },
+  }
+
+  /**
+   * Drives a whole node. The process runs at each `=`, and is paused at each `-`. At a letter it handles that input, and then runs. Only at
+   * `o` it is overloaded: it handles an input, and no timer.
+   */
+  const effectsOf = ({ scheduler, hot }: Scene, process: string): Observable<Effect> => {
+    const node = nodeOf()
+    const frames = process.trim()
+    let frame = -1
+    return hot(frames.replace(/-/g, '_')).pipe(
+      map((letter) => {
+        const nowMs = scheduler.now()
+        const effects = [] as Effect[]
+        const step = (input: Input, ms: number) => effects.push(...node.step(input, at(ms)))
+        if (!'-o'.includes(frames.charAt(frame++)))
+          while (node.nextWakeMs < nowMs) step({ kind: 'wake' }, node.nextWakeMs)
+        if (letter in messages) step(messages[letter]!, nowMs)
+        if (!'_o'.includes(letter)) step({ kind: 'wake' }, nowMs)
+        return effects
+      }),
+      mergeAll(),
+    )
+  }
+  const failures = filterMap((effect: Effect) =>
+    effect.kind === 'membership' && effect.event.kind === 'failed' ? effect.event.peer : undefined,
+  )
+  const diagnostics = filterMap((effect: Effect) => (effect.kind === 'diagnostic' ? effect.diagnostic : undefined))
+
+  // s: p is suspected, and has 3 s to refute that. r: the refutation, which has waited.
+  // prettier-ignore
+  test.each([
+    ['is absent here: the suspect fails in 3 s', 's=======',
+                                                 '------p-'],
+    ['stops the timeout of a suspicion',         's=------------------======',
+                                                 '------------------------p-'],
+    ['leaves time for a refutation that waits',  's====---------------r======',
+                                                 '---------------------------'],
+  ])('%s', (_, process, expected) => inFramesOf(500, (scene) => scene.see(effectsOf(scene, process).pipe(failures), expected)))
+
+  test('stops the 12 s in which the node watches a later process with its name', () =>
+    inFramesOf(2000, (scene) => {
+      const process = ' n=--------=======-'
+      const expected = '--------------g---'
+
+      const raises$ = effectsOf(scene, process).pipe(
+        diagnostics,
+        filter(({ kind }) => kind !== 'own-pause'),
+      )
+      scene.see(raises$, expected, { g: report('generation-raised') })
+    }))
+
+  // prettier-ignore
+  test.each([
+    ['is reported once if it lasts a heartbeat interval', '=====---=====-----------------------=====',
+                                                          '------------------------------------p----'],
+    ['is told apart from overload',                       '========oooooooooooooooooooo=============',
+                                                          '----------------------------l------------'],
+  ])('%s', (_, process, expected) => {
+    const reports = { p: report('own-pause', /paused for 1600 ms/), l: report('own-pause', /are late by 1800 ms/) }
+    inFramesOf(100, (scene) => scene.see(effectsOf(scene, process).pipe(diagnostics), expected, reports))
+  })
+})
+
+const pause = (idleMs: number) => ({ lostMs: 1, idleMs, suspendedMs: 0 })
+
+test('after a long pause, a node cuts deltas before a lease for 250 ms, except in replies to its recent exchanges', () =>
+  inFramesOf(50, ({ state, hot, see }) => {
+    const deltas = [delta({ entries: [set(1, 'lasting'), set(3, 'lease', 3, 9000), set(4, 'later')] })]
+    const { last } = state.requests
+    const arrivals: Record<string, Arrival> = {
+      m: rumor('p', { deltas }),
+      l: rumor('p', { deltas: [delta({ entries: [set(1, 'lasting')] })] }),
+      o: reply('p', { deltas, exchange: last }),
+      n: reply('p', { deltas, exchange: last + 1 }),
+    }
+    const pauses = '  s-l------x-'
+    const messages = '-mmolnmm--o'
+    const expected = '-wcwlwcw--c-'
+
+    ownPauses(hot(pauses, { s: pause(1249), l: pause(1250), x: pause(4001) }), hot(''), state).subscribe()
+    const deltas$ = hot(messages, arrivals).pipe(
+      map((arrival) => (withoutStaleLeases(state, arrival).message as { deltas?: unknown }).deltas),
+    )
+    const lasting = delta({ entries: [set(1, 'lasting')] })
+    see(deltas$, expected, { w: deltas, l: [lasting], c: [{ ...lasting, toVersion: 2, senderMaxVersion: 4 }] })
+  }))
+
+test('after a pause above pauseToleranceMs, the view is stale and the node asks its peers, until one replies to a new exchange', () =>
+  inFramesOf(250, ({ state, scheduler, peers, hot, receive, see }) => {
+    const request = requestTo(peers('p').p)
+    const replied = (later: number) => ({ ...reply('p', { exchange: state.requests.last + later }), request })
+    const pauses = '    t-l-----------'
+    const replies = '   ---o------n---'
+    const requests = '  --p---p-------'
+    const staleness = ' --ssssssss----'
+
+    const merged$ = receive(replies, { o: replied(0), n: replied(1) })
+    const requests$ = viewRefreshes(hot(pauses, { t: pause(4000), l: pause(4001) }), merged$, state, scheduler)
+    see(requests$.pipe(map(({ peer }) => peer)), requests)
+    see(hot('s'.repeat(14)).pipe(filter(() => state.health.isViewStale)), staleness)
+  }))

@@ -1,0 +1,44 @@
+import { map } from 'rxjs'
+import { phiEvaluations } from '../../../../src/gossip/core/failure-detection/phi-evaluations.js'
+import { Suspicion } from '../../../../src/gossip/core/state/evidence/suspicion.js'
+import { failedProbesOf } from '../../../../src/gossip/core/state/peers/phi-of-peer.js'
+import { declareFailed } from '../../../../src/gossip/core/state/peers/status-changes.js'
+import { inFramesOf } from '../support/scene.js'
+import { meet } from '../support/state.js'
+
+test('phi of a peer in doubt rises with its silence and with each failed probe, until a fresh heartbeat arrives', () =>
+  inFramesOf(125, ({ state, scheduler, peers, act, hot, see }) => {
+    const { p } = peers('p')
+    const fail = () => {
+      failedProbesOf(state, p).unanswered += 1
+    }
+    const events = '  --------f----f--o---h----'
+    const doubts = '  --------p----p-----------'
+    const expected = '--------a-b-cde-f-g------'
+
+    act(events, { f: fail, o: () => meet(state, 'p', { heartbeat: 2 }), h: () => meet(state, 'p', { heartbeat: 99 }) })
+    const evaluations$ = phiEvaluations(hot(doubts, { p }), state, scheduler)
+    const phis = { a: 1.13, b: 1.16, c: 1.2, d: 1.78, e: 1.8, f: 1.59, g: 1.61 } // o is too old to prove that p is alive
+    see(evaluations$.pipe(map(({ phi }) => Number(phi.toFixed(2)))), expected, phis)
+  }))
+
+test('a peer is evaluated at once and then with the others, until it answers or is declared failed', () =>
+  inFramesOf(125, ({ state, scheduler, peers, act, hot, see }) => {
+    const { p, q } = peers('p', 'q', 'healthy')
+    failedProbesOf(state, p)
+    q.suspicion = new Suspicion() // a failed peer keeps it
+    const doubts = '  p--q-----------'
+    const events = '  ---a------f----'
+    const expected = 'p-pqq-q-q------'
+
+    act(events, { a: () => p.acknowledged(), f: () => declareFailed(state, q, 9) })
+    see(phiEvaluations(hot(doubts, { p, q }), state, scheduler).pipe(map(({ peer }) => peer)), expected)
+  }))
+
+test('a healthy cluster is not evaluated, and leaves no timer that delays the completion', () =>
+  inFramesOf(1000, ({ state, scheduler, peers, hot, see }) => {
+    const doubts = '  ------|'
+    const expected = '------|'
+
+    see(phiEvaluations(hot(doubts, peers('p', 'q')), state, scheduler), expected)
+  }))

@@ -1,0 +1,110 @@
+import { merge, mergeAll } from 'rxjs'
+import {
+  disconnectedPeers,
+  doubtedPeers,
+  probes,
+  silentPeers,
+} from '../../../../src/gossip/core/failure-detection/probes.js'
+import { Suspicion } from '../../../../src/gossip/core/state/evidence/suspicion.js'
+import { failedProbesOf } from '../../../../src/gossip/core/state/peers/phi-of-peer.js'
+import { declareLeft } from '../../../../src/gossip/core/state/peers/status-changes.js'
+import { chances } from '../../../support/virtual-time.js'
+import { inFramesOf, suspicion } from '../support/scene.js'
+
+const names = (count: number, prefix = 'n') => Array.from({ length: count }, (_, i) => `${prefix}${i}`)
+
+test('a peer gets one probe at a time, until that is answered or overdue, and none after it has left', () =>
+  inFramesOf(50, ({ state, peers, network, hot, see }) => {
+    const { p, q, l } = peers('p', 'q', 'l')
+    declareLeft(state, l, 0)
+    const { ask, asked$ } = network({ q: '--r' })
+    const targets = ' ppqqp-p-qlp-p'
+    const expected = 'p-q---p-q---p'
+
+    see(merge(asked$, probes(hot(targets, { p, q, l }), ask, state)), expected)
+  }))
+
+test('a peer that closed a connection is dialled again once, after 40 ms', () =>
+  inFramesOf(10, ({ state, scheduler, peers, hot, see }) => {
+    peers('p')
+    const closed = '  p-p--x--p-----'
+    const expected = '----p-------p-'
+
+    see(disconnectedPeers(hot(closed, { p: 'p:1', x: 'unknown:1' }), state, scheduler), expected)
+  }))
+
+describe('silent peers', () => {
+  test('are probed at each heartbeat, from when their silence is unusual until they answer or are suspected', () =>
+    inFramesOf(1000, ({ state, peers, act, hot, see }) => {
+      const { p } = peers('p')
+      const events = '    -------a------s--'
+      const heartbeats = '-hhhhhhhhhhhhhhhh'
+      const expected = '  -----pp-----pp---'
+
+      act(events, {
+        a: () => p.acknowledged(),
+        s: () => {
+          p.suspicion = new Suspicion()
+        },
+      })
+      see(silentPeers(hot(heartbeats), state), expected)
+    }))
+
+  test.each([
+    ['32 of 100', 100, 0, 32],
+    ['all 4 of 4', 4, 0, 4],
+    ['2 of 20 beside 79 others, which share the work', 20, 79, 2],
+  ])('are probed at one heartbeat: %s', (_, silent, others, count) =>
+    inFramesOf(5000, ({ state, peers, act, hot, counts, see }) => {
+      peers(...names(silent))
+      act('-m', { m: () => peers(...names(others, 'other')) })
+      const random = chances(0.05, ...Array<number>(9).fill(0.15)) // one in ten is below the share of 8 in 80
+      see(counts(silentPeers(hot('-h'), { ...state, random })), '-n', { n: count })
+    }),
+  )
+})
+
+describe('peers in doubt', () => {
+  test('are probed again at once, and then at most 8 of them in each evaluation interval', () =>
+    inFramesOf(50, ({ state, scheduler, peers, hot, counts, see }) => {
+      const all = Object.values(peers(...names(20)))
+      for (const peer of all) failedProbesOf(state, peer)
+      const evaluations = 'o-a--------------a-'
+      const expected = '   o----m-----------m-'
+
+      const each = all.map((peer) => ({ peer, phi: 1 }))
+      const evaluations$ = hot(evaluations, { o: each.slice(0, 1), a: each }).pipe(mergeAll())
+      see(counts(doubtedPeers(evaluations$, state, scheduler)), expected, { o: 1, m: 8 })
+    }))
+
+  test('are not probed while helpers probe them, nor once their suspicion is confirmed', () =>
+    inFramesOf(250, ({ state, scheduler, peers, act, hot, see }) => {
+      const { p } = peers('p', 'a', 'b', 'c')
+      const suspect = (reporters: string) => () => {
+        p.suspicion ??= new Suspicion()
+        p.suspicion.merge(suspicion(reporters), { awakeMs: 0, monotonicMs: 0, wallMs: 0 })
+      }
+      failedProbesOf(state, p)
+      const events = '     --h-s-c--'
+      const evaluations = 'ppppppppp'
+      const expected = '   pp--pp---'
+
+      act(events, {
+        h: () => {
+          p.failedProbes!.areHelpersAsked = true
+        },
+        s: suspect('a'),
+        c: suspect('abc'),
+      })
+      see(doubtedPeers(hot(evaluations, { p: { peer: p, phi: 9 } }), state, scheduler), expected)
+    }))
+})
+
+test('a node at maxPeers probes a confirmed suspect itself', () =>
+  inFramesOf(250, ({ state, scheduler, peers, hot, see }) => {
+    const { p } = peers('p')
+    peers(...Array.from({ length: state.settings.maxPeers - 1 }, (_, i) => `n${i}`))
+    p.suspicion = new Suspicion()
+    p.suspicion.merge(suspicion('abc'), { awakeMs: 0, monotonicMs: 0, wallMs: 0 })
+    see(doubtedPeers(hot('pp-', { p: { peer: p, phi: 9 } }), state, scheduler), 'pp-')
+  }))

@@ -1,0 +1,54 @@
+import { addressFaults, stuckConnections } from '../../../../src/gossip/core/failure-detection/reachability.js'
+import { probeOf } from '../../../../src/gossip/core/failure-detection/probes.js'
+import { heardSuspicions } from '../../../../src/gossip/core/failure-detection/suspicions.js'
+import { digest, inFramesOf, report, requestTo, rumor, suspicion } from '../support/scene.js'
+import { measureRoundTrip } from '../support/round-trips.js'
+
+// s: a suspicion of this node, d: a digest that was sent to its address, m: any other message. Each second has a heartbeat.
+test.each([
+  ['reports its address after six heartbeats with messages', 's-m-m-m-m-m-m-s-', '-----------r---r'],
+  ['does not count the heartbeats in which it is isolated', ' s-----m-m-m-m-m-', '---------------r'],
+  ['reports nothing if a peer has ever reached it', '         d-s-m-m-m-m-m-s-', '----------------'],
+])('a suspected node %s', (_, messages, expected) =>
+  inFramesOf(500, ({ state, receive, hot, see }) => {
+    const s = rumor('a', { suspicions: [{ ...suspicion('a', 'b'), name: 'me', generation: state.own.generation }] })
+    const merged$ = receive(messages, { s, d: digest('a'), m: rumor('a') })
+    const faults$ = addressFaults(merged$, heardSuspicions(merged$, state), hot('-h-h-h-h-h-h-h-h'), state)
+    see(faults$, expected, { r: report('address-unreachable', /at me:1, .*tried by b, a/) })
+  }),
+)
+
+// The columns: the answer to the exchange, and to the probe over a new connection that starts a second later.
+test.each([
+  ['is reported if the peer answers over a new connection', '---------', 'r', '----------------s-'],
+  ['is not reported if its reply arrives in the end', '      --------r', 'r', '------------------'],
+  ['is not reported if the peer answers nothing', '          ---------', '-', '------------------'],
+])('a stuck exchange %s', (_, answer, ack, expected) =>
+  inFramesOf(1000, ({ state, peers, act, network, see }) => {
+    const { p } = peers('p')
+    const answers = { p: answer }
+    const { requests, outcomes$ } = network(answers)
+    const probe = (): void => {
+      answers.p = ack
+      requests.next(probeOf(state, p, 'new'))
+    }
+    act('xp', { x: () => requests.next(requestTo(p)), p: probe })
+    see(stuckConnections(outcomes$, state), expected, {
+      s: report('transport', /^p answers .* stuck for 16 s: check the MTU/),
+    })
+  }),
+)
+
+test('a stuck exchange is not reported while round trips take seconds, because a busy peer explains it', () =>
+  inFramesOf(1000, ({ state, peers, act, network, see }) => {
+    const { p } = peers('p')
+    for (let i = 0; i < 8; i++) measureRoundTrip(state.roundTrips, 1500)
+    const answers = { p: '-' }
+    const { requests, outcomes$ } = network(answers)
+    const probe = (): void => {
+      answers.p = '--r'
+      requests.next(probeOf(state, p, 'new'))
+    }
+    act('x----p', { x: () => requests.next(requestTo(p)), p: probe })
+    see(stuckConnections(outcomes$, state), '------------------')
+  }))

@@ -1,0 +1,42 @@
+import fc from 'fast-check'
+import {
+  farFutureMs,
+  generationStartMs,
+  isFromFarFuture,
+  makeGeneration,
+  generationAfter,
+} from '../../../src/gossip/core/state/generation.js'
+
+const nowMs = 1_700_000_000_000
+
+describe('a generation', () => {
+  it('is the start time and ten random bits', () => {
+    expect(makeGeneration(nowMs, () => 0)).toBe(nowMs * 1024)
+    expect(makeGeneration(nowMs + 0.9, () => 0.9999)).toBe(nowMs * 1024 + 1023)
+    expect(generationStartMs(nowMs * 1024 + 1023)).toBe(nowMs)
+  })
+
+  it('is never 0, which asks for a peer, whatever the clock says', () => {
+    expect(makeGeneration(0, () => 0)).toBeGreaterThan(0)
+    expect(makeGeneration(-5000, () => 0)).toBeGreaterThan(0)
+  })
+
+  it('can be raised above any other, with new random bits', () => {
+    fc.assert(
+      fc.property(fc.nat(2 ** 40), fc.nat(1023), fc.nat(2 ** 40), (otherMs, bits, wallMs) => {
+        const other = Math.max(1, otherMs) * 1024 + bits
+        expect(generationAfter(other, wallMs, () => 0)).toBeGreaterThan(other)
+      }),
+    )
+    expect(generationAfter(nowMs * 1024 + 1023, 0, () => 0.5)).toBe((nowMs + 1) * 1024 + 512)
+  })
+
+  it('is raised to the local time if that is later', () => {
+    expect(generationStartMs(generationAfter(1024, nowMs, () => 0))).toBe(nowMs)
+  })
+
+  it('lies in the far future when it began more than 100 years ahead', () => {
+    expect(isFromFarFuture((nowMs + farFutureMs) * 1024 + 1023, nowMs)).toBe(false)
+    expect(isFromFarFuture((nowMs + farFutureMs + 1) * 1024, nowMs)).toBe(true)
+  })
+})

@@ -1,0 +1,107 @@
+import { ignoreElements, map, merge, share, tap } from 'rxjs'
+import { checkOwnName, laterProcesses } from '../../../../src/gossip/core/joining/name-claim.js'
+import { type Arrival, incomingDeltas } from '../../../../src/gossip/core/replication/incoming-deltas.js'
+import type { Delta } from '../../../../src/gossip/core/state/messages/message.js'
+import { addressOf, delta, row } from '../support/make.js'
+import { digest, inFramesOf, report, rumor, type Scene } from '../support/scene.js'
+import { generationAt } from '../support/settings.js'
+
+const reports = { r: report('generation-raised', /look at the clock/), c: report('name-conflict') }
+
+/** Each letter is gossip about `me`, made when it arrives. Returns the diagnostics, and the hosts that the node probes. */
+const hearing = (scene: Scene, marbles: string, gossip: Record<string, () => Arrival>) => {
+  const { state, scheduler, hot, network, diagnostics$ } = scene
+  const { ask, asked$ } = network()
+  const merged$ = incomingDeltas(hot(marbles, gossip).pipe(map((make) => make())), state).pipe(
+    tap((merged) => checkOwnName(state, merged)),
+    share(),
+  )
+  return {
+    asked$,
+    reports$: merge(diagnostics$, laterProcesses(merged$, ask, state, scheduler).pipe(ignoreElements())),
+  }
+}
+const deltas = (...all: readonly Partial<Delta>[]) =>
+  rumor('a', { deltas: all.map((parts) => delta({ name: 'me', ...parts })) })
+
+describe('gossip about the own name', () => {
+  test.each<[string, Partial<Delta>, string]>([
+    ['is ignored if it is an equal echo', {}, '--'],
+    ['is ignored if it is an older echo', { heartbeat: 3, senderMaxVersion: 1 }, '--'],
+    ['is ignored if it calls this node failed', { status: 'failed' }, '--'],
+    ['is ignored if it shows a resync, with its goal as the gc version', { senderMaxVersion: 1, gcVersion: 5 }, '--'],
+    ['is ignored if it is about an earlier process', { generation: 1, heartbeat: 99, senderMaxVersion: 99 }, '--'],
+    ['raises the generation if it has a higher heartbeat', { heartbeat: 11 }, 'r-'],
+    ['raises the generation if it has a higher max version', { senderMaxVersion: 6 }, 'r-'],
+    ['raises the generation if it has a higher gc version', { gcVersion: 6 }, 'r-'],
+  ])('%s', (_, parts, expected) => {
+    for (const form of ['delta', 'row']) {
+      inFramesOf(1, (scene) => {
+        const { generation } = Object.assign(scene.state.own, { heartbeat: 10, maxVersion: 5 })
+        const said = { name: 'me', generation, heartbeat: 10, senderMaxVersion: 5, ...parts }
+        const g = () =>
+          form === 'row' ? digest('a', { rows: [row({ ...said, maxVersion: said.senderMaxVersion })] }) : deltas(said)
+        scene.see(hearing(scene, 'g', { g }).reports$, expected, reports)
+      })
+    }
+  })
+
+  // h: a heartbeat that this node never had, g: a later generation at its address, 2: two of them, l: the node leaves
+  test.each([
+    ['raises the generation at most three times a minute', '        hhhhh---hh-', 'rrr-----rr-'],
+    ['stops the node at the fourth later generation in a minute', ' gggg', '       rrrc'],
+    ['never stops the node at three later generations a minute', '  g--g--g--g-', 'r--r--r--r-'],
+    ['raises the generation once for one message', '                2', '          r'],
+    ['changes nothing after the node has left', '                   lhg--------', '-----------'],
+  ])('%s', (_, gossip, expected) =>
+    inFramesOf(7500, (scene) => {
+      const { own } = scene.state
+      const later = (ms: number) => ({ generation: own.generation + 1024 * ms })
+      const { reports$ } = hearing(scene, gossip, {
+        h: () => deltas({ generation: own.generation, heartbeat: own.heartbeat + 3 }),
+        g: () => deltas(later(1)),
+        2: () => deltas(later(1), later(9)),
+        l: () => {
+          own.leave(0)
+          return deltas()
+        },
+      })
+      scene.see(reports$, expected, reports)
+    }),
+  )
+})
+
+describe('a later process with the own name at another address', () => {
+  /** s: the same heartbeat again, h: a higher one, f: a higher one with the status `failed`, w: a row, which has no address. */
+  const watching = (scene: Scene, marbles: string, generation = generationAt(0)) => {
+    const other = { name: 'me', address: addressOf('other'), generation, heartbeat: 1 }
+    return hearing(scene, marbles, {
+      s: () => deltas(other),
+      h: () => deltas({ ...other, heartbeat: ++other.heartbeat }),
+      f: () => deltas({ ...other, heartbeat: ++other.heartbeat, status: 'failed' }),
+      w: () => digest('a', { rows: [row({ name: 'me', generation })] }),
+    })
+  }
+
+  test.each([
+    ['is replaced after 12 s if its heartbeat does not rise', '   ssssss----------------', '----r-----------------'],
+    ['is replaced if its heartbeat rises only at first', '        shhsss----------------', '----r-----------------'],
+    ['is replaced if peers report it as failed', '                sfffff----------------', '----r-----------------'],
+    ['is watched longer while its heartbeat rises', '             shhhh-----------------', '--------r-------------'],
+    ['keeps the name if its heartbeat rises for a minute', '      shhhhhhhhhhhhhhhhhhhh-', '--------------------c-'],
+  ])('%s', (_, gossip, expected) =>
+    inFramesOf(3000, (scene) => scene.see(watching(scene, gossip).reports$, expected, reports)),
+  )
+
+  test('is ignored if its generation is more than 100 years ahead', () =>
+    inFramesOf(3000, (scene) => scene.see(watching(scene, 's', Number.MAX_SAFE_INTEGER).reports$, '------')))
+
+  test('is probed with each heartbeat of the watch, once its address is known', () =>
+    inFramesOf(1000, (scene) => {
+      const gossip = '  w--s-----------'
+      const expected = '---ooooooooo---'
+
+      const { asked$, reports$ } = watching(scene, gossip)
+      scene.see(merge(asked$, reports$.pipe(ignoreElements())), expected, { o: 'other' })
+    }))
+})

@@ -1,0 +1,55 @@
+import { ignoreElements, map, merge, NEVER, tap } from 'rxjs'
+import { joining, joinRequests, recordJoinProgress } from '../../../../src/gossip/core/joining/joining.js'
+import { seedResults, seedSearch } from '../../../../src/gossip/core/joining/seed-search.js'
+import type { SeedAddress } from '../../../../src/lib/pure/address.js'
+import type { Delta } from '../../../../src/gossip/core/state/messages/message.js'
+import { addressOf, delta, set } from '../support/make.js'
+import { inFramesOf, reply, rumor } from '../support/scene.js'
+
+const joined = { j: { kind: 'joined' } }
+const own = { ...addressOf('me'), isOwn: true }
+
+// The columns: the seeds, the answer of the seed s, and when the node joins.
+test.each<[string, SeedAddress[], string, string]>([
+  ['at once if it is its only seed', [own], '                                    -', '(j|)'],
+  ['after 3 s if DNS may show more seeds', [{ ...own, name: 'dns' }], '          -', '---(j|)'],
+  ['after 3 s if the other seed is joining too', [own, addressOf('s')], '        j', '---(j|)'],
+  ['at a closed port of its machine', [own, { ...addressOf('s'), isLocal: true }], 'u', '-(j|)'],
+  ['after 10 s of failed attempts at another machine', [own, addressOf('s')], '  u', '-----------(j|)'],
+  ['never if a seed refuses it', [own, addressOf('s')], '                        x', '--------------------'],
+  ['never if it is none of its seeds', [addressOf('s')], '                       u', '--------------------'],
+])('a node bootstraps a cluster %s', (_, seeds, answer, expected) =>
+  inFramesOf(1000, ({ state, scheduler, hot, network, see }) => {
+    state.seeds.replace(seeds, 0)
+    const { ask, outcomes$ } = network({ s: answer })
+    see(
+      merge(seedSearch(hot('x'), NEVER, ask, state, scheduler), seedResults(outcomes$, state)).pipe(ignoreElements()),
+      '-'.repeat(20),
+    )
+    see(joining(NEVER, hot('s'.repeat(20)), state, scheduler), expected, joined)
+  }),
+)
+
+describe('a node that finds a cluster', () => {
+  const request = { purpose: 'seed', to: addressOf('p'), digest: { complete: true, rows: [] } } as const
+  const replied = (deltas: readonly Delta[], isJoining?: true) => ({ ...reply('p', { deltas, isJoining }), request })
+  const messages = {
+    r: replied([delta()]),
+    n: replied([delta()], true), // p has not joined
+    m: replied(['p', 'a', 'b', 'c'].map((name) => delta({ name }))), // so many new peers that there may be more
+    c: replied([delta({ toVersion: 0, senderMaxVersion: 1 })]), // a value of p is missing
+    v: rumor('p', { deltas: [delta({ entries: [set(1, 'k')] })] }),
+  }
+
+  test.each([
+    ['with the reply of a member', '              -n-r-', '---(j|)', '---|'],
+    ['when it has asked again for further peers', '-m-r-', '---(j|)', '-p-|'],
+    ['when it has the values that existed then', ' -c-r-v-r', '-------(j|)', '-------|'],
+  ])('joins %s', (_, arrivals, expected, requests) =>
+    inFramesOf(10, ({ state, scheduler, receive, see }) => {
+      const merged$ = receive(arrivals, messages).pipe(tap((merged) => recordJoinProgress(state, merged)))
+      see(joining(merged$, NEVER, state, scheduler), expected, joined)
+      see(joinRequests(merged$, state).pipe(map(({ to }) => to.host)), requests)
+    }),
+  )
+})

@@ -1,0 +1,46 @@
+import { ignoreElements, map, merge } from 'rxjs'
+import { observe } from '../../../../src/gossip/core/joining/observer.js'
+import { ofKind } from '../../../../src/lib/pure/operators.js'
+import { addressOf, delta } from '../support/make.js'
+import { inFramesOf, reply } from '../support/scene.js'
+
+const page = (name: string, next?: string) =>
+  ({ kind: 'replied', ...reply('s', { deltas: [delta({ name })], next }) }) as const
+
+test('an observer reads page after page, and reports `joined` once, after the peers of the last page', () =>
+  inFramesOf(10, ({ state, hot, act, network, effects$, see }) => {
+    state.seeds.replace([addressOf('s')], 0)
+    const answers = { s: '-1' }
+    const { ask } = network(answers, { 1: page('a', 'b'), 2: page('b') })
+    const rounds = '  r-------r---'
+    const pages = '   -2----------'
+    const expected = '-a(bj)------'
+
+    act(pages, {
+      2: () => {
+        answers.s = '-2'
+      },
+    })
+    const peers$ = effects$.pipe(
+      ofKind('membership'),
+      map(({ event }) => event.peer),
+    )
+    see(merge(peers$, observe(hot(rounds), ask, state).pipe(map(() => 'j'))), expected)
+  }))
+
+test('an observer asks its source in each round, and also its seeds and a peer after two rounds without a reply', () =>
+  inFramesOf(250, ({ state, hot, act, network, see }) => {
+    state.seeds.replace([addressOf('s')], 0)
+    const answers = { s: '-1' }
+    const { ask, asked$ } = network(answers, { 1: page('p') })
+    const rounds = '  r---r---r---r---r----'
+    const silence = ' ------s--------------'
+    const expected = 's---s---s---s---(sp)-'
+
+    act(silence, {
+      s: () => {
+        answers.s = '-'
+      },
+    })
+    see(merge(asked$, observe(hot(rounds), ask, state).pipe(ignoreElements())), expected)
+  }))

@@ -1,0 +1,49 @@
+import { map, merge, NEVER } from 'rxjs'
+import { moves, seedSearch } from '../../../../src/gossip/core/joining/seed-search.js'
+import { addressOf } from '../support/make.js'
+import { inFramesOf, requestTo, type Scene } from '../support/scene.js'
+
+/** Searches from each `x` of the occasions on. Returns a letter for each attempt. */
+const searching = ({ state, scheduler, hot, network }: Scene, seeds: string, answer: string, occasions = 'x') => {
+  state.seeds.replace(seeds.split('').map(addressOf), 0)
+  const { ask, asked$ } = network(Object.fromEntries(seeds.split('').map((host) => [host, answer])))
+  return merge(asked$.pipe(map(() => 's')), seedSearch(hot(occasions), NEVER, ask, state, scheduler))
+}
+
+test.each([
+  ['every 100 ms while they are silent', '--', 's---s---s-'],
+  ['at once while their ports are closed', '-u', 'sss-------'],
+])('a node without a member asks another seed %s', (_, answer, expected) =>
+  inFramesOf(25, (scene) => scene.see(searching(scene, 'abc', answer), expected)),
+)
+
+test('a node asks a seed with a backoff of up to 4 s, until it knows a member, and again when it has lost that', () =>
+  inFramesOf(250, (scene) => {
+    const { state, peers, act, see } = scene
+    const events = '   --------------------------------------------------m---------------l--'
+    const occasions = 'x----------------------------------------------------------------x-x-'
+    const expected = ' ss-s---s-------s---------------s---------------s-------------------s-'
+
+    act(events, {
+      m: () => {
+        peers('p')
+        state.joining.hasJoined = true
+      },
+      l: () => state.peers.setStatus(state.peers.get('p')!, 'failed'),
+    })
+    see(searching(scene, 'a', '-', occasions), expected)
+  }))
+
+test('a node that has moved asks a seed at once, and for five rounds whenever an exchange fails', () =>
+  inFramesOf(500, ({ state, scheduler, peers, act, hot, network, see }) => {
+    const { p } = peers('p')
+    state.seeds.replace([addressOf('s')], 0)
+    const { requests, outcomes$ } = network({ p: 'u' })
+    const addresses = '--m-------------'
+    const failures = ' f----f----f---f-'
+    const expected = ' --s--s----s-----'
+
+    act(failures, { f: () => requests.next(requestTo(p)) })
+    const requests$ = moves(hot(addresses, { m: addressOf('new') }), outcomes$, state, scheduler)
+    see(requests$.pipe(map(({ to }) => to.host)), expected)
+  }))

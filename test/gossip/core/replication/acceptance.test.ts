@@ -1,0 +1,125 @@
+import { VirtualTimeScheduler } from 'rxjs'
+import { acceptsDelta, acceptsRow, isLongGone } from '../../../../src/gossip/core/replication/merge.js'
+import type { DigestRow } from '../../../../src/gossip/core/state/messages/message.js'
+import { delta, row } from '../support/make.js'
+import { generationAt } from '../support/settings.js'
+import { meet, stateWith, takeDiagnostics } from '../support/state.js'
+
+const graceMs = 10_000
+const yearMs = 366 * 24 * 3_600_000
+const knownGeneration = generationAt(0)
+const laterGeneration = generationAt(1000)
+const farAhead = generationAt(101 * yearMs)
+
+/** A node that knows p, with a limit of three peers. */
+const node = () => {
+  const clock = new VirtualTimeScheduler()
+  const state = stateWith(clock, { failedGraceMs: graceMs, maxPeers: 3 })
+  const p = meet(state, 'p', { generation: knownGeneration })
+  /** Whether the node still asks p for unknown peers. */
+  const isOpenToP = (): boolean => state.peers.asksForUnknown(p)
+  return { clock, state, p, isOpenToP }
+}
+
+const failedFor = (ageMs: number): Partial<DigestRow> => ({ status: 'failed', ageMs })
+
+describe('gossip about a peer', () => {
+  it.each<[string, Partial<DigestRow>, boolean]>([
+    ['that is alive is accepted', {}, false],
+    ['that failed less than `failedGraceMs` ago is accepted', failedFor(graceMs - 1), false],
+    ['that failed `failedGraceMs` ago is ignored', failedFor(graceMs), true],
+    ['that left long ago is accepted, if this node knows the peer', { status: 'left', ageMs: graceMs }, false],
+  ])('%s', (_, life, isPassedOver) => {
+    const { state } = node()
+    expect(isLongGone(state, row(life), 'p')).toBe(isPassedOver)
+    expect(acceptsDelta(state, delta(life), 'p')).toBe(!isPassedOver)
+  })
+
+  it('that left long ago is ignored, if this node does not know the peer', () => {
+    const gone = delta({ name: 'x', status: 'left', ageMs: graceMs })
+    expect(acceptsDelta(node().state, gone, 'p')).toBe(false)
+  })
+
+  it('that is unknown and long gone shows that the sender has a longer grace time', () => {
+    const { state, isOpenToP } = node()
+    isLongGone(state, row(failedFor(graceMs)), 'p')
+    isLongGone(state, row({ name: 'x', ...failedFor(graceMs - 1) }), 'p')
+    expect(isOpenToP()).toBe(true)
+    isLongGone(state, row({ name: 'x', ...failedFor(graceMs) }), 'p')
+    expect(isOpenToP()).toBe(false)
+  })
+})
+
+describe('an unknown peer', () => {
+  it('is requested and accepted', () => {
+    const { state } = node()
+    expect(acceptsRow(state, row({ name: 'x' }), 'p')).toBe(true)
+    expect(acceptsDelta(state, delta({ name: 'x' }), 'p')).toBe(true)
+  })
+
+  it('is refused if its clock is more than 100 years ahead', () => {
+    const { state } = node()
+    expect(acceptsRow(state, row({ name: 'x', generation: farAhead }), 'p')).toBe(false)
+    expect(acceptsDelta(state, delta({ name: 'x', generation: farAhead }), 'p')).toBe(false)
+  })
+
+  it('is refused and reported at the limit, unless it can evict a departed peer', () => {
+    const { state } = node()
+    meet(state, 'q')
+    const r = meet(state, 'r')
+    expect(acceptsRow(state, row({ name: 'x' }), 'p')).toBe(false)
+    expect(acceptsDelta(state, delta({ name: 'x' }), 'p')).toBe(false)
+    expect(takeDiagnostics(state)).toMatchObject([{ kind: 'limit-exceeded' }])
+    state.peers.setStatus(r, 'failed')
+    expect(acceptsDelta(state, delta({ name: 'x' }), 'p')).toBe(true)
+    expect(acceptsDelta(state, delta({ name: 'x', ...failedFor(10) }), 'p')).toBe(false)
+  })
+
+  it('is refused if it was forgotten and the gossip is old', () => {
+    const { clock, state, isOpenToP } = node()
+    const x = meet(state, 'x', { heartbeat: 7 })
+    state.peers.setStatus(x, 'failed')
+    clock.frame = graceMs
+    state.peers.forget(x)
+    expect(isOpenToP()).toBe(true)
+    expect(acceptsDelta(state, delta({ name: 'x', heartbeat: 7 }), 'p')).toBe(false)
+    expect(isOpenToP()).toBe(false)
+    expect(acceptsDelta(state, delta({ name: 'x', heartbeat: 8 }), 'p')).toBe(true)
+  })
+})
+
+describe('a generation of a known peer', () => {
+  it.each<[string, number, boolean]>([
+    ['is accepted if it is the known one', knownGeneration, true],
+    ['is accepted if it is later', laterGeneration, true],
+    ['is ignored if it is earlier', knownGeneration - 1, false],
+    ['is ignored if it is more than 100 years ahead', farAhead, false],
+  ])('%s', (_, generation, isTaken) => {
+    const { state } = node()
+    for (const name of ['q', 'r']) meet(state, name)
+    expect(acceptsDelta(state, delta({ generation }), 'p')).toBe(isTaken)
+  })
+
+  it('stays accepted if it is the known one, however far ahead it looks', () => {
+    const { state } = node()
+    state.peers.add(delta({ name: 'broken', generation: farAhead }))
+    expect(acceptsDelta(state, delta({ name: 'broken', generation: farAhead }), 'p')).toBe(true)
+  })
+
+  it('is requested only if it is later and the peer is no longer gossiped', () => {
+    const { clock, state, p } = node()
+    for (const name of ['q', 'r']) meet(state, name)
+    const isWanted = (generation: number): boolean => acceptsRow(state, row({ generation }), 'p')
+    expect(isWanted(laterGeneration)).toBe(false)
+    state.peers.setStatus(p, 'failed')
+    clock.frame = graceMs / 2 - 1
+    expect(isWanted(laterGeneration)).toBe(false)
+    clock.frame = graceMs / 2
+    expect([knownGeneration - 1, knownGeneration, laterGeneration, farAhead].map(isWanted)).toEqual([
+      false,
+      false,
+      true,
+      false,
+    ])
+  })
+})

@@ -1,0 +1,139 @@
+import { filter, map, merge, mergeWith, NEVER, share } from 'rxjs'
+import { pullAnswers } from '../../../../src/gossip/core/replication/answers.js'
+import { broadcast } from '../../../../src/gossip/core/replication/broadcast.js'
+import { type Arrival, incomingDeltas } from '../../../../src/gossip/core/replication/incoming-deltas.js'
+import { pushes } from '../../../../src/gossip/core/replication/pushes.js'
+import type { RumorMessage } from '../../../../src/gossip/core/state/messages/message.js'
+import type { Settings } from '../../../../src/gossip/core/state/settings.js'
+import { messageBytes } from '../../../../src/gossip/network/wire/codec.js'
+import { inVirtualTime, type VirtualTime } from '../../../support/virtual-time.js'
+import { delta, set } from '../support/make.js'
+import { deltas, pull, rumor } from '../support/scene.js'
+import { generationAt } from '../support/settings.js'
+import { meet, stateWith } from '../support/state.js'
+
+/** A member of a large cluster. It forwards news every 2 ms, and announces it every 12 ms with a delay of 5 ms. */
+const node = ({ hot, scheduler }: VirtualTime, settings: Partial<Settings> = {}) => {
+  const state = stateWith(scheduler, { rumorDelayMs: 1, ...settings })
+  state.joining.hasJoined = true
+  const names = Array.from({ length: 40 }, (_, i) => meet(state, `p${i}`).name)
+  const { ring } = state.peers
+  const child = ring.childrenFor('me').at(-1)!
+  const [writer = '', otherWriter = ''] = names.filter((name) => ring.childrenFor(name).includes(child))
+  const write = (version: number, key: string, value = '', name = writer) => ({
+    deltas: [delta({ name, fromVersion: version - 1, entries: [set(version, key, value)] })],
+  })
+  const arrivals: Record<string, Arrival> = {
+    a: rumor('p0', write(1, 'a')),
+    b: rumor('p0', write(2, 'b')),
+    c: rumor('p0', write(3, 'c')),
+    o: rumor('p0', write(1, 'o', '', otherWriter)),
+    L: rumor('p0', write(1, 'large', 'x'.repeat(1000))),
+    e: deltas('p0', write(1, 'a')),
+    g: rumor('p0', { deltas: [delta({ name: writer, status: 'left' })] }),
+    r: rumor('p0', { deltas: [delta({ name: writer, generation: generationAt(1) })] }),
+    j: rumor('new', write(1, 'a', '', 'new')),
+    p: pull(child.name, {}),
+    m: rumor('p0', { deltas: names.flatMap((name) => write(1, 'm', '', name).deltas) }),
+  }
+  const sentTo$ = (target: { name: string }, marbles: string) => {
+    const merged$ = incomingDeltas(hot(marbles, arrivals), state).pipe(mergeWith(NEVER), share())
+    return merge(
+      broadcast(merged$, state, scheduler),
+      pushes(merged$, state, scheduler),
+      pullAnswers(merged$, state, scheduler),
+    ).pipe(
+      filter((sent) => sent.kind === 'send' && sent.to.host === target.name),
+      map(({ message }) => message as RumorMessage),
+    )
+  }
+  /** The keys that each message carries, or else the versions that it announces. */
+  const newsFor$ = (target: { name: string }, marbles: string) =>
+    sentTo$(target, marbles).pipe(
+      map((message) => message.deltas),
+      map((news) => news.map(({ entries, toVersion }) => entries.map(({ key }) => key).join('') || toVersion).join('')),
+    )
+  return { state, child, successor: ring.successors[0]!, sentTo$, newsFor$ }
+}
+
+describe('a node forwards to its child', () => {
+  // prettier-ignore
+  it.each([
+    ['each write at once, and only once',
+      '-a--a--b',
+      '-a-----b'],
+    ['the writes of all members that arrive during a pause, in one message',
+      '-a(bco)',
+      '-a-x---'],
+    ['a write that an exchange has brought before the tree',
+      '-e--a',
+      '-a---'],
+    ['only the announcement of a large write',
+      '-L',
+      '-1'],
+    ['no write of a member that has left meanwhile',
+      '-a(bg)',
+      '-a----'],
+    ['no versions of a member that has restarted meanwhile',
+      '-a(br)',
+      '-a----'],
+  ])('%s', (_, heard, sent) =>
+    inVirtualTime((time) => {
+      const { child, newsFor$ } = node(time)
+      time.expectObservable(newsFor$(child, heard)).toBe(sent, { a: 'a', b: 'b', x: 'bco', 1: '1' })
+    }))
+
+  it("only announcements beyond the child's credit, until the child pulls", () =>
+    inVirtualTime((time) => {
+      const heard = '-a--b--p--c'
+      const sent = ' -a--2-----c'
+      const { child, newsFor$ } = node(time)
+      child.forwardCreditBytes = set(1, 'a', '').bytes
+      time.expectObservable(newsFor$(child, heard)).toBe(sent)
+    }))
+
+  it('nothing before it has joined', () =>
+    inVirtualTime((time) => {
+      const heard = ' -a---b'
+      const joined = '---j--'
+      const sent = '  -----b'
+      const { state, child, newsFor$ } = node(time)
+      state.joining.hasJoined = false
+      time.hot(joined).subscribe(() => {
+        state.joining.hasJoined = true
+      })
+      time.expectObservable(newsFor$(child, heard)).toBe(sent)
+    }))
+
+  it('nothing if `rumorFanout` is 0', () =>
+    inVirtualTime((time) => {
+      const { child, sentTo$ } = node(time, { rumorFanout: 0 })
+      time.expectObservable(sentTo$(child, '-a')).toBe('')
+    }))
+})
+
+describe('a node announces to its successor', () => {
+  // prettier-ignore
+  it.each([
+    ['the versions that it had five pauses ago, at most once in twelve pauses',
+      '-a-b-c-------------',
+      '------1-----------3'],
+    ['no values that arrive with the introduction of a peer',
+      '-j-----',
+      '-------'],
+  ])('%s', (_, heard, sent) =>
+    inVirtualTime((time) => {
+      const { successor, newsFor$ } = node(time)
+      time.expectObservable(newsFor$(successor, heard)).toBe(sent)
+    }))
+
+  it('the writes of many members in several messages of at most half the limit', () => {
+    const messages: RumorMessage[] = []
+    inVirtualTime((time) => {
+      const { successor, sentTo$ } = node(time, { maxMessageBytes: 2048 })
+      sentTo$(successor, 'm').subscribe((message) => messages.push(message))
+    })
+    expect(messages.flatMap((message) => message.deltas)).toHaveLength(40)
+    expect(Math.max(...messages.map((message) => messageBytes(message)))).toBeLessThanOrEqual(1024)
+  })
+})

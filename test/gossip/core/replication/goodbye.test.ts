@@ -1,0 +1,87 @@
+import { map, NEVER } from 'rxjs'
+import { missedGoodbyeChecks } from '../../../../src/gossip/core/replication/extra-exchanges.js'
+import { goodbyes } from '../../../../src/gossip/core/replication/pushes.js'
+import { incomingDeltas } from '../../../../src/gossip/core/replication/incoming-deltas.js'
+import type { RumorMessage } from '../../../../src/gossip/core/state/messages/message.js'
+import type { NodeState } from '../../../../src/gossip/core/state/node-state.js'
+import type { Outgoing } from '../../../../src/gossip/core/state/routing.js'
+import { inVirtualTime, type VirtualTime } from '../../../support/virtual-time.js'
+import { digest, rumor, senderOf } from '../support/scene.js'
+import { delta } from '../support/make.js'
+import { meet, stateWith } from '../support/state.js'
+
+/** A node with the peer a, whose rounds and heartbeats take 5 ms. */
+const node = ({ scheduler }: VirtualTime): NodeState => {
+  const state = stateWith(scheduler, { roundIntervalMs: 5, heartbeatIntervalMs: 5 })
+  meet(state, 'a')
+  return state
+}
+
+const write = ({ writes }: NodeState, count: number, bytes: number): void => {
+  for (let i = 0; i < count; i++) writes.write({ key: `k${i}`, value: 1, deadlineMs: Infinity, bytes })
+}
+
+/** The receiver of a message, and the name, the status and the number of entries of each delta. */
+const inWords = map((sent: Outgoing): string => {
+  const told = (sent.message as RumorMessage).deltas.map(
+    ({ name, status, entries }) => `${name} ${status} ${entries.length}`,
+  )
+  return `${sent.kind === 'send' ? sent.to.host : ''}: ${told.join(', ')}`
+})
+
+describe('a node that leaves', () => {
+  it('says goodbye at once to its peers and to the last initiator, with its whole map and the writes that waited', () =>
+    inVirtualTime((time) => {
+      const initiators = '-x-y-    '
+      const leaves = '    -----l   '
+      const sent = '      -----(ay)'
+      const state = node(time)
+      state.writes.limitTo(1)
+      write(state, 20, 100)
+      const merged$ = incomingDeltas(time.hot(initiators).pipe(map((name) => digest(name))), state)
+      const sent$ = goodbyes(time.hot(leaves), merged$, state).pipe(inWords)
+      time.expectObservable(sent$).toBe(sent, { a: 'a: me left 20', y: 'y: me left 20' })
+    }))
+
+  it('first pushes the writes that do not fit into the goodbye, whatever the credit is', () =>
+    inVirtualTime((time) => {
+      const leaves = '-l    '
+      const sent = '  -(12g)'
+      const state = node(time)
+      write(state, 100, 1000)
+      const sent$ = goodbyes(time.hot(leaves), NEVER, state).pipe(inWords)
+      time.expectObservable(sent$).toBe(sent, { 1: 'a: me alive 65', 2: 'a: me alive 35', g: 'a: me left 16' })
+    }))
+
+  it('passes on the goodbyes of the last round', () =>
+    inVirtualTime((time) => {
+      const departures = '-xy----'
+      const leaves = '    ------l'
+      const sent = '      ------g'
+      const state = node(time)
+      time.hot(departures).subscribe((name) => meet(state, name, { status: 'left' }))
+      time
+        .expectObservable(goodbyes(time.hot(leaves), NEVER, state).pipe(inWords))
+        .toBe(sent, { g: 'a: me left 0, y left 0' })
+    }))
+
+  it('sends nothing while its name is contested', () =>
+    inVirtualTime((time) => {
+      const state = node(time)
+      state.claim.incumbent = senderOf('me')
+      time.expectObservable(goodbyes(time.hot('-l|'), NEVER, state)).toBe('--|')
+    }))
+})
+
+test('a heartbeat after peers have recovered, a node asks three peers about those that failed long ago', () =>
+  inVirtualTime((time) => {
+    const recoveries = '-x-y-z----------'
+    const requests = '  ------(rrr)-----'
+    const state = node(time)
+    for (const name of ['x', 'y', 'z']) meet(state, name, { status: 'failed' })
+    meet(state, 'old', { status: 'failed', ageMs: 60_000 })
+    const arrivals$ = time.hot(recoveries).pipe(map((name) => rumor(name, { deltas: [delta({ name, heartbeat: 2 })] })))
+    const requests$ = missedGoodbyeChecks(incomingDeltas(arrivals$, state), state, time.scheduler)
+    const asked$ = requests$.pipe(map(({ digest: { rows } }) => rows.map(({ name }) => name)))
+    time.expectObservable(asked$).toBe(requests, { r: ['me', 'old'] })
+  }))

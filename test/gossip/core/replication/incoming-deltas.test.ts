@@ -1,0 +1,121 @@
+import { map } from 'rxjs'
+import { indirectReportChecks } from '../../../../src/gossip/core/replication/extra-exchanges.js'
+import { type Arrival, incomingDeltas, type Merged } from '../../../../src/gossip/core/replication/incoming-deltas.js'
+import type { PeerChange } from '../../../../src/gossip/core/replication/merge.js'
+import type { Request } from '../../../../src/gossip/core/rounds/exchange.js'
+import { inVirtualTime, type VirtualTime } from '../../../support/virtual-time.js'
+import { deltas, digest, origin, reply, rumor } from '../support/scene.js'
+import { addressOf, delta, row, set } from '../support/make.js'
+import { generationAt } from '../support/settings.js'
+import { meet, stateWith } from '../support/state.js'
+
+const request: Request = { purpose: 'peer', to: addressOf('b'), digest: { complete: true, rows: [] } }
+
+/** A node that knows b, p and the failed peer f. Its ack timeout is 4 ms. */
+const node = ({ hot, scheduler }: VirtualTime, arriving: string, arrivals: Record<string, Arrival>) => {
+  const state = stateWith(scheduler, { probeTimeoutMs: 4 })
+  for (const name of ['b', 'p']) meet(state, name)
+  meet(state, 'f', { status: 'failed' })
+  return { state, merged$: incomingDeltas(hot(arriving, arrivals), state) }
+}
+
+const inWords = (changes: readonly PeerChange[]): string =>
+  changes.map(({ peer, kind }) => `${peer.name} ${kind}`).join(', ')
+
+/** Expects what a part of the result is for a single message. */
+const expectMerged = (arrival: Arrival, partOf: (merged: Merged) => unknown, expected: unknown): void =>
+  inVirtualTime((time) =>
+    time.expectObservable(node(time, '-m|', { m: arrival }).merged$.pipe(map(partOf))).toBe('-x|', { x: expected }),
+  )
+
+test('each message causes one emission at once, however many entries it has, and even if it changes nothing', () =>
+  inVirtualTime((time) => {
+    const arriving = '-m--m--g--n|'
+    const written = ' -3--0--0--1|'
+    const { state, merged$ } = node(time, arriving, {
+      m: rumor('p', { deltas: [delta({ entries: [set(1, 'x'), set(2, 'y'), set(3, 'z')] })] }),
+      g: rumor('p', { deltas: [delta({ fromVersion: 4, entries: [set(5, 'after a gap')] })] }),
+      n: rumor('p', { deltas: [delta({ fromVersion: 2, entries: [set(3, 'z'), set(4, 'next')] })] }),
+    })
+    const entries$ = merged$.pipe(map(() => state.journal.take().filter(({ kind }) => kind === 'update')))
+    time.expectObservable(entries$.pipe(map(({ length }) => String(length)))).toBe(written)
+  }))
+
+const entries = [set(1, 'k')]
+const write = (name: string, parts = {}) => ({ deltas: [delta({ name, entries, ...parts })] })
+
+test.each<[string, Arrival, string]>([
+  ['a sender introduces itself', rumor('new', write('new')), 'new introduced, new written'],
+  ['a reply introduces any peer', { ...reply('b', write('new')), request }, 'new introduced, new written'],
+  [
+    'a later generation replaces a peer',
+    rumor('b', write('p', { generation: generationAt(1) })),
+    'p introduced, p written',
+  ],
+  ['an earlier generation is ignored', rumor('b', write('p', { generation: generationAt(-1) })), ''],
+  ['a peer recovers before its writes', rumor('b', write('f', { heartbeat: 2 })), 'f recovered, f written'],
+  ['a peer leaves after its writes', rumor('b', write('p', { status: 'left' })), 'p written, p left'],
+  ['a row introduces no peer', digest('b', { rows: [row({ name: 'new' })] }), ''],
+  ['a row only reports a failure', digest('b', { rows: [row({ status: 'failed' })] }), 'p reported-failed'],
+])('%s', (_, arrival, changes) => expectMerged(arrival, (merged) => inWords(merged.changes), changes))
+
+test.each<[string, Arrival, string]>([
+  ['in a rumor are news', rumor('b', write('p')), 'p written'],
+  ['from their writer are news', deltas('p', write('p')), 'p written'],
+  [
+    'in the reply that checks a rumor are news',
+    { ...reply('b', write('p')), request: { ...request, isForRumor: true } },
+    'p written',
+  ],
+  ['from another node are no news', deltas('b', write('p')), ''],
+  ['in a cut delta of their writer are no news', deltas('p', write('p', { toVersion: 1, senderMaxVersion: 9 })), ''],
+])('writes %s', (_, arrival, news) => expectMerged(arrival, (merged) => inWords(merged.news), news))
+
+test("a delta about this node's own name is handed on, and not merged", () =>
+  expectMerged(rumor('b', write('me')), ({ changes, aboutOwnName }) => [changes, aboutOwnName], [
+    [],
+    write('me').deltas,
+  ]))
+
+test.each<[string, Request, number, boolean]>([
+  ['a round that introduces 3 peers shows', request, 3, true],
+  ['a round that introduces 4 peers does not show', request, 4, false],
+  ['a probe does not show', { ...request, purpose: 'probe' }, 0, false],
+])('the reply to %s that this node has all peers', (_, answered, length, expected) => {
+  const introductions = Array.from({ length }, (_, i) => delta({ name: `new${i}` }))
+  expectMerged(
+    { ...reply('b', { deltas: introductions }), request: answered },
+    ({ hasAllPeers }) => hasAllPeers,
+    expected,
+  )
+})
+
+describe('an unrequested delta about an unknown third peer', () => {
+  const heard = ({ changes, indirectReports }: Merged) => [inWords(changes), indirectReports.map(({ name }) => name)]
+
+  it('is an indirect report, and is not merged', () => expectMerged(rumor('b', write('new')), heard, ['', ['new']]))
+
+  it('is merged if the sender has a certificate', () => {
+    const certified = { ...rumor('b', write('new')), origin: { ...origin, names: ['b'] } }
+    expectMerged(certified, heard, ['new introduced, new written', []])
+  })
+
+  it("is checked at the sender's address, once in each ack timeout", () =>
+    inVirtualTime((time) => {
+      const arriving = 'x-xyx-x-d|'
+      const requests = 'x--yx---d|'
+      const { state, merged$ } = node(time, arriving, {
+        x: rumor('b', write('x')),
+        y: rumor('p', { deltas: [delta({ name: 'x' }), delta({ name: 'y' })] }),
+        d: deltas('b', write('x')),
+      })
+      const requests$ = indirectReportChecks(merged$, state).pipe(
+        map(({ to, digest: { rows }, isForRumor }) => [to.host, rows.map(({ name }) => name), isForRumor]),
+      )
+      time.expectObservable(requests$).toBe(requests, {
+        x: ['b', ['x', 'me'], true],
+        y: ['p', ['y', 'me'], true],
+        d: ['b', ['x', 'me'], false],
+      })
+    }))
+})

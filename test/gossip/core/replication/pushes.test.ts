@@ -1,0 +1,200 @@
+import { distinctUntilChanged, filter, map, merge, mergeWith, NEVER, observeOn, share, take, tap, timer } from 'rxjs'
+import { pullAnswers } from '../../../../src/gossip/core/replication/answers.js'
+import { incomingDeltas } from '../../../../src/gossip/core/replication/incoming-deltas.js'
+import { pushes, throttling } from '../../../../src/gossip/core/replication/pushes.js'
+import type { DeltasMessage, RumorMessage } from '../../../../src/gossip/core/state/messages/message.js'
+import type { Outgoing } from '../../../../src/gossip/core/state/routing.js'
+import type { Settings } from '../../../../src/gossip/core/state/settings.js'
+import { inVirtualTime, type VirtualTime } from '../../../support/virtual-time.js'
+import { pull, senderOf } from '../support/scene.js'
+import { row } from '../support/make.js'
+import { meet, stateWith } from '../support/state.js'
+
+interface Setup {
+  /** Each letter writes a key: a small letter 100 bytes, and a capital 6,000. The first credit of a target is 16,384 bytes. */
+  readonly writes: string
+  /** The peer `p0` pulls the writes after the version of each digit. */
+  readonly pulls?: string
+  readonly windowBytes?: number
+  readonly peers?: number
+  readonly settings?: Partial<Settings>
+}
+
+/** A node that collects writes for at most 4 ms. */
+const writer = (
+  { hot, scheduler }: VirtualTime,
+  { writes, pulls = '', windowBytes = 16_384, peers = 1, settings }: Setup,
+) => {
+  const state = stateWith(scheduler, { rumorDelayMs: 4, ...settings })
+  const { name, generation } = state.own
+  for (let i = 0; i < peers; i++) meet(state, `p${i}`)
+  const writes$ = hot(writes).pipe(
+    tap((key) => state.writes.write({ key, value: 1, deadlineMs: Infinity, bytes: /[A-Z]/.test(key) ? 6000 : 100 })),
+  )
+  const pulls$ = hot(pulls).pipe(
+    map((version) => pull('p0', { windowBytes, rows: [row({ name, generation, maxVersion: Number(version) })] })),
+  )
+  const answers$ = pullAnswers(incomingDeltas(pulls$, state), state, scheduler).pipe(share())
+  // A node makes a step after each of its timers, too.
+  const steps$ = merge(writes$, answers$, timer(0, 1, scheduler).pipe(observeOn(scheduler), take(50)))
+  return {
+    state,
+    sent$: merge(answers$, throttling(answers$, state, scheduler), pushes(steps$, state, scheduler)).pipe(
+      mergeWith(NEVER),
+    ),
+  }
+}
+
+/** The keys that a message carries, or else the version that it announces. */
+const contentOf = (sent: Outgoing): string => {
+  const { entries, senderMaxVersion } = (sent.message as RumorMessage).deltas[0]!
+  const content = entries.map(({ key }) => key).join('') || `version ${senderMaxVersion}`
+  return sent.kind === 'reply' ? `answer ${content}` : content
+}
+
+describe('a node pushes', () => {
+  // prettier-ignore
+  it.each([
+    ['each write at once and only once', 1,
+      '-abc--d-------e',
+      '-abc--d-------e'],
+    ['less often to more peers, and collects the writes in between', 3,
+      '-abc--d-------e',
+      '-a--x--d------e'],
+    ['at least once in `rumorDelayMs`', 30,
+      '-abc--d-------e',
+      '-a---x---d----e'],
+  ])('%s', (_, peers, writes, pushed) =>
+    inVirtualTime((time) => {
+      const toFirstPeer$ = writer(time, { writes, peers }).sent$.pipe(filter((sent) => 'to' in sent && sent.to.host === 'p0'))
+      time.expectObservable(toFirstPeer$.pipe(map(contentOf))).toBe(pushed, { a: 'a', b: 'b', c: 'c', x: 'bc', d: 'd', e: 'e' })
+    }))
+
+  it('the writes of one turn of the event loop in one message, to each peer of a small cluster', () =>
+    inVirtualTime((time) => {
+      const writes = '-(ab)'
+      const pushed = '-(01)'
+      const sent$ = writer(time, { writes, peers: 2 }).sent$.pipe(
+        map((sent) => ['to' in sent && sent.to.host, contentOf(sent)]),
+      )
+      time.expectObservable(sent$).toBe(pushed, { 0: ['p0', 'ab'], 1: ['p1', 'ab'] })
+    }))
+
+  it('only to its children in a large cluster', () =>
+    inVirtualTime((time) => {
+      const writes = '-a         '
+      const pushed = '-(aaaaaaaa)'
+      time.expectObservable(writer(time, { writes, peers: 33 }).sent$.pipe(map(contentOf))).toBe(pushed)
+    }))
+
+  it('nothing if `rumorFanout` is 0', () =>
+    inVirtualTime((time) =>
+      time.expectObservable(writer(time, { writes: '-a', settings: { rumorFanout: 0 } }).sent$).toBe(''),
+    ))
+
+  it('nothing while its name is contested, and the writes afterwards', () =>
+    inVirtualTime((time) => {
+      const writes = ' -a----b---'
+      const settled = '-------s--'
+      const pushed = ' -------x--'
+      const { state, sent$ } = writer(time, { writes })
+      state.claim.incumbent = senderOf('me')
+      time.hot(settled).subscribe(() => {
+        state.claim.incumbent = undefined
+      })
+      time.expectObservable(sent$.pipe(map(contentOf))).toBe(pushed, { x: 'ab' })
+    }))
+})
+
+describe('beyond its credit, a target', () => {
+  const contents = { A: 'A', B: 'B', E: 'E', 3: 'version 3', 4: 'version 4', 5: 'version 5', 6: 'version 6' }
+
+  it('gets only announcements, with a backoff, and the last version is always announced', () =>
+    inVirtualTime((time) => {
+      const writes = 'A----B----C----d----e----f-------------'
+      const pushed = 'A----B----3----4-------5---------------6'
+      time.expectObservable(writer(time, { writes }).sent$.pipe(map(contentOf))).toBe(pushed, contents)
+    }))
+
+  it('pulls the writes, which renews the credit and ends the backoff', () =>
+    inVirtualTime((time) => {
+      const writes = 'A----B----C----d----E----F'
+      const pulls = ' -----------------2--------'
+      const pushed = 'A----B----3----4-c--E----6'
+      const { sent$ } = writer(time, { writes, pulls })
+      time.expectObservable(sent$.pipe(map(contentOf))).toBe(pushed, { ...contents, c: 'answer Cd' })
+    }))
+
+  it('gets at least one write for each pull, however small its window is', () =>
+    inVirtualTime((time) => {
+      const writes = '(ABC)---'
+      const pulls = ' -0-1----'
+      const pushed = '3a-b----'
+      const { sent$ } = writer(time, { writes, pulls, windowBytes: 1024 })
+      time.expectObservable(sent$.pipe(map(contentOf))).toBe(pushed, { ...contents, a: 'answer A', b: 'answer B' })
+    }))
+})
+
+describe('the answer to a pull', () => {
+  // prettier-ignore
+  it.each([
+    ['takes several messages if the window allows it, one in each turn', 60_000, '-abc', 'EF'],
+    ['ends with the window, so that the peer pulls the rest', 32_000, '-ay-', ''],
+  ])('%s', (_, windowBytes, answered, last) =>
+    inVirtualTime((time) => {
+      const { sent$ } = writer(time, { writes: '(ABCDEF)', pulls: '-0', windowBytes, settings: { maxMessageBytes: 16_384 } })
+      const answers$ = sent$.pipe(
+        filter((sent) => sent.kind === 'reply'),
+        map((sent) => contentOf(sent) + ((sent.message as DeltasMessage).hasMore ? ' and more' : '')),
+      )
+      time.expectObservable(answers$).toBe(answered, { a: 'answer AB and more', b: 'answer CD and more', c: `answer ${last}`, y: 'answer CD' })
+    }))
+})
+
+test('after congestion, a node publishes 1,000 waiting writes in each turn', () =>
+  inVirtualTime((time) => {
+    const { state, sent$ } = writer(time, { writes: '', pulls: '-0' })
+    state.writes.limitTo(1)
+    for (let i = 0; i < 2500; i++) state.writes.write({ key: `k${i}`, value: 1, deadlineMs: Infinity, bytes: 20_000 })
+    sent$.subscribe()
+    const waiting$ = timer(0, 1, time.scheduler).pipe(
+      observeOn(time.scheduler),
+      map(() => state.writes.pressure.waitingKeys),
+      take(4),
+    )
+    time.expectObservable(waiting$).toBe('abc(d|)', { a: 2500, b: 1499, c: 499, d: 0 })
+  }))
+
+// A round takes 8 ms, and each pull takes one write. A target that is silent for 10 ms has stopped pulling.
+describe('the writes of a node', () => {
+  // prettier-ignore
+  it.each([
+    ['wait after a round of cut answers, and go out when the target stops pulling', 1,
+      '(ABCDEFGH)--x-y---------',
+      '-0-1-2-3-4--------------',
+      '0-----------1-2----0----'],
+    ['go out one window ahead of the pulls, until the target has caught up', 1,
+      '(ABCDEFG)-XY------------',
+      '-0-1-2-3-4---5-6-7-8----',
+      '0---------12---1-0------'],
+    ['do not wait for a target that pulls for less than a round', 1,
+      '(ABCDEFGH)--x-y---------',
+      '---0-1-2-3--------------',
+      '0-----------------------'],
+    ['do not wait for one slow target of two', 2,
+      '(ABCDEFGH)--x-y---------',
+      '-0-1-2-3-4--------------',
+      '0-----------------------'],
+  ])('%s', (_, peers, writes, pulls, waiting) =>
+    inVirtualTime((time) => {
+      const settings = { roundIntervalMs: 8, exchangeTimeoutMs: 10 }
+      const { state, sent$ } = writer(time, { writes, pulls, windowBytes: 7000, peers, settings })
+      sent$.subscribe()
+      const waiting$ = timer(0, 1, time.scheduler).pipe(
+        observeOn(time.scheduler), // after all else that happens in this millisecond
+        map(() => String(state.writes.pressure.waitingKeys)),
+        distinctUntilChanged(),
+      )
+      time.expectObservable(waiting$, `^ ${waiting.length}ms !`).toBe(waiting)
+    }))
+})

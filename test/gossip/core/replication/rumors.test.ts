@@ -1,0 +1,189 @@
+import { map, mergeMap, toArray } from 'rxjs'
+import { incomingDeltas } from '../../../../src/gossip/core/replication/incoming-deltas.js'
+import {
+  roundAfterJoin,
+  type Rumor,
+  rumorPushes,
+  rumorsOfNews,
+} from '../../../../src/gossip/core/replication/rumors.js'
+import { Suspicion } from '../../../../src/gossip/core/state/evidence/suspicion.js'
+import type { RumorMessage } from '../../../../src/gossip/core/state/messages/message.js'
+import type { Replica } from '../../../../src/gossip/core/state/peers/replica.js'
+import type { Settings } from '../../../../src/gossip/core/state/settings.js'
+import { messageBytes } from '../../../../src/gossip/network/wire/codec.js'
+import { inVirtualTime, type VirtualTime } from '../../../support/virtual-time.js'
+import { rumor, senderOf } from '../support/scene.js'
+import { delta, set } from '../support/make.js'
+import { generationAt } from '../support/settings.js'
+import { meet, stateWith } from '../support/state.js'
+
+/** A node with the peers a, b and some others. It pushes each rumor to one peer at a time, with a `rumorDelayMs` of 2. */
+const node = ({ hot, scheduler }: VirtualTime, settings: Partial<Settings> = {}, others = 0) => {
+  const state = stateWith(scheduler, { rumorDelayMs: 2, rumorFanout: 1, ...settings })
+  for (const name of ['a', 'b', ...Array.from({ length: others }, (_, i) => `p${i}`)]) meet(state, name)
+  /** The messages for the rumors about the peers that each letter stands for. */
+  const spread$ = (marbles: string, rest: Pick<Rumor, 'topic' | 'pushes'>, names = (letter: string) => [letter]) => {
+    const rumors$ = hot(marbles).pipe(
+      mergeMap(names),
+      map((name): Rumor => ({ kind: 'rumor', peer: state.peers.get(name)!, ...rest })),
+    )
+    return rumorPushes(rumors$, state, scheduler).pipe(
+      map((sent) => ({ ...(sent.message as RumorMessage), to: sent.kind === 'send' ? sent.to.host : '' })),
+    )
+  }
+  return { state, spread$ }
+}
+
+const names = map(({ deltas, suspicions = [] }: RumorMessage) =>
+  [...deltas, ...suspicions].map(({ name }) => name).join(''),
+)
+
+const suspect = (peer: Replica): void => {
+  peer.suspicion = new Suspicion()
+  peer.suspicion.merge(
+    { heartbeat: 50, unansweredBy: ['q'], unreachableFrom: [] },
+    { awakeMs: 0, monotonicMs: 0, wallMs: 0 },
+  )
+}
+
+describe('a rumor', () => {
+  // prettier-ignore
+  it.each<[string, Rumor['topic'], string, string]>([
+    ['that is urgent goes out at once, and three times in all', 'urgent',
+      '-a---------',
+      '-a-a-a-----'],
+    ['waits for the next push of the others, and shares their message', 'urgent',
+      '-ab--------',
+      '-a-x-x-b---'],
+    ['that is heard again gets three more pushes', 'urgent',
+      '-a--a------',
+      '-a-a-a-a-a-'],
+    ['about a status waits, and is repeated four times as slowly', 'status',
+      '-a------------------',
+      '---a-------a-------a'],
+    ['about a status is repeated more slowly the more of them wait', 'status',
+      'ab---------------------------------',
+      '--x---------------x---------------x'],
+  ])('%s', (_, topic, heard, pushed) =>
+    inVirtualTime((time) => {
+      time.expectObservable(node(time).spread$(heard, { topic }).pipe(names)).toBe(pushed, { a: 'a', b: 'b', x: 'ab' })
+    }))
+
+  it("keeps its pushes while this node's name is contested", () =>
+    inVirtualTime((time) => {
+      const heard = '  a----------'
+      const settled = '-----s-----'
+      const pushed = ' ------a-a-a'
+      const { state, spread$ } = node(time)
+      state.claim.incumbent = senderOf('me')
+      time.hot(settled).subscribe(() => {
+        state.claim.incumbent = undefined
+      })
+      time.expectObservable(spread$(heard, { topic: 'urgent' }).pipe(names)).toBe(pushed)
+    }))
+
+  it('about writes in a small cluster goes out once in twelve delays, only to peers with a broken link, and not to the writer', () =>
+    inVirtualTime((time) => {
+      const heard = ' a---a---a---a--------------'
+      const pushed = '--b-----------------------b'
+      const { state, spread$ } = node(time, { rumorFanout: 3 }, 5)
+      for (const name of ['a', 'b']) state.peers.get(name)!.brokenLinkMs = 0
+      time.expectObservable(spread$(heard, { topic: 'bridge', pushes: 1 }).pipe(map(({ to }) => to))).toBe(pushed)
+    }))
+
+  it('about writes in a small cluster goes to `rumorFanout` peers at most, and to none 256 rounds after their indirect probes', () =>
+    inVirtualTime((time) => {
+      const heard = ' a----- 248ms a--'
+      const pushed = '--(aa) 248ms ---'
+      const { state, spread$ } = node(time, { rumorFanout: 2, roundIntervalMs: 1 }, 5)
+      for (const peer of state.peers.all()) peer.brokenLinkMs = 0
+      time.expectObservable(spread$(heard, { topic: 'bridge', pushes: 1 }).pipe(names)).toBe(pushed)
+    }))
+
+  it('about a join in a large cluster goes to the two successors, too', () =>
+    inVirtualTime((time) => {
+      const heard = ' -a----'
+      const pushed = '-(r01)'
+      const { state, spread$ } = node(time, {}, 40)
+      const [first, second] = state.peers.ring.successors.map(({ name }) => name)
+      const targets$ = spread$(heard, { topic: 'join', pushes: 1 }).pipe(map(({ to }) => to))
+      time.expectObservable(targets$).toBe(pushed, { r: expect.any(String) as string, 0: first, 1: second })
+    }))
+
+  it('tells the state of its peer at the time of each push, and values only after the peer has left', () =>
+    inVirtualTime((time) => {
+      const heard = '  a----'
+      const changes = '-r-l-'
+      const pushed = ' a-r-l'
+      const { state, spread$ } = node(time)
+      const restarted = { generation: generationAt(1), entries: [set(1, 'k')] }
+      time
+        .hot(changes, { r: restarted, l: { ...restarted, status: 'left' as const } })
+        .subscribe((parts) => meet(state, 'a', parts))
+      const told$ = spread$(heard, { topic: 'urgent' }).pipe(
+        mergeMap(({ deltas }) => deltas.map((told) => [told.generation, told.senderMaxVersion, told.entries.length])),
+      )
+      const values = { a: [generationAt(0), 0, 0], r: [generationAt(1), 1, 0], l: [generationAt(1), 1, 1] }
+      time.expectObservable(told$).toBe(pushed, values)
+    }))
+})
+
+describe('suspicions in rumors', () => {
+  /** The messages for one push of the suspicions of peers with such long names. */
+  const messagesFor = (count: number, nameLength: number, rumorFanout = 1): RumorMessage[] => {
+    const suspects = Array.from({ length: count }, (_, i) => `s${i}-`.padEnd(nameLength, 'x'))
+    const messages: RumorMessage[] = []
+    inVirtualTime((time) => {
+      const { state, spread$ } = node(time, { maxMessageBytes: 4096, rumorFanout })
+      for (const name of suspects) suspect(meet(state, name))
+      spread$('s', { topic: 'status', pushes: 1 }, () => suspects).subscribe((message) => messages.push(message))
+    })
+    return messages
+  }
+
+  it('are split over several messages of at most half the limit', () => {
+    const messages = messagesFor(30, 100)
+    const told = messages.flatMap(({ suspicions = [] }) => suspicions.map(({ name }) => name))
+    expect([told.length, new Set(told).size]).toEqual([30, 30])
+    expect(Math.max(...messages.map((message) => messageBytes(message)))).toBeLessThanOrEqual(2048)
+  })
+
+  it('are dropped if a single one does not fit', () => expect(messagesFor(1, 2000)).toEqual([]))
+
+  it('go to three peers even if `rumorFanout` is 0', () => expect(messagesFor(1, 5, 0)).toHaveLength(3))
+})
+
+test.each([
+  ['a large cluster starts an additional round after twelve delays', 40, '24ms j'],
+  ['a small cluster starts no additional round', 0, ''],
+])('a node that joins %s', (_, others, rounds) =>
+  inVirtualTime((time) => {
+    time.expectObservable(roundAfterJoin(time.hot('j'), node(time, {}, others).state, time.scheduler)).toBe(rounds)
+  }),
+)
+
+const written = { name: 'a', entries: [set(1, 'k')] }
+
+test.each<[string, object, number, Partial<Settings>, string[]]>([
+  ['a join as urgent', { name: 'new' }, 0, {}, ['urgent']],
+  ['a departure as urgent', { name: 'a', status: 'left' }, 0, {}, ['urgent']],
+  ['no write in a small cluster without a broken link', written, 0, {}, []],
+  ['no write in a large cluster', written, 40, {}, []],
+  ['the write of a new peer in a large cluster as a join', written, 40, { rumorDelayMs: 20 }, ['join']],
+  ['a join in a large cluster as a join', { name: 'new' }, 40, {}, ['join']],
+  ['a departure in a large cluster as urgent', { name: 'a', status: 'left' }, 40, {}, ['urgent']],
+  ['no write if `rumorFanout` is 0', written, 0, { rumorFanout: 0 }, []],
+  ['a refutation even if `rumorFanout` is 0', { name: 'suspect', heartbeat: 51 }, 0, { rumorFanout: 0 }, ['status']],
+  ['no failure', { name: 'a', status: 'failed' }, 0, {}, []],
+])('a node passes on %s', (_, parts, others, settings, topics) =>
+  inVirtualTime((time) => {
+    const { state } = node(time, settings, others)
+    suspect(meet(state, 'suspect'))
+    const merged$ = incomingDeltas(time.hot('24ms m|', { m: rumor('new', { deltas: [delta(parts)] }) }), state)
+    const topics$ = rumorsOfNews(merged$, state).pipe(
+      map(({ topic }) => topic),
+      toArray(),
+    )
+    time.expectObservable(topics$).toBe('25ms (t|)', { t: topics })
+  }),
+)

@@ -1,0 +1,94 @@
+import { map, NEVER, type Observable, of, take } from 'rxjs'
+import type { Exchange, Outcome } from '../../../../src/gossip/core/rounds/exchange.js'
+import { gossipRounds, roundTimes } from '../../../../src/gossip/core/rounds/gossip-rounds.js'
+import { chances, inVirtualTime } from '../../../support/virtual-time.js'
+import { addressOf } from '../support/make.js'
+import { meet, stateWith } from '../support/state.js'
+
+const everyFiveMs = { roundIntervalMs: 5, roundJitterMs: 0 }
+const quiet = { prompts$: NEVER, initiators$: NEVER }
+const subscribed = '^--------------------!'
+
+const exchangeWith =
+  (kinds$: Observable<string>): Exchange =>
+  (request) =>
+    kinds$.pipe(map((kind) => ({ kind, request }) as Outcome))
+
+/** An exchange that ends at once, so that its outcome shows when it began. */
+const atOnce = exchangeWith(of('replied'))
+const hosts = map(({ request }: Outcome) => request.to.host)
+
+test('the first round comes within the jitter, and each later one after the interval plus or minus the jitter', () =>
+  inVirtualTime(({ scheduler, expectObservable }) => {
+    const rounds = '--r--r------r----r---'
+    const random = chances(0.999, 0, 0.999, 0.5)
+    const state = { ...stateWith(scheduler, { ...everyFiveMs, roundJitterMs: 2 }), random }
+    expectObservable(roundTimes(state, scheduler).pipe(map(() => 'r')), subscribed).toBe(rounds)
+  }))
+
+test('a prompt causes a round at once, and does not move the others', () =>
+  inVirtualTime(({ hot, scheduler, expectObservable }) => {
+    const prompts = ' --p---------pp-------'
+    const contacts = 'a-a--a----a-aa-a----a'
+    const state = stateWith(scheduler, everyFiveMs)
+    meet(state, 'a')
+    const rounds$ = gossipRounds({ ...quiet, prompts$: hot(prompts) }, atOnce, state, scheduler)
+    expectObservable(rounds$.pipe(hosts), subscribed).toBe(contacts)
+  }))
+
+test('a round does not wait for the exchange of the last one, and the outcomes of all are emitted', () =>
+  inVirtualTime(({ cold, scheduler, expectObservable, expectSubscriptions }) => {
+    const exchange = '--l-----r|   '
+    const first = '   ^--------!   '
+    const second = '  -----^--------!'
+    const third = '   ----------^----!'
+    const outcomes = '--l----lr---lr-'
+    const bound = '   ^--------------!'
+    const state = stateWith(scheduler, everyFiveMs)
+    meet(state, 'a')
+    const values = { l: 'late', r: 'replied' }
+    const kinds$ = cold(exchange, values)
+    const rounds$ = gossipRounds(quiet, exchangeWith(kinds$), state, scheduler)
+    expectObservable(rounds$.pipe(map(({ kind }) => kind)), bound).toBe(outcomes, values)
+    expectSubscriptions(kinds$.subscriptions).toBe([first, second, third])
+  }))
+
+test('a node without peers asks a silent seed in the first round after each backoff, over a new connection', () =>
+  inVirtualTime(({ scheduler, expectObservable }) => {
+    // The rounds:    r-r-r-r-r-r-r-r-r-r-r
+    const requests = 's---s-----s-------s--'
+    const state = stateWith(scheduler, { roundIntervalMs: 2, roundJitterMs: 0, probeTimeoutMs: 3, seedBackoffCapMs: 7 })
+    state.seeds.replace([addressOf('seed')], 0)
+    const requests$ = gossipRounds(quiet, exchangeWith(of('late')), state, scheduler).pipe(
+      map(({ request: { purpose, to, route } }) => [purpose, to.host, route]),
+    )
+    expectObservable(requests$, subscribed).toBe(requests, { s: ['seed', 'seed', 'new'] })
+  }))
+
+test('a node at rest skips a round if its peer has just started an exchange, until it writes', () =>
+  inVirtualTime(({ hot, scheduler, expectObservable }) => {
+    const initiators = '----a---------a----a-'
+    const writes = '    -----------------w---'
+    const contacts = '  a---------a---------a'
+    const state = stateWith(scheduler, everyFiveMs)
+    meet(state, 'a').changedMs = -Infinity
+    state.peers.regroupedMs = -Infinity
+    hot(writes).subscribe((key) => state.writes.write({ key, value: 1, deadlineMs: Infinity, bytes: 10 }))
+    const rounds$ = gossipRounds({ ...quiet, initiators$: hot(initiators) }, atOnce, state, scheduler)
+    expectObservable(rounds$.pipe(hosts), subscribed).toBe(contacts)
+  }))
+
+test.each([
+  ['keeps its few contacts while they reply', 'replied', 4, 7],
+  ['replaces each contact that is late', 'late', 18, 24],
+])('in 24 rounds among 100 peers, a node %s', (_, kind, least, most) => {
+  const contacted = new Set<string>()
+  inVirtualTime(({ scheduler }) => {
+    const state = stateWith(scheduler, { roundIntervalMs: 1, roundJitterMs: 0 })
+    for (let i = 0; i < 100; i++) meet(state, `p${i}`)
+    const rounds$ = gossipRounds(quiet, exchangeWith(of(kind)), state, scheduler)
+    rounds$.pipe(take(24), hosts).subscribe((host) => contacted.add(host))
+  })
+  expect(contacted.size).toBeGreaterThanOrEqual(least)
+  expect(contacted.size).toBeLessThanOrEqual(most)
+})

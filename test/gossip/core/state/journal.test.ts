@@ -1,0 +1,82 @@
+import type { CoreDiagnostic } from '../../../../src/gossip/core/state/events.js'
+import { Journal } from '../../../../src/gossip/core/state/journal.js'
+import { at } from '../support/settings.js'
+
+const refused = (address: string, detail: string): CoreDiagnostic => ({
+  kind: 'refused-message',
+  message: `${address}: ${detail}`,
+  address,
+})
+const unsent = (address: string, detail: string): CoreDiagnostic => ({
+  kind: 'transport',
+  message: `nothing could be sent to ${address}: ${detail}`,
+  address,
+})
+
+const dropped = (address: string, detail: string): CoreDiagnostic => ({
+  kind: 'transport',
+  message: `${address}: ${detail}`,
+  address,
+})
+
+/** Which of these diagnostics are reported if they come a second apart. */
+const admitted = (diagnostics: readonly CoreDiagnostic[], stepMs = 1000, about?: string): boolean[] => {
+  const now = { ...at(0) }
+  const journal = new Journal(now)
+  return diagnostics.map((diagnostic, i) => {
+    now.monotonicMs = i * stepMs
+    journal.pass(diagnostic, about)
+    return journal.take().length > 0
+  })
+}
+
+test('the journal tells of changed peers once, after the other effects of a step', () => {
+  const journal = new Journal(at(0))
+  for (const kind of ['peers', 'joined', 'peers'] as const) journal.emit({ kind })
+  expect([journal.take(), journal.take()]).toEqual([[{ kind: 'joined' }, { kind: 'peers' }], []])
+})
+
+describe('a lasting problem is reported once a minute', () => {
+  it.each<[string, readonly CoreDiagnostic[], readonly boolean[]]>([
+    [
+      'for a sender that repeats an error over new connections',
+      [refused('10.0.0.1:41000', 'not JSON'), refused('10.0.0.1:41001', 'not JSON')],
+      [true, false],
+    ],
+    [
+      'for a sender of invalid data of different sizes',
+      [
+        refused('10.0.0.1:41000', '5 characters that are not JSON'),
+        refused('10.0.0.1:41000', '81 characters that are not JSON'),
+      ],
+      [true, false],
+    ],
+    [
+      'for each kind of error',
+      [refused('10.0.0.1:41000', 'not JSON'), refused('10.0.0.1:41000', 'too deep')],
+      [true, true],
+    ],
+    ['for each sender', [refused('10.0.0.1:41000', 'not JSON'), refused('10.0.0.2:41000', 'not JSON')], [true, true]],
+    [
+      'for each address to which sending fails',
+      [unsent('a:1', 'EMFILE'), unsent('a:1', 'EMFILE'), unsent('a:2', 'EMFILE'), unsent('a:1', 'ENOBUFS')],
+      [true, false, true, true],
+    ],
+    [
+      'for a slow reader, however many bytes wait',
+      [dropped('a:1', 'slow-reader: 70001 bytes wait'), dropped('a:1', 'slow-reader: 80002 bytes wait')],
+      [true, false],
+    ],
+  ])('%s', (_, diagnostics, expected) => expect(admitted(diagnostics)).toEqual(expected))
+
+  it('also if the peer uses different addresses', () => {
+    const twice = [dropped('10.0.0.1:41000', 'stalled'), dropped('10.0.0.1:41001', 'stalled')]
+    expect(admitted(twice)).toEqual([true, true])
+    expect(admitted(twice, 1000, '10.0.0.1')).toEqual([true, false])
+  })
+
+  it('and again when the minute is over', () => {
+    const again = Array.from({ length: 4 }, () => refused('10.0.0.1:41000', 'not JSON'))
+    expect(admitted(again, 30_000)).toEqual([true, false, true, false])
+  })
+})

@@ -1,0 +1,240 @@
+import { digestRowOf } from '../../../../../src/gossip/core/state/maps/peer-state.js'
+import { Resync } from '../../../../../src/gossip/core/state/maps/resync.js'
+import { ExpiryDeadlines } from '../../../../../src/gossip/core/state/maps/deadlines.js'
+import { Replica } from '../../../../../src/gossip/core/state/peers/replica.js'
+import { jsonSizes } from '../../../../../src/gossip/network/wire/peer-state.js'
+import { at, testSettings } from '../../support/settings.js'
+import { deleted, delta, expired, liveMap, replicaOf, set } from '../../support/make.js'
+
+const told = (changes: readonly { kind: string; key: string; version: number }[]): string[] =>
+  changes.map(({ kind, key, version }) => `${kind} ${key}@${version}`)
+
+/** A replica at version 4. Its owner is at version 10, with gc version 6. */
+const behind = () => replicaOf(delta({ entries: [set(1, 'a'), set(2, 'b'), set(3, 'c'), set(4, 'd')] }))
+
+describe('a resync', () => {
+  it('builds a second map, and shows progress and goal in its row', () => {
+    const replica = behind()
+    const applied = replica.apply(
+      delta({ gcVersion: 6, entries: [set(3, 'c')], toVersion: 3, senderMaxVersion: 10 }),
+      100,
+      0,
+    )
+    expect(applied).toMatchObject({ changes: [], advanced: true })
+    expect(liveMap(replica.entries)).toEqual({ a: 1, b: 2, c: 3, d: 4 })
+    expect(digestRowOf(replica, 0)).toMatchObject({ maxVersion: 3, gcVersion: 10 })
+  })
+
+  it('replaces the map at its goal, and emits the changes in version order, with the gc version for collected keys', () => {
+    const replica = behind()
+    replica.apply(delta({ gcVersion: 6, entries: [set(3, 'c')], toVersion: 3, senderMaxVersion: 10 }), 100, 0)
+    const rest = delta({ fromVersion: 3, gcVersion: 6, entries: [set(5, 'd'), deleted(8, 'b'), set(10, 'e')] })
+    const applied = replica.apply(rest, 100, 0)
+    expect(told(applied.changes)).toEqual(['set d@5', 'deleted a@6', 'deleted b@8', 'set e@10'])
+    expect([replica.maxVersion, replica.gcVersion, replica.resync]).toEqual([10, 6, undefined])
+  })
+
+  it('starts only with a delta from version 0 whose gc version exceeds the local max version', () => {
+    const replica = behind()
+    replica.apply(delta({ gcVersion: 4, senderMaxVersion: 4 }), 100, 0)
+    replica.apply(delta({ fromVersion: 1, gcVersion: 6, entries: [set(7, 'e')] }), 100, 0)
+    expect([replica.resync, replica.maxVersion, replica.gcVersion]).toEqual([undefined, 4, 4])
+  })
+
+  it.each([
+    ['a sender below the goal', { fromVersion: 3, gcVersion: 6, entries: [set(9, 'x')], senderMaxVersion: 9 }],
+    ['a gap', { fromVersion: 4, gcVersion: 6, entries: [set(10, 'x')] }],
+    ['a gc version above the goal, not from 0', { fromVersion: 3, gcVersion: 11, entries: [set(12, 'x')] }],
+  ])('is not continued by %s', (_, parts) => {
+    const replica = behind()
+    replica.apply(delta({ gcVersion: 6, entries: [set(3, 'c')], toVersion: 3, senderMaxVersion: 10 }), 100, 0)
+    expect(replica.apply(delta(parts), 100, 0)).toMatchObject({ advanced: false, changes: [] })
+    expect(replica.resync).toMatchObject({ maxVersion: 3, goal: 10 })
+  })
+
+  it.each([
+    ['the next part from a sender at the goal', { fromVersion: 3, senderMaxVersion: 10 }, true],
+    ['an overlapping part', { fromVersion: 0, senderMaxVersion: 10 }, true],
+    ['a gc version equal to the goal', { fromVersion: 3, gcVersion: 10, senderMaxVersion: 12 }, true],
+    ['a sender that is behind its goal', { fromVersion: 3, senderMaxVersion: 9 }, false],
+    ['a gc version above the goal', { fromVersion: 3, gcVersion: 11, senderMaxVersion: 12 }, false],
+    ['a gap', { fromVersion: 4, senderMaxVersion: 10 }, false],
+  ])('applies a delta only if it continues the new copy: %s', (_, parts, isContinued) => {
+    const resync = new Resync(delta({ gcVersion: 6, toVersion: 3, senderMaxVersion: 10 }))
+    resync.apply(delta({ gcVersion: 6, entries: [set(3, 'c')], toVersion: 3, senderMaxVersion: 10 }), 100, 0)
+    const piece = delta({ gcVersion: 6, toVersion: 9, entries: [set(8, 'x')], ...parts })
+    expect(resync.isContinuedBy(piece)).toBe(isContinued)
+    expect(resync.apply(piece, 100, 0)).toBe(isContinued)
+    expect([resync.maxVersion, resync.entries.size]).toEqual(isContinued ? [9, 2] : [3, 1])
+  })
+
+  it('stops at the limit of keys, but updates existing keys', () => {
+    const resync = new Resync(delta({ gcVersion: 6, senderMaxVersion: 20 }))
+    const first = delta({ gcVersion: 6, entries: [set(3, 'a'), set(7, 'b')], toVersion: 7, senderMaxVersion: 20 })
+    expect([resync.apply(first, 2, 0), resync.overKeyLimit]).toEqual([true, false])
+    const more = [set(8, 'a'), set(12, 'c'), set(13, 'b'), set(20, 'd')]
+    const rest = delta({ fromVersion: 7, gcVersion: 6, entries: more })
+    expect([resync.apply(rest, 2, 0), resync.overKeyLimit]).toEqual([true, true])
+    expect([resync.maxVersion, resync.isDone]).toEqual([11, false])
+    expect([...resync.entries].map(({ key, version }) => [key, version])).toEqual([
+      ['b', 7],
+      ['a', 8],
+    ])
+    expect([resync.apply(rest, 2, 0), resync.maxVersion]).toEqual([false, 11])
+  })
+
+  it('ignores a late part', () => {
+    const resync = new Resync(delta({ gcVersion: 6, senderMaxVersion: 12 }))
+    const piece = delta({ gcVersion: 6, entries: [set(3, 'a'), set(7, 'b')], toVersion: 7, senderMaxVersion: 12 })
+    resync.apply(piece, 100, 0)
+    resync.apply(
+      delta({ fromVersion: 7, gcVersion: 6, entries: [deleted(8, 'a')], toVersion: 8, senderMaxVersion: 12 }),
+      100,
+      0,
+    )
+    expect(resync.apply(piece, 100, 0)).toBe(false)
+    expect([...resync.entries].map(({ key, version }) => [key, version])).toEqual([
+      ['b', 7],
+      ['a', 8],
+    ])
+  })
+
+  it('continues after the limit with writes to existing keys', () => {
+    const resync = new Resync(delta({ gcVersion: 6, senderMaxVersion: 12 }))
+    const piece = delta({
+      gcVersion: 6,
+      entries: [set(3, 'a'), set(7, 'b'), set(9, 'c')],
+      toVersion: 9,
+      senderMaxVersion: 12,
+    })
+    resync.apply(piece, 2, 0)
+    expect([resync.maxVersion, resync.overKeyLimit]).toEqual([8, true])
+    resync.apply(delta({ fromVersion: 8, gcVersion: 6, entries: [deleted(12, 'a')] }), 2, 0)
+    expect([resync.maxVersion, resync.overKeyLimit, resync.isDone]).toEqual([12, false, true])
+  })
+
+  it('drops collected and expired entries to make room', () => {
+    const resync = new Resync(delta({ gcVersion: 2, senderMaxVersion: 9 }))
+    const begun = [set(3, 'a'), deleted(4, 'b'), { ...set(5, 'c'), remainingMs: 1000 }]
+    resync.apply(delta({ gcVersion: 2, toVersion: 5, senderMaxVersion: 9, entries: begun }), 3, 0)
+    const rest = delta({ fromVersion: 5, gcVersion: 5, senderMaxVersion: 9, entries: [set(6, 'd'), set(9, 'e')] })
+    resync.collect(rest, 1000)
+    expect([resync.apply(rest, 3, 1000), resync.isDone]).toEqual([true, true])
+    expect([...resync.entries].map(({ key }) => key)).toEqual(['a', 'd', 'e'])
+  })
+
+  it('keeps uncollected tombstones and unexpired values', () => {
+    const resync = new Resync(delta({ gcVersion: 2, senderMaxVersion: 9 }))
+    const begun = [deleted(4, 'b'), { ...set(5, 'c'), remainingMs: 1000 }, deleted(6, 'd')]
+    resync.apply(delta({ gcVersion: 2, toVersion: 6, senderMaxVersion: 9, entries: begun }), 3, 0)
+    resync.collect(delta({ fromVersion: 6, gcVersion: 5, toVersion: 9, senderMaxVersion: 9 }), 999)
+    expect([...resync.entries].map(({ key }) => key)).toEqual(['c', 'd'])
+    resync.collect(delta({ fromVersion: 7, gcVersion: 9, toVersion: 9, senderMaxVersion: 9 }), 1000) // a gap
+    expect([...resync.entries].map(({ key }) => key)).toEqual(['c', 'd'])
+  })
+
+  it('keeps its goal if the gc version rises but stays below the goal', () => {
+    const replica = behind()
+    replica.apply(delta({ gcVersion: 6, entries: [set(3, 'c')], toVersion: 3, senderMaxVersion: 10 }), 100, 0)
+    replica.apply(
+      delta({ fromVersion: 3, gcVersion: 9, entries: [set(7, 'x')], toVersion: 7, senderMaxVersion: 20 }),
+      100,
+      0,
+    )
+    expect(replica.resync).toMatchObject({ goal: 10, gcVersion: 9, maxVersion: 7 })
+    replica.apply(delta({ fromVersion: 7, gcVersion: 8, entries: [set(20, 'y')] }), 100, 0)
+    expect([replica.maxVersion, replica.gcVersion]).toEqual([20, 9])
+  })
+
+  it('starts over when the owner has collected beyond the goal', () => {
+    const replica = behind()
+    replica.apply(delta({ gcVersion: 6, entries: [set(3, 'c')], toVersion: 3, senderMaxVersion: 10 }), 100, 0)
+    replica.apply(delta({ gcVersion: 12, entries: [set(2, 'b')], toVersion: 2, senderMaxVersion: 15 }), 100, 0)
+    expect(replica.resync).toMatchObject({ goal: 15, maxVersion: 2, gcVersion: 12 })
+    expect([...replica.resync!.entries]).toHaveLength(1)
+  })
+
+  it('keeps no tombstone that the gc version covers', () => {
+    const replica = behind()
+    replica.apply(delta({ gcVersion: 6, entries: [expired(5, 'a'), expired(6, 'q'), deleted(10, 'b')] }), 100, 0)
+    expect([...replica.entries].map(({ key, kind }) => [key, kind])).toEqual([['b', 'deleted']])
+  })
+})
+
+describe('the end of a resync', () => {
+  const expiring = (remainingMs: number) => set(3, 'k', 'v', remainingMs)
+  const swapWith = (visibleMs: number, stagedMs: number, expiredBefore: boolean) => {
+    const deadlines = new ExpiryDeadlines()
+    const replica = new Replica(delta(), { settings: testSettings, sizes: jsonSizes, now: at(0) }, deadlines)
+    replica.apply(delta({ entries: [expiring(visibleMs), set(4, 'd')] }), 100, 0)
+    if (expiredBefore) replica.expire(replica.entries.get('k')!)
+    const whole = delta({ gcVersion: 6, entries: [expiring(stagedMs), set(10, 'e')] })
+    return { replica, deadlines, applied: replica.apply(whole, 100, 0) }
+  }
+
+  it('does not restore a value that has expired on this node', () => {
+    const { replica, applied } = swapWith(100, 900, true)
+    expect(liveMap(replica.entries)).toEqual({ e: 10 })
+    expect(told(applied.changes)).toEqual(['deleted d@6', 'set e@10'])
+  })
+
+  it('does not restore a value that expired without a tombstone', () => {
+    const replica = replicaOf(
+      delta({ entries: [expiring(100), deleted(4, 'x')] }),
+      delta({ fromVersion: 4, gcVersion: 4 }),
+    )
+    replica.expire(replica.entries.get('k')!)
+    expect(replica.entries.get('k')).toBeUndefined()
+    replica.apply(delta({ gcVersion: 6, entries: [expiring(900), set(10, 'e')] }), 100, 0)
+    expect(liveMap(replica.entries)).toEqual({ e: 10 })
+  })
+
+  it.each([
+    [100, 900],
+    [900, 100],
+  ])('keeps the earlier deadline of a write: %i ms in the old copy, %i ms in the new one', (here, there) => {
+    const { replica, deadlines, applied } = swapWith(here, there, false)
+    expect(replica.entries.get('k')?.deadlineMs).toBe(100)
+    expect(told(applied.changes)).toEqual(['deleted d@6', 'set e@10'])
+    expect(deadlines.takeDue(100, Infinity).map(({ entry }) => entry.key)).toEqual(['k'])
+  })
+
+  it.each([100, 900])('keeps the visible value if a delta has another one for the same version (%i ms)', (forMs) => {
+    const replica = replicaOf(delta({ entries: [set(1, 'k', 'told', 500), set(4, 'd')] }))
+    const another = set(1, 'k', 'another', forMs)
+    const { changes } = replica.apply(delta({ gcVersion: 6, entries: [another, set(10, 'e')] }), 100, 0)
+    expect(told(changes)).toEqual(['deleted d@6', 'set e@10'])
+    expect(replica.entries.get('k')).toMatchObject({ value: 'told', deadlineMs: Math.min(500, forMs) })
+  })
+
+  it('expires values whose time ran out during the resync', () => {
+    const replica = new Replica(
+      delta(),
+      { settings: testSettings, sizes: jsonSizes, now: at(60) },
+      new ExpiryDeadlines(),
+    )
+    replica.apply(delta({ gcVersion: 6, entries: [set(7, 'q', 1, 50)], toVersion: 7, senderMaxVersion: 10 }), 100, 0)
+    const { changes } = replica.apply(delta({ fromVersion: 7, gcVersion: 6, entries: [set(10, 'e')] }), 100, 60)
+    expect(replica.entries.get('q')).toMatchObject({ kind: 'expired', version: 7 })
+    expect(told(changes)).not.toContain('set q@7')
+  })
+})
+
+describe('a resync delta whose gc version equals its max version (see chitchat 176, 179)', () => {
+  it('empties the map, and the replica accepts the next write', () => {
+    const replica = replicaOf(delta({ entries: [set(1, 'a'), set(2, 'b')] }))
+    const { changes } = replica.apply(delta({ gcVersion: 4, senderMaxVersion: 4 }), 100, 0)
+    expect(changes.map(({ key, kind, version }) => [key, kind, version])).toEqual([
+      ['a', 'deleted', 4],
+      ['b', 'deleted', 4],
+    ])
+    expect(replica).toMatchObject({ maxVersion: 4, gcVersion: 4, resync: undefined })
+    replica.apply(delta({ fromVersion: 4, gcVersion: 4, entries: [set(5, 'c')] }), 100, 0)
+    expect(liveMap(replica.entries)).toEqual({ c: 5 })
+  })
+
+  it('completes the replica of a new peer at once', () => {
+    const replica = replicaOf(delta({ gcVersion: 4, senderMaxVersion: 4 }))
+    expect(replica).toMatchObject({ maxVersion: 4, gcVersion: 4, resync: undefined })
+  })
+})

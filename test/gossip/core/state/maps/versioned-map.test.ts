@@ -1,0 +1,17 @@
+import { VersionedMap } from '../../../../../src/gossip/core/state/maps/versioned-map.js'
+
+test('an iteration that pauses for a compaction goes on with the current entries', () => {
+  const map = new VersionedMap()
+  let version = 0
+  const write = (key: string) =>
+    map.put({ key, version: ++version, kind: 'set', value: version, deadlineMs: Infinity, bytes: 1 })
+  for (const key of ['a', 'b', 'c', 'd']) write(key)
+  const entries = map[Symbol.iterator]()
+  entries.next()
+  for (let i = 0; i < 100; i++) write('b')
+  map.drop(map.get('c')!)
+  expect(Array.from(entries, ({ key, value }) => [key, value])).toEqual([
+    ['d', 4],
+    ['b', 104],
+  ])
+})

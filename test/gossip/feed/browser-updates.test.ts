@@ -1,0 +1,181 @@
+import type { UnknownValues, Update } from 'grapevine-rx'
+import { SimulatedCluster, withCluster } from 'grapevine-rx/testing'
+import * as t from 'io-ts'
+import { skip } from 'rxjs'
+import { record } from '../../support/virtual-cluster.js'
+import { browserOf } from './browser.js'
+
+const options = { nodes: ['server', 'worker'], columnMs: 1000 }
+
+const textOf = ({ key, kind, reason, isInitial }: Update<UnknownValues>): string =>
+  [key, kind, reason, isInitial && 'initial'].filter(Boolean).join(' ')
+
+describe('updates$ of a browser', () => {
+  test('emits what that of its server emits, for each way in which a value ends', () => {
+    const cluster = new SimulatedCluster({ options: { tuning: { failedGraceMs: 5000 } } })
+    const server = cluster.start('server', { options: { schema: { x: t.number } } })
+    cluster.start('worker').set('x', 0)
+    cluster.advanceBy(2000)
+    const browser = browserOf(server)
+    const [ofServer, ofBrowser] = [server, browser].map(({ updates$ }) =>
+      record(updates$, (update) => ({ ...update, expiresAt: typeof update.expiresAt })),
+    )
+    const ends = [
+      () => cluster.gossip('worker').delete('x'),
+      () => cluster.gossip('worker').set('x', 2, { ttlMs: 500 }),
+      () => cluster.gossip('worker').set('x', 'no number'),
+      () => cluster.restart('worker').set('x', 1),
+      () => cluster.crash('worker'),
+    ]
+    for (const end of ends) {
+      cluster.gossip('worker').set('x', 1)
+      cluster.advanceBy(1000)
+      end()
+      cluster.advanceBy(8000)
+    }
+    const causes = ofBrowser!.filter(({ kind }) => kind !== 'set').map(({ kind, reason }) => reason ?? kind)
+    expect(causes).toEqual(['deleted', 'expired', 'invalid', 'restarted', 'forgotten'])
+    expect(ofBrowser).toEqual(ofServer)
+  })
+
+  test.each(['server', 'worker'])('emits the expiry of a value of the %s that leaves no tombstone', (writer) => {
+    const cluster = new SimulatedCluster({ options: { tuning: { tombstoneGraceMs: 10_000 } } })
+    const [server] = cluster.startMany(['server', 'worker'])
+    cluster.gossip(writer).set('stuck', 1, { ttlMs: 20_000 })
+    // Once this later tombstone is collected, the nodes keep no earlier one.
+    cluster.gossip(writer).set('done', 1)
+    cluster.gossip(writer).delete('done')
+    cluster.advanceBy(5000)
+    const updates = record(browserOf(server).updates$, textOf)
+    cluster.advanceBy(16_000)
+    expect(updates).toEqual(['stuck set initial', 'stuck expired'])
+  })
+
+  test('keeps its values while the connection is lost, and then gets their true ends', () => {
+    const cluster = new SimulatedCluster()
+    const [, worker] = cluster.startMany(['server', 'worker'])
+    for (const key of ['renewed', 'lost', 'done']) worker.set(key, 1, { ttlMs: 3000 })
+    cluster.advanceBy(500)
+    const { updates$, disconnect, reconnect } = browserOf(cluster.gossip('server'))
+    const updates = record(updates$.pipe(skip(3)), textOf)
+    disconnect()
+    worker.delete('done')
+    worker.set('renewed', 1, { ttlMs: 60_000 })
+    cluster.advanceBy(20_000)
+    expect(updates).toEqual([])
+    reconnect()
+    expect(updates).toEqual(['lost expired', 'done deleted', 'renewed set'])
+  })
+
+  test.each([
+    'has collected the tombstone',
+    'never saw the worker',
+    'knows a newer worker',
+    'knows only an earlier end',
+  ])('reports an end as missed if the next server %s', (cause) => {
+    const cluster = new SimulatedCluster({ options: { tuning: { tombstoneGraceMs: 10_000 } } })
+    const [server, worker] = cluster.startMany(['server', 'worker', 'next'])
+    worker.set('x', 0, { ttlMs: 500 })
+    cluster.advanceBy(1000)
+    if (cause === 'knows only an earlier end') cluster.network.partition(['next'])
+    worker.set('x', 1)
+    cluster.advanceBy(500)
+    const { updates$, disconnect, connectTo } = browserOf(server)
+    const updates = record(updates$, textOf)
+    disconnect()
+    worker.delete('x')
+    if (cause === 'never saw the worker') cluster.leave('worker')
+    cluster.advanceBy(500)
+    if (cause === 'knows a newer worker') cluster.restart('worker')
+    cluster.advanceBy(cause === 'has collected the tombstone' ? 30_000 : 3000)
+    connectTo(cause === 'never saw the worker' ? cluster.restart('next') : cluster.gossip('next'))
+    cluster.advanceBy(1000)
+    expect(updates).toEqual(['x set initial', 'x deleted missed'])
+  })
+
+  test('ends nothing when the only seed restarts, whose first snapshot is initial for a new page', () => {
+    const cluster = new SimulatedCluster()
+    const [server, worker] = cluster.startMany(['server', 'worker'], { seeds: ['server'] })
+    worker.set('old', 1)
+    cluster.advanceBy(5000)
+    const oldPage = browserOf(server)
+    const ofOldPage = record(oldPage.updates$, textOf)
+    oldPage.connectTo(cluster.restart('server'))
+    const ofNewPage = record(browserOf(cluster.gossip('server')).updates$, textOf)
+    cluster.advanceBy(5000)
+    worker.set('new', 1)
+    cluster.advanceBy(500)
+    expect(ofOldPage).toEqual(['old set initial', 'new set'])
+    expect(ofNewPage).toEqual(ofOldPage)
+  })
+
+  test('ends no value that is overdue on a server which has not expired it', () => {
+    const cluster = new SimulatedCluster()
+    const [server, worker] = cluster.startMany(['server', 'worker'])
+    worker.set('x', 1, { ttlMs: 3000 })
+    cluster.advanceBy(1000)
+    const { updates$, reconnect } = browserOf(server)
+    const updates = record(updates$, textOf)
+    cluster.pause('server')
+    cluster.advanceBy(3000)
+    reconnect()
+    expect(updates).toEqual(['x set initial'])
+    cluster.resume('server')
+    cluster.advanceBy(2000)
+    expect(updates).toEqual(['x set initial', 'x expired'])
+  })
+
+  test('emits a renewal, and repeats nothing after a reconnect', () =>
+    withCluster(options, ({ cluster, timeline, expectStream }) => {
+      const { updates$, reconnect } = browserOf(cluster.gossip('server'))
+      const actions = '-s-sr---'
+      const updates = '-s-s--e-'
+      timeline(actions, { s: () => cluster.gossip('worker').set('x', [1], { ttlMs: 3000 }), r: reconnect })
+      expectStream(updates$).toMatchObject(updates, { s: { kind: 'set' }, e: { kind: 'expired' } })
+    }))
+
+  test('ends the value of a peer that restarted while the connection was lost, although the new one equals it', () =>
+    withCluster(options, ({ cluster, timeline, expectStream }) => {
+      const { updates$, disconnect, reconnect } = browserOf(cluster.gossip('server'))
+      const actions = '-n-dn-r----'
+      const updates = '-s----(es)-'
+      timeline(actions, { n: () => cluster.restart('worker').set('x', 1), d: disconnect, r: reconnect })
+      expectStream(updates$).toMatchObject(updates, {
+        s: { kind: 'set', previous: undefined },
+        e: { reason: 'missed' },
+      })
+    }))
+
+  test('emits a write again if the next server decodes it differently', () => {
+    const cluster = new SimulatedCluster()
+    const old = cluster.start('old')
+    const next = cluster.start('next', { options: { schema: { x: t.strict({ kept: t.number }) } } })
+    old.set('x', { kept: 1, dropped: 2 })
+    cluster.advanceBy(1000)
+    const { updates$, connectTo } = browserOf(old, cluster.scheduler)
+    const values = record(updates$, ({ value }) => value)
+    connectTo(next)
+    expect(values).toEqual([{ kept: 1, dropped: 2 }, { kept: 1 }])
+  })
+
+  test('repeats nothing when a reconnect sends the values in several pages [slow]', () => {
+    const cluster = new SimulatedCluster()
+    const server = cluster.start('server')
+    for (let i = 0; i < 1500; i++) server.set(`key ${i}`, i, { ttlMs: 60_000 })
+    const { updates$, reconnect } = browserOf(server, cluster.scheduler)
+    const updates = record(updates$)
+    cluster.advanceBy(500)
+    reconnect()
+    cluster.advanceBy(500)
+    expect(updates.length).toBe(1500)
+  })
+
+  test('emits the writes of one message in their order', () => {
+    const cluster = new SimulatedCluster()
+    const server = cluster.start('server')
+    const keys = record(browserOf(server, cluster.scheduler).updates$, ({ key }) => key)
+    for (const key of ['b', 'c', 'a']) server.set(key, 1)
+    cluster.advanceBy(200)
+    expect(keys).toEqual(['b', 'c', 'a'])
+  })
+})

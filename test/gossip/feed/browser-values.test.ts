@@ -1,0 +1,89 @@
+import { clusterFeed, type Schema, type ValuesOptions } from 'grapevine-rx'
+import { SimulatedCluster } from 'grapevine-rx/testing'
+import * as t from 'io-ts'
+import { distinctUntilChanged, map, Subject } from 'rxjs'
+import { z } from 'zod'
+import { decoderOf } from '../../../src/integrations/angular/feed-schema.js'
+import { valuesSelector } from '../../../src/integrations/angular/feed-values.js'
+import { record } from '../../support/virtual-cluster.js'
+import { browserOf } from './browser.js'
+
+const isDate = (value: unknown): value is Date => value instanceof Date
+const date = new t.Type('Date', isDate, (ms) => t.success(new Date(ms as number)), Number)
+
+/** The worker has no schema. */
+const withSchemas = (ofServer: Schema | undefined, ofPage: Schema) => {
+  const cluster = new SimulatedCluster()
+  const worker = cluster.start('worker')
+  const server = cluster.start('server', { options: { schema: ofServer } })
+  const errors: string[] = []
+  const { updates$ } = browserOf(
+    server,
+    undefined,
+    decoderOf(ofPage, ({ message }) => errors.push(message)),
+  )
+  const write: typeof worker.set = (key, value) => {
+    worker.set(key, value)
+    cluster.advanceBy(500)
+  }
+  return { server, worker, write, errors, seen: record(updates$, ({ value, reason }) => reason ?? value) }
+}
+
+test('the feed has the encoded value without its stripped fields, and the page decodes it', () => {
+  const schema = { 'job:*': t.strict({ since: date }) }
+  const { server, worker, write, seen } = withSchemas(schema, schema)
+  write('job:1', { since: 5, secret: 1 })
+  write('secret', 1)
+  worker.namespace('secret').set('x', 1)
+  write('secret', 2)
+  const sent = JSON.stringify(record(clusterFeed(server, { keys: 'all' })))
+  expect(sent).toContain('{"since":5}')
+  expect(sent).not.toContain('secret')
+  expect(seen).toEqual([{ since: new Date(5) }])
+})
+
+test('the page does not validate the output of a one-way validator again', () => {
+  const schema = { name: z.string().transform(({ length }) => length) }
+  const { write, seen, errors } = withSchemas(schema, schema)
+  write('name', 'ada')
+  expect([seen, errors]).toEqual([[3], []])
+})
+
+test('the page hides what its schema refuses, and reports that once', () => {
+  const { write, seen, errors } = withSchemas(undefined, { load: t.number })
+  for (const value of [1, 'high', 'low', 2]) write('load', value)
+  write('constructor', 1)
+  expect(seen).toEqual([1, 'invalid', 2])
+  expect(errors).toEqual([expect.stringContaining('"load"'), expect.stringContaining('"constructor"')])
+})
+
+test('a feed hides and reports a value that its codec cannot encode, and goes on', () => {
+  const digits = new t.Type('digits', t.number.is, t.number.validate, (count) => (1).toFixed(count))
+  const { server, write, seen } = withSchemas({ digits }, { digits: t.string })
+  const kinds = record(server.diagnostics$, ({ kind }) => kind)
+  for (const value of [1, -1, 2]) write('digits', value)
+  expect([seen, kinds]).toEqual([['1.0', 'invalid', '1.00'], ['handler-failed']])
+})
+
+test.each<[string, ValuesOptions]>([
+  ['job:1', {}],
+  ['job:*', { role: 'worker', includeDraining: false }],
+  ['job:*', { zone: 'worker', includeStarting: false }],
+])('a page gets the same values of %s with %j as its server', async (name, options) => {
+  const cluster = new SimulatedCluster()
+  const server = cluster.start('server')
+  const worker = cluster.prepare('worker', { options: { roles: ['worker'] } })
+  const start = new Subject<void>()
+  worker.delayReady('work', start)
+  cluster.run('worker')
+  const ofServer = record(server.values$(name, options))
+  const ofPage = record(browserOf(server).state$.pipe(map(valuesSelector(name, options)), distinctUntilChanged()))
+  const renew = () => worker.set('job:1', [1], { ttlMs: 60_000 })
+  const steps = [renew, () => server.set('job:1', 2), () => start.complete(), renew, () => void worker.drain()]
+  for (const step of [...steps, () => cluster.crash('worker')]) {
+    step()
+    await cluster.advanceByAsync(2000)
+    expect(ofPage).toEqual(ofServer)
+  }
+  expect(ofPage.length).toBeGreaterThan(2)
+})

@@ -1,0 +1,87 @@
+import { clusterFeed, type ClusterFeedMessage } from 'grapevine-rx'
+import { createPresence } from 'grapevine-rx/presence'
+import { createSharedMap } from 'grapevine-rx/shared-map'
+import { SimulatedCluster } from 'grapevine-rx/testing'
+import { type Observable, Subject } from 'rxjs'
+import { applyMessage, emptyState } from '../../../src/integrations/angular/feed-state.js'
+import { countPerTurn } from '../../support/turns.js'
+
+const keys = Array.from({ length: 2500 }, (_, i) => `k${i}`)
+
+const start = () => {
+  const cluster = new SimulatedCluster()
+  const gossip = cluster.start('a')
+  const map = createSharedMap(gossip, 'map')
+  const presence = createPresence(gossip)
+  cluster.advanceBy(5000)
+  return { cluster, gossip, map, presence }
+}
+
+const read = (feed$: Observable<ClusterFeedMessage>) => {
+  const browser = { state: emptyState, pages: [] as string[] }
+  feed$.subscribe((message) => {
+    const { kind, hasMore, values = [], maps = [], presence = [] } = message
+    const count = [...values, ...maps, ...presence].reduce(
+      (sum, map) => sum + (map.details ?? [...map.set, ...map.deleted]).length,
+      0,
+    )
+    browser.pages.push(`${kind} ${count}${hasMore === true ? '+' : ''}`)
+    browser.state = applyMessage(browser.state, message, 0)
+  })
+  return browser
+}
+
+test('a large snapshot comes a thousand keys at a time, and the changes of that time follow it', async () => {
+  const { cluster, gossip, map, presence } = start()
+  for (const key of keys) gossip.set(key, 1)
+  for (const key of keys) map.set(key, 1)
+  const tracked = keys.map((key) => presence.track('room', key, 1))
+  const browser = read(
+    clusterFeed(gossip, {
+      keys: 'all',
+      maps: { map: { from: map, keys: 'all' } },
+      presence: { from: presence, url: '?topic=room', allow: () => true, select: 'all' },
+    }),
+  )
+  gossip.delete('k0')
+  map.set('k2499', 2)
+  tracked[7]!.unsubscribe()
+  await cluster.advanceByAsync(200)
+  expect(browser.pages).toEqual(['all 1000+', ...Array<string>(6).fill('changes 1000+'), 'changes 500', 'changes 3'])
+  const { values, maps, presence: rooms } = browser.state
+  expect(new Map(values.get(gossip.name))).toEqual(gossip.entries(gossip.name))
+  expect(new Map(maps.get('map'))).toEqual(map.entries())
+  expect([...rooms.get('room')!.keys()]).toEqual(presence.list('room').items.map(({ id }) => id))
+
+  for (const key of keys) map.delete(key)
+  await cluster.advanceByAsync(200)
+  expect(browser.pages.slice(9)).toEqual(['changes 1000+', 'changes 1000+', 'changes 500'])
+  expect(browser.state.maps.size).toBe(0)
+})
+
+test('a feed tests a thousand keys in each turn, and its messages do not show how many are hidden', async () => {
+  const { cluster, gossip, map } = start()
+  for (const key of keys) map.set(key, 1)
+  const tests = new Subject<void>()
+  const turns = countPerTurn(tests)
+  const isVisible = (key: string): boolean => {
+    tests.next()
+    return key === 'k1'
+  }
+  const browser = read(clusterFeed(gossip, { maps: { map: { from: map, keys: isVisible } } }))
+  await cluster.advanceByAsync(200)
+  expect([turns, browser.pages]).toEqual([[1000, 1000, 500], ['all 1']])
+})
+
+test('large values come in smaller messages, over several turns', async () => {
+  const { cluster, gossip, map } = start()
+  for (const key of keys.slice(0, 10)) map.set(key, 'x'.repeat(70_000))
+  const feed$ = clusterFeed(gossip, { maps: { map: { from: map, keys: 'all' } } })
+  const browser = read(feed$)
+  const turns = countPerTurn(feed$)
+  await cluster.advanceByAsync(200)
+  expect([browser.pages, turns]).toEqual([
+    ['all 4+', 'changes 4+', 'changes 2'],
+    [1, 1, 1],
+  ])
+})

@@ -1,0 +1,200 @@
+import type { Diagnostic } from 'grapevine-rx'
+import { SimulatedCluster, type SimulatedClusterOptions } from 'grapevine-rx/testing'
+import { hostFor } from '../../../../src/gossip/node/contract/host.js'
+import { type Channel, type ChannelEvents, ignored } from '../../../../src/gossip/network/channels/channel.js'
+import { maxForwarded } from '../../../../src/gossip/network/channels/relay.js'
+
+const echo = (channel: Channel): ChannelEvents => ({ ...ignored, received: (frame) => void channel.write(frame) })
+
+/** Only `a` and `b` have a service. `b` echoes each frame. */
+const startCluster = (names: readonly string[], options: SimulatedClusterOptions = {}, accept = echo) => {
+  const cluster = new SimulatedCluster(options)
+  const diagnostics: Diagnostic[] = []
+  for (const gossip of cluster.startMany(names)) gossip.diagnostics$.subscribe((one) => diagnostics.push(one))
+  const open = (name: string) =>
+    hostFor(cluster.gossip(name)).openChannels({
+      service: 'echo',
+      maxFrameBytes: 1e6,
+      accept,
+    })
+  const channels = open('a')
+  open('b')
+  cluster.advanceBy(10_000)
+  const { name, address } = cluster.gossip('b')
+
+  /** Makes one attempt. `events` lists what has happened to it. */
+  const dial = () => {
+    const events: string[] = []
+    const channel = channels.connect(name, address, {
+      opened: () => events.push('opened'),
+      received: (frame) => events.push(String(frame)),
+      drained: () => events.push('drained'),
+      closed: (detail) => events.push(`closed: ${detail}`),
+    })
+    return { channel, events }
+  }
+  const attempt = () => {
+    const dialled = dial()
+    return { ...dialled, elapsedMs: cluster.runUntil(() => dialled.events.length > 0, 5000, 10) }
+  }
+  /** Dials until a channel opens, as a service does, and checks that it carries frames. */
+  const reach = (withinMs: number) => {
+    const endMs = cluster.scheduler.now() + withinMs
+    let dialled = attempt()
+    while (dialled.events[0] !== 'opened' && cluster.scheduler.now() < endMs) dialled = attempt()
+    expect(cluster.scheduler.now()).toBeLessThanOrEqual(endMs)
+    dialled.channel.write(Buffer.from('hello'))
+    cluster.advanceBy(400)
+    expect(dialled.events.splice(0)).toEqual(['opened', 'hello'])
+    return dialled
+  }
+  const reported = (kind: Diagnostic['kind']): string[] =>
+    diagnostics.filter((one) => one.kind === kind).map(({ message }) => message)
+  return { cluster, network: cluster.network, a: cluster.gossip('a'), dial, attempt, reach, reported }
+}
+
+type Fault = (network: SimulatedCluster['network']) => void
+const cut: Fault = (network) => network.cut('a', 'b')
+const cutAndBlock: Fault = (network) => {
+  cut(network)
+  network.blockInbound('b')
+}
+
+describe.each([1, 80])('with links of %i ms', (latencyMs) => {
+  test.each<[string, string[], Fault, string]>([
+    ['a cut link', ['a', 'b', 'c'], cut, 'through c'],
+    [
+      'a link that loses all on the way there',
+      ['a', 'b', 'c'],
+      (net) => net.setLink('a', 'b', { loss: 1 }),
+      'through c',
+    ],
+    [
+      'a link that loses all on the way back',
+      ['a', 'b', 'c'],
+      (net) => net.setLink('b', 'a', { loss: 1 }),
+      'through c',
+    ],
+    ['a blocked port', ['a', 'b', 'c'], (net) => net.blockInbound('b'), 'messages travel'],
+    ['a blocked port in a cluster of two', ['a', 'b'], (net) => net.blockInbound('b'), 'that the peer opens'],
+    ['a port that refuses', ['a', 'b'], (net) => net.blockInbound('b', 'reject'), 'that the peer opens'],
+    ['a blocked port and a cut link', ['a', 'b', 'c'], cutAndBlock, 'through c'],
+  ])('a channel gets around %s, reports it, and takes the direct link back [slow]', (_, names, fault, way) => {
+    const { cluster, network, a, reach, reported } = startCluster(names, { link: { latencyMs } })
+    fault(network)
+    const { events } = reach(9000)
+    cluster.advanceBy(25_000)
+    expect(events).toEqual([])
+    expect(reported('relayed')).toContainEqual(expect.stringContaining(way))
+    expect(a.traffic.relayedPeers).toEqual([cluster.gossip('b').name])
+    reach(2500)
+
+    network.heal()
+    cluster.advanceBy(8000)
+    expect(events).toEqual([expect.stringMatching(/^closed/)])
+    expect(a.traffic.relayedPeers).toEqual([])
+    expect(a.namespace('relay').get('unreachable')).toBeUndefined()
+    reach(6 * latencyMs + 10)
+  })
+
+  test.each<[string, (cluster: SimulatedCluster, relay: string) => void]>([
+    ['crashes', (cluster, relay) => cluster.crash(relay)],
+    ['leaves', (cluster, relay) => cluster.leave(relay)],
+    ['is paused', (cluster, relay) => cluster.pause(relay)],
+    ['is cut off from the dialler', ({ network }, relay) => network.cut('a', relay)],
+    ['is cut off from the peer', ({ network }, relay) => network.cut('b', relay)],
+  ])('the next channel takes another relay if the first one %s [slow]', (_, fault) => {
+    const { cluster, network, reach, reported } = startCluster(['a', 'b', 'c', 'd'], { link: { latencyMs } })
+    cut(network)
+    reach(5000)
+    cluster.advanceBy(10_000)
+    fault(cluster, /through (\w)/.exec(String(reported('relayed')))![1]!)
+    reach(2500)
+  })
+})
+
+test.each<[string, (cluster: SimulatedCluster) => void, number]>([
+  ['has crashed', (cluster) => cluster.crash('b'), 10],
+  ['has vanished', (cluster) => cluster.network.partition(['b']), 2000],
+  ['is paused', (cluster) => cluster.pause('b'), 5000],
+])(
+  'a peer that %s closes each channel as early as without relays, and costs one search [slow]',
+  (_, fault, closedMs) => {
+    const others = ['c', 'd', 'e', 'f', 'g', 'h', 'i']
+    const { cluster, network, a, dial, reported } = startCluster(['a', 'b', ...others])
+    const dials = ['a', ...others].map((name) =>
+      jest.spyOn(network.transportAt(cluster.gossip(name).address)!.connections!, 'dial$'),
+    )
+    fault(cluster)
+    const attempts = Array.from({ length: 20 }, dial)
+    cluster.advanceBy(closedMs)
+    for (const { events } of attempts) expect(events).toEqual([expect.stringMatching(/^closed/)])
+    cluster.advanceBy(20_000)
+    // A search asks four relays, and each of them dials once. The rest are tests of the direct link.
+    expect(dials.flatMap(({ mock }) => mock.calls).length - attempts.length).toBeLessThanOrEqual(12)
+    expect([reported('relayed'), a.namespace('relay').get('unreachable')]).toEqual([[], undefined])
+  },
+)
+
+test.each<[string, (applicant: { name: string; address: string }, at: string) => boolean]>([
+  ['the peer refuses the address of the dialler', ({ address }, at) => at !== 'b' || address !== 'a'],
+  ['the dialler refuses the address of the peer', ({ address }, at) => at !== 'a' || address !== 'b'],
+])('a relay does not get around "admit" if %s', (_, admits) => {
+  const cluster = new SimulatedCluster()
+  const start = (name: string) => cluster.start(name, { options: { admit: (applicant) => admits(applicant, name) } })
+  start('c')
+  const a = start('a')
+  const b = start('b')
+  const options = { service: 'echo', maxFrameBytes: 100, accept: echo }
+  const [channels] = [a, b].map((node) => hostFor(node).openChannels(options))
+  cluster.advanceBy(10_000)
+  cut(cluster.network)
+  const closed = jest.fn()
+  for (let i = 0; i < 2; i++) {
+    channels!.connect(b.name, b.address, { ...ignored, opened: () => undefined, closed })
+    cluster.advanceBy(5000)
+  }
+  expect(closed).toHaveBeenLastCalledWith(expect.stringContaining('refused by the option "admit"'))
+})
+
+test('a relay makes the writer wait while the receiver does not read, and then delivers all in order', () => {
+  const received: number[] = []
+  const accept = (channel: Channel): ChannelEvents => ({
+    ...ignored,
+    received: (frame) => (frame.length < 10 ? channel.write(frame) : received.push(frame[0]!)),
+  })
+  const { cluster, network, reach } = startCluster(['a', 'b', 'c'], {}, accept)
+  cut(network)
+  const { channel, events } = reach(5000)
+  let written = 0
+  const writeFor = (ms: number): void => {
+    for (let passedMs = 0; passedMs < ms; passedMs += 50) {
+      if (written === 0 || events.splice(0).includes('drained'))
+        while (channel.write(Buffer.alloc(200_000, written++)));
+      cluster.advanceBy(50)
+    }
+  }
+  cluster.pause('b')
+  writeFor(1000)
+  // Each of the two simulated connections holds 1 MiB.
+  expect(written).toBeLessThan(20)
+  cluster.resume('b')
+  writeFor(200)
+  cluster.advanceBy(100)
+  expect(written).toBeGreaterThan(20)
+  expect(received).toEqual(Array.from({ length: written }, (_, i) => i))
+})
+
+test('a relay limits its tunnels, and has room again when one closes [slow]', () => {
+  const { cluster, network, dial, attempt, reach } = startCluster(['a', 'b', 'c'])
+  cut(network)
+  const first = reach(5000)
+  // All handshakes are under way at once.
+  network.connectionLimits.maxUnprovenConnections = Infinity
+  const others = Array.from({ length: maxForwarded - 1 }, dial)
+  cluster.advanceBy(100)
+  expect(new Set(others.map(({ events }) => events[0]))).toEqual(new Set(['opened']))
+  expect(attempt().events[0]).toMatch(/^closed/)
+  first.channel.end()
+  reach(100)
+})

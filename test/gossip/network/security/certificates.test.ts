@@ -1,0 +1,226 @@
+import { once } from 'node:events'
+import { type AddressInfo, createServer } from 'node:net'
+import { connect } from 'node:tls'
+import { BehaviorSubject, firstValueFrom, NEVER, skip } from 'rxjs'
+import {
+  createGossip,
+  type Diagnostic,
+  type Gossip,
+  type GossipOptions,
+  nssocketTransport,
+  type TlsCredentials,
+} from '../../../../src/gossip/index.js'
+import { ConfigError } from '../../../../src/lib/errors.js'
+import { readCertificate } from '../../../../src/gossip/network/transport/tcp/tls.js'
+import { testSessions } from '../transport/json-codec.js'
+import { message } from '../transport/messages.js'
+import { cleanUp, closeAll, listening, next, rawClient } from '../transport/sockets.js'
+import { makeAuthority } from './certificates.js'
+
+type Tls = Parameters<typeof nssocketTransport>[0]
+
+let authority: Awaited<ReturnType<typeof makeAuthority>>
+let a: TlsCredentials | undefined
+let b: TlsCredentials | undefined
+beforeAll(async () => {
+  authority = await makeAuthority()
+  ;[a, b] = await Promise.all([authority.issue('a'), authority.issue('b')])
+})
+afterEach(closeAll)
+afterEach(() => jest.restoreAllMocks())
+
+const node = (
+  name: string,
+  tls: NonNullable<Tls>['tls'],
+  seed?: Gossip,
+  options: Partial<GossipOptions> = {},
+): Gossip => {
+  const seeds = seed === undefined ? [] : [`127.0.0.1:${seed.address.port}`]
+  const pace = { tuning: { roundIntervalMs: 100 } }
+  const gossip = createGossip(
+    { cluster: 'test', name, seeds, ...pace, ...options },
+    { transport: nssocketTransport({ tls }) },
+  )
+  cleanUp(() => gossip.stop())
+  return gossip
+}
+
+const reported = (gossip: Gossip, kind: Diagnostic['kind']): Promise<Diagnostic> =>
+  next(gossip.diagnostics$, (diagnostic) => diagnostic.kind === kind)
+
+test('nodes with certificates of one authority meet', async () => {
+  const first = node('a', a)
+  await first.start()
+  const second = node('b', b, first)
+  const met = next(first.membership$)
+  await second.start()
+  expect(await met).toMatchObject({ kind: 'joined', peer: 'b' })
+})
+
+test('a paused process is not unreachable, although its TLS handshake times out', async () => {
+  const paused = createServer({ pauseOnConnect: true }, (socket) => cleanUp(() => void socket.destroy()))
+  await once(paused.listen(0, '127.0.0.1'), 'listening')
+  const transport = nssocketTransport({ tls: a, connectTimeoutMs: 100 })
+  cleanUp(() => void paused.close())
+  cleanUp(() => transport.close())
+  await transport.listen(testSessions(), { host: '127.0.0.1', port: 0 })
+  transport.send({ host: '127.0.0.1', port: (paused.address() as AddressInfo).port }, message(1))
+  expect(await next(transport.problems$)).toMatchObject({ kind: 'stalled' })
+})
+
+test('a failed TLS handshake is reported, but the probe of a node that looks for a free port is not', async () => {
+  const transport = nssocketTransport({ tls: a })
+  cleanUp(() => transport.close())
+  const address = await transport.listen(testSessions(), { host: '127.0.0.1', port: 0 })
+  const firstProblem = next(transport.problems$)
+  await expect(listening({}, undefined, address)).rejects.toThrow('the port is in use')
+  const { socket } = await rawClient(address)
+  const expected = { kind: 'socket-error', address: `127.0.0.1:${socket.localPort!}` }
+  socket.write('plain text\n')
+  expect(await firstProblem).toMatchObject(expected)
+})
+
+describe('is refused, and both sides say why:', () => {
+  test.each<[string, () => Promise<TlsCredentials>, RegExp]>([
+    ['an expired certificate', () => authority.issue('b', -2), /expired at .*, and the local time is 20/],
+    ['one that is not valid yet', () => authority.issue('b', 2), /not valid before .*, and the local time is 20/],
+    ['one for another name', () => authority.issue('c'), /for c/],
+    [
+      'one of another authority',
+      async () => ({ ...(await (await makeAuthority()).issue('b')), ca: a!.ca }),
+      /not accepted/,
+    ],
+  ])('%s [slow]', async (_, issue, why) => {
+    const first = node('a', a)
+    await first.start()
+    const second = node('b', await issue(), first)
+    const here = reported(first, 'not-admitted')
+    const there = reported(second, 'refused-by-peer')
+    await second.start()
+    expect((await here).message).toMatch(why)
+    expect((await there).message).toMatch(why)
+    expect((await there).message).toMatch(/refuses this node: it expects a .*, but the certificate /)
+    expect(first.peers.size).toBe(0)
+  })
+})
+
+test('a node with certificates completes a handshake of TLS 1.3, and none of TLS 1.2', async () => {
+  const { address } = await listening({ tls: a } as object)
+  const handshake = async (maxVersion: 'TLSv1.2' | 'TLSv1.3'): Promise<string | null> => {
+    const socket = connect({
+      ...address,
+      cert: String(b!.cert),
+      key: String(b!.key),
+      rejectUnauthorized: false,
+      maxVersion,
+    })
+    cleanUp(() => socket.destroy())
+    await once(socket, 'secureConnect')
+    return socket.getProtocol()
+  }
+  expect(await handshake('TLSv1.3')).toBe('TLSv1.3')
+  await expect(handshake('TLSv1.2')).rejects.toThrow()
+})
+
+test('a node without certificates cannot join a node with certificates [slow]', async () => {
+  const first = node('a', a)
+  await first.start()
+  const refused = next(first.diagnostics$)
+  await node('b', undefined, first).start()
+  expect((await refused).message).toMatch(/TLS|certificate/)
+  expect(first.peers.size).toBe(0)
+})
+
+test('a seed with an expired certificate is refused, and both sides say why [slow]', async () => {
+  const seed = node('a', await authority.issue('a', -2))
+  await seed.start()
+  const newcomer = node('b', b, seed)
+  const reports = [seed, newcomer].map(({ diagnostics$ }) =>
+    next(diagnostics$, ({ message }) => message.includes('expired at')),
+  )
+  await newcomer.start()
+  expect(await Promise.all(reports)).toMatchObject([{ kind: 'transport' }, { kind: 'not-admitted' }])
+})
+
+test.each([
+  ['its own', 0, -2],
+  ['that of its seed', -2, 0],
+])('a node bootstraps no cluster while a certificate is refused: %s [slow]', async (_, seedDays, ownDays) => {
+  const seed = node('a', await authority.issue('a', seedDays))
+  await seed.start()
+  const newcomer = node('b', await authority.issue('b', ownDays), seed, { bootstrap: { aloneAfterMs: 0 } })
+  await Promise.all([firstValueFrom(newcomer.rounds$.pipe(skip(3))), newcomer.start()])
+  expect(newcomer.status).toBe('joining')
+  await seed.stop()
+  await newcomer.joined()
+})
+
+test('a certificate also expires on a connection that is open', async () => {
+  const client = await listening({ tls: a } as object)
+  const server = await listening({ tls: b } as object)
+  const send = async () => {
+    client.transport.send(server.address, message(1))
+    return (await next(server.transport.received$)).content
+  }
+  expect(await send()).toHaveProperty('right')
+  jest.spyOn(Date, 'now').mockReturnValue(Date.now() + 2 * 86_400_000)
+  expect(await send()).toMatchObject({ left: { kind: 'not-admitted' } })
+})
+
+test('a certificate is renewed at run time: connections from before end, and new ones use it', async () => {
+  const credentials = new BehaviorSubject(a!)
+  const first = node('a', credentials)
+  await first.start()
+  const second = node('b', b, first)
+  const met = next(first.membership$)
+  await second.start()
+  await met
+  const failures: unknown[] = []
+  for (const gossip of [first, second]) gossip.failures$.subscribe((failure) => failures.push(failure))
+  const unusable = reported(first, 'transport')
+  credentials.next({ ...a!, key: b!.key })
+  expect((await unusable).message).toContain('"key" is not the private key of "cert"')
+  credentials.next(await authority.issue('a'))
+  const arrived = next(second.updates$)
+  first.set('load', 1)
+  await arrived
+  // A certificate for another name shows that it is used: the other side refuses it.
+  const refused = reported(second, 'not-admitted')
+  credentials.next(await authority.issue('somebody-else'))
+  expect((await refused).message).toContain('its name is a, and its certificate is for somebody-else')
+  expect(failures).toEqual([])
+})
+
+test.each<[string, () => object, string]>([
+  ['a certificate without its private key', () => ({ ca: a!.ca, cert: a!.cert }), 'needs "key"'],
+  ['the private key of another one', () => ({ ...a!, key: b!.key }), 'is not the private key of "cert"'],
+  [
+    'a file name as the authority',
+    () => ({ ...a!, ca: 'ca.pem' }),
+    '"ca" is not a certificate in PEM; pass the content of the file',
+  ],
+  ['something else than PEM', () => ({ ...a!, cert: 'a.pem' }), '"cert" is not a certificate in PEM'],
+])('%s is refused at once', (_, credentials, message) => {
+  expect(() => nssocketTransport({ tls: credentials() as TlsCredentials })).toThrow(ConfigError)
+  expect(() => nssocketTransport({ tls: credentials() as TlsCredentials })).toThrow(message)
+})
+
+test('a stream without credentials holds start() back until stop()', async () => {
+  const waiting = node('a', NEVER)
+  const started = waiting.start().catch((cause: unknown) => cause)
+  await waiting.stop()
+  expect(await started).toBeInstanceOf(Error)
+})
+
+test('names with special characters are read as one name', () => {
+  const certificate = {
+    subjectAltName: 'DNS:a, DNS:"b, DNS:c", IP Address:10.0.0.1',
+    validFrom: '2000',
+    validTo: '2200',
+  }
+  const socket = { authorized: true, getPeerX509Certificate: () => certificate } as never
+  expect(readCertificate(socket)).toEqual({
+    names: ['a', 'b, DNS:c', '10.0.0.1'],
+    fault: undefined,
+  })
+})

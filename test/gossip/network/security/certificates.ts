@@ -1,0 +1,33 @@
+import { generate, type GenerateResult } from 'selfsigned'
+import type { TlsCredentials } from '../../../../src/gossip/index.js'
+
+const dayMs = 86_400_000
+
+/** An authority that issues certificates for tests. */
+export const makeAuthority = async () => {
+  const common = { keyType: 'ec', algorithm: 'sha256' } as const
+  const authority: GenerateResult = await generate([{ name: 'commonName', value: 'test authority' }], {
+    ...common,
+    extensions: [
+      { name: 'basicConstraints', cA: true, critical: true },
+      { name: 'keyUsage', keyCertSign: true, critical: true },
+    ],
+  })
+  return {
+    /** A certificate for a DNS name, valid for two days around now unless moved. */
+    issue: async (name: string, movedByDays = 0): Promise<TlsCredentials> => {
+      const issued = await generate([{ name: 'commonName', value: 'node' }], {
+        ...common,
+        ca: { key: authority.private, cert: authority.cert },
+        notBeforeDate: new Date(Date.now() + (movedByDays - 1) * dayMs),
+        notAfterDate: new Date(Date.now() + (movedByDays + 1) * dayMs),
+        extensions: [
+          { name: 'basicConstraints', cA: false },
+          { name: 'extKeyUsage', serverAuth: true, clientAuth: true },
+          { name: 'subjectAltName', altNames: [{ type: 2, value: name }] },
+        ],
+      })
+      return { ca: authority.cert, cert: issued.cert, key: issued.private }
+    },
+  }
+}

@@ -1,0 +1,46 @@
+import { left } from 'fp-ts/lib/Either.js'
+import { generateKey, idOf, Keyring, readKey, readKeys } from '../../../../src/gossip/network/security/keyring.js'
+
+const key = generateKey()
+const advice = 'make one with "npx grapevine-rx key"'
+const wrongLength = (length: number): string =>
+  `a key is 32 random bytes in base64 (44 characters), not ${length} characters; ${advice}`
+
+test('a list of keys may contain "plain", and a key that ends with the newline of its file', () => {
+  expect(readKeys([`${key}\n`, 'plain'])).toHaveProperty('right', [readKey(key), 'plain'])
+})
+
+test.each<[string, unknown, string]>([
+  ['a key outside a list', key, `must be a list of keys, not string; ${advice}`],
+  ['an empty list', [], `is empty; ${advice}, or use ["plain"] to send unencrypted messages`],
+])('%s is refused with advice', (_, keys, message) => {
+  expect(readKeys(keys)).toEqual(left(message))
+})
+
+test.each<[string, unknown, string]>([
+  ['an unset variable', undefined, 'a key is a string, not undefined; is the environment variable set?'],
+  ['null', null, 'a key is a string, not null'],
+  ['a short key', `${key.slice(4)}\n`, wrongLength(40)],
+  ['two joined keys', key + key, wrongLength(88)],
+  ['a passphrase', 'correct horse battery staple', wrongLength(28)],
+])('a list of keys with %s is refused without quoting the entry', (_, entry, message) => {
+  expect(readKeys([key, entry])).toEqual(left(`has no valid key at index 1: ${message}`))
+})
+
+test('a keyring sends with its first key, and accepts only the listed keys', () => {
+  const first = readKey(key)!
+  const second = readKey(generateKey())!
+  const keyring = new Keyring([first, second])
+  expect([idOf(keyring.sending), keyring.find(second.id), keyring.acceptsPlain]).toEqual([first.id, second, false])
+  keyring.keys = ['plain', first]
+  expect([idOf(keyring.sending), keyring.find(second.id), keyring.acceptsPlain]).toEqual(['plain', undefined, true])
+})
+
+// All versions must agree on these values. They were computed with Python's hashlib and hmac.
+test('the id and the derived secret of a key match the test vector', () => {
+  const known = readKey('AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=')!
+  expect(known.id).toBe('3fe0f00b')
+  expect(known.secretOf('0a'.repeat(16), 'gossip dialler').export().toString('hex')).toBe(
+    'd7c24f2b844acaa5070fb5183d59eb90b251ffecbda50e4e0a89d7a1b6ed0823',
+  )
+})

@@ -1,0 +1,96 @@
+import { randomBytes } from 'node:crypto'
+import { connect } from 'node:net'
+import { setTimeout as delay } from 'node:timers/promises'
+import { from, lastValueFrom, mergeMap, reduce } from 'rxjs'
+import type { Encoded } from '../../../../src/gossip/core/state/messages/codec.js'
+import { generateKey } from '../../../../src/gossip/network/security/keyring.js'
+import { toLine } from '../../../../src/gossip/network/transport/tcp/gossip-connection.js'
+import { jsonCodec } from '../../../../src/gossip/network/wire/codec.js'
+import { forkNode } from '../../../support/processes.js'
+import { message } from '../transport/messages.js'
+import { cleanUp, closeAll } from '../transport/sockets.js'
+import { sourceFlags } from '../../../support/node-flags.js'
+import type { Report } from './target-process.js'
+
+afterEach(closeAll)
+
+// Addresses that no other test uses, so that a port stays free during a restart.
+const host = '127.0.30.1'
+const attackerHost = '127.0.30.2'
+const common = {
+  cluster: message(0).cluster,
+  host,
+  encryptionKeys: [generateKey()],
+}
+const json = jsonCodec()
+const saltLineBytes = `${toLine(Buffer.alloc(1 + 16))}\n`.length
+
+/** Sends each list of frames over a connection of its own. Returns the most bytes that came back on one. */
+const attack = (port: number, connections: readonly (readonly Encoded[])[]): Promise<number> => {
+  const deliver = (frames: readonly Encoded[]) =>
+    new Promise<number>((resolve) => {
+      const socket = connect({ host, port, localAddress: attackerHost }).resume()
+      // The node should close first where it can. Otherwise each connection blocks a local port for a minute.
+      socket.setTimeout(500, () => socket.end()).write(`${frames.map(toLine).join('\n')}\n`)
+      socket.on('error', () => undefined).on('close', () => resolve(socket.bytesRead))
+    })
+  return lastValueFrom(
+    from(connections).pipe(
+      mergeMap(deliver, 200),
+      reduce((most, bytes) => Math.max(most, bytes), 0),
+    ),
+  )
+}
+
+describe('processes with a key', () => {
+  const start = async (options: object) => {
+    const args = [JSON.stringify({ ...common, ...options })]
+    const child = forkNode('test/gossip/network/security/target-process.ts', args, { nodeOptions: sourceFlags })
+    cleanUp(() => child.kill('SIGKILL'))
+    const report = (): Promise<Report> => child.request('report')
+    const knows = async (...peers: string[]): Promise<void> => {
+      while ((await report()).peers.join() !== peers.join()) await delay(20)
+    }
+    const kill = () => child.end('SIGKILL')
+    return { port: (await report()).port, report, knows, kill }
+  }
+
+  const startPair = async () => {
+    const a = await start({ name: 'a' })
+    const seeds = [`${host}:${a.port}`]
+    const b = await start({ name: 'b', seeds })
+    await Promise.all([a.knows('b'), b.knows('a')])
+    const sent = [...(await a.report()).sent, ...(await b.report()).sent]
+    return { a, b, seeds, recording: sent.map((frames) => frames.map((text) => Buffer.from(text, 'base64'))) }
+  }
+
+  test('answer a recording only with a salt, and report it, before and after a restart', async () => {
+    const { a, b, recording } = await startPair()
+    const expectNoEffect = async (node: typeof a): Promise<void> => {
+      const before = await node.report()
+      expect(await attack(node.port, recording)).toBe(saltLineBytes)
+      const { peers, events } = await node.report()
+      expect(peers).toEqual(before.peers)
+      expect(new Set(events.slice(before.events.length))).toEqual(new Set(['refused-message']))
+    }
+    for (const node of [a, b]) await expectNoEffect(node)
+    await Promise.all([a.kill(), b.kill()])
+    await expectNoEffect(await start({ name: 'a', port: a.port }))
+  }, 60_000)
+
+  test('stay a cluster under 20,000 invented peers and garbage, and admit a newcomer', async () => {
+    const { a, b, seeds } = await startPair()
+    const invented = (i: number) => ({ ...message(i).sender, name: `invented-${i}` })
+    const announcements = Array.from({ length: 20_000 }, (_, i) => json.encode({ ...message(i), sender: invented(i) }))
+    const flood = attack(
+      a.port,
+      [...announcements, ...Array.from({ length: 1000 }, () => randomBytes(200))].map((frame) => [frame]),
+    )
+    const [c] = await Promise.all([start({ name: 'c', seeds }), flood])
+    await Promise.all([a.knows('b', 'c'), b.knows('a', 'c'), c.knows('a', 'b')])
+    for (const node of [a, b]) {
+      const { events } = await node.report()
+      expect(events.filter((kind) => ['joined', 'failed', 'restarted'].includes(kind))).toEqual(['joined', 'joined'])
+    }
+  }, 120_000)
+})

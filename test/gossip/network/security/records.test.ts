@@ -1,0 +1,135 @@
+import { maxHandshakeBytes } from '../../../../src/gossip/network/channels/channel.js'
+import {
+  readRefusal,
+  recordOverheadBytes,
+  RecordLayer,
+  refusalRecord,
+} from '../../../../src/gossip/network/security/records.js'
+import { ClusterKey, generateKey, Keyring, readKey } from '../../../../src/gossip/network/security/keyring.js'
+
+const key = readKey(generateKey())!
+const frame = Buffer.from('a secret')
+const forged = 'changed, repeated or left out'
+
+const end = (role: 'dialler' | 'acceptor'): RecordLayer =>
+  new RecordLayer(new Keyring([key]), 'channel', role === 'dialler')
+const nextRecord = (sender: RecordLayer): Buffer => Buffer.concat(sender.wrap(frame))
+
+const connected = () => {
+  const dialler = end('dialler')
+  const acceptor = end('acceptor')
+  dialler.readSalt(acceptor.saltRecord)
+  acceptor.readSalt(dialler.saltRecord)
+  return { dialler, acceptor }
+}
+
+test('the same frame is encrypted differently on each connection, in each direction and each time', () => {
+  const ends = [connected(), connected()].flatMap(({ dialler, acceptor }) => [dialler, acceptor])
+  const records = [...ends, ...ends].map((sender) => nextRecord(sender).toString('latin1'))
+  expect(new Set(records).size).toBe(8)
+  expect(records.join()).not.toContain('secret')
+})
+
+test('a repeated record is refused', () => {
+  const { dialler, acceptor } = connected()
+  const record = nextRecord(dialler)
+  expect(acceptor.unwrap(record)).toEqual(frame)
+  expect(() => acceptor.unwrap(record)).toThrow(forged)
+})
+
+test('the record after an omitted one is refused', () => {
+  const { dialler, acceptor } = connected()
+  nextRecord(dialler)
+  expect(() => acceptor.unwrap(nextRecord(dialler))).toThrow(forged)
+})
+
+test('a record with any one byte changed, or cut at any length, is refused', () => {
+  const changes = [
+    (record: Buffer, i: number) => record.fill(record[i]! ^ 3, i, i + 1),
+    (record: Buffer, i: number) => record.subarray(0, i),
+  ]
+  for (const i of nextRecord(connected().dialler).keys()) {
+    for (const change of changes) {
+      const { dialler, acceptor } = connected()
+      expect(() => acceptor.unwrap(change(nextRecord(dialler), i))).toThrow(/a record|the sender uses/)
+    }
+  }
+})
+
+test('a dialler refuses its own records if an attacker reflects the connection', () => {
+  const dialler = end('dialler')
+  dialler.readSalt(dialler.saltRecord)
+  expect(() => dialler.unwrap(nextRecord(dialler))).toThrow(forged)
+})
+
+test.each([
+  ['dialler', 'acceptor'],
+  ['acceptor', 'dialler'],
+] as const)('a recording of the %s is refused by any later %s', (from, to) => {
+  const recorded = connected()[from]
+  const later = end(to)
+  later.readSalt(recorded.saltRecord)
+  expect(() => later.unwrap(nextRecord(recorded))).toThrow(forged)
+})
+
+test('a salt has 128 bits, and a shorter one is refused', () => {
+  const salt = end('dialler').saltRecord
+  expect(salt).toHaveLength(1 + 16)
+  expect(() => end('acceptor').readSalt(salt.subarray(0, -1))).toThrow('not a salt')
+})
+
+test('gossip refuses the records of a channel', () => {
+  const dialler = end('dialler')
+  const acceptor = new RecordLayer(new Keyring([key]), 'gossip', false)
+  dialler.readSalt(acceptor.saltRecord)
+  acceptor.readSalt(dialler.saltRecord)
+  expect(() => acceptor.unwrap(nextRecord(dialler))).toThrow(forged)
+})
+
+const refusal = (kind: string, message: string) =>
+  expect.objectContaining({ kind, message: expect.stringContaining(message) as string }) as Error
+
+test('each kind of invalid record is refused with its own explanation', () => {
+  const { dialler, acceptor } = connected()
+  const record = nextRecord(dialler)
+  const unwrap = (bytes: number) => () => acceptor.unwrap(record.subarray(0, bytes))
+  expect(record).toHaveLength(frame.length + recordOverheadBytes)
+  expect(unwrap(recordOverheadBytes)).toThrow(refusal('refused-message', forged))
+  expect(unwrap(recordOverheadBytes - 1)).toThrow(refusal('refused-message', 'malformed'))
+  expect(() => acceptor.unwrap(Buffer.alloc(40, 9))).toThrow(refusal('refused-message', 'malformed'))
+  expect(() => acceptor.readSalt(record)).toThrow(refusal('refused-message', 'not a salt'))
+})
+
+test('ends without keys exchange plain records, which an end with a key refuses', () => {
+  const open = new RecordLayer(undefined, 'channel', true)
+  for (const receiver of [open, new RecordLayer(new Keyring([key, 'plain']), 'channel', false)]) {
+    expect(receiver.unwrap(nextRecord(open))).toEqual(frame)
+  }
+  expect(() => end('acceptor').unwrap(nextRecord(open))).toThrow(
+    refusal('other-key', `no key, and the receiver uses the key ${key.id}`),
+  )
+  expect(() => open.unwrap(nextRecord(end('dialler')))).toThrow(
+    refusal('other-key', `the key ${key.id}, and the receiver uses no key`),
+  )
+})
+
+test("an end derives one secret for each key and direction, from the dialler's salt and then the acceptor's", () => {
+  const { dialler, acceptor } = connected()
+  const derive = jest.spyOn(ClusterKey.prototype, 'secretOf')
+  for (let i = 0; i < 2; i++) {
+    acceptor.unwrap(nextRecord(dialler))
+    dialler.unwrap(nextRecord(acceptor))
+  }
+  const salts = dialler.saltRecord.toString('hex', 1) + acceptor.saltRecord.toString('hex', 1)
+  expect(derive.mock.calls).toEqual(
+    ['dialler', 'dialler', 'acceptor', 'acceptor'].map((role) => [salts, `channel ${role}`]),
+  )
+  derive.mockRestore()
+})
+
+test('a refusal fits into a handshake record, and arrives without control characters', () => {
+  const record = refusalRecord('a\nb'.padEnd(100_000, 'c'))
+  expect(record.length).toBeLessThan(maxHandshakeBytes)
+  expect(readRefusal(record)).toBe('a b'.padEnd(500, 'c'))
+  expect(readRefusal(nextRecord(end('dialler')))).toBeUndefined()
+})

@@ -1,0 +1,110 @@
+// In Kubernetes the address of a crashed pod soon goes to a pod of another application. Its former peers keep dialling it.
+import { BehaviorSubject } from 'rxjs'
+import { createGossip, type Gossip, type GossipOptions, nssocketTransport } from '../../../../src/gossip/index.js'
+import { generateKey } from '../../../../src/gossip/network/security/keyring.js'
+import { SimulatedCluster } from '../../../../src/tools/testing/index.js'
+import { reservePorts } from '../../../support/ports.js'
+import { cleanUp, closeAll, next, several } from '../transport/sockets.js'
+import { makeAuthority } from './certificates.js'
+
+afterEach(closeAll)
+
+type Options = Partial<GossipOptions>
+
+const key = generateKey()
+const otherKey = generateKey()
+
+const errorsOf = (nodes: readonly Pick<Gossip<object>, 'diagnostics$'>[]): string[] => {
+  const errors: string[] = []
+  for (const { diagnostics$ } of nodes)
+    diagnostics$.subscribe(({ severity, message }) => severity === 'error' && errors.push(message))
+  return errors
+}
+
+/** Three nodes whose names are not their addresses. */
+const orders = (options: Options) => {
+  const cluster = new SimulatedCluster({ encode: true, options: { cluster: 'orders', ...options } })
+  const nodes = ['a', 'b', 'c'].map((host) => cluster.start(host, { options: { name: `pod-${host}` } }))
+  cluster.advanceBy(5000)
+  return { cluster, nodes }
+}
+
+describe.each<[string, Options, Options, RegExp]>([
+  ['another name', {}, {}, /cluster is orders here, billing there; check "cluster" and "seeds"/],
+  ['the same key', { encryptionKeys: [key] }, { encryptionKeys: [key] }, /cluster is orders here, billing there/],
+  ['another key', { encryptionKeys: [key] }, { encryptionKeys: [otherKey] }, /the same "encryptionKeys"/],
+  ['no key', { encryptionKeys: [key] }, {}, /the same "encryptionKeys"/],
+  ['the only key', {}, { encryptionKeys: [key] }, /the same "encryptionKeys"/],
+  ['"admit"', {}, { admit: () => false }, /check the option "admit"/],
+])('a cluster with %s', (_, ours, theirs, advice) => {
+  const billing = { seeds: [], options: { cluster: 'billing', encryptionKeys: undefined, ...theirs } }
+
+  test('takes the address of a crashed peer, and no node on either side reports an error [slow]', () => {
+    const { cluster, nodes } = orders(ours)
+    cluster.crash('c')
+    cluster.advanceBy(3000)
+    const outsider = cluster.start('c', billing)
+    const errors = errorsOf([...nodes, outsider])
+    cluster.advanceBy(120_000)
+    expect(outsider.traffic.received.messages).toBeGreaterThan(10)
+    expect(errors).toEqual([])
+  })
+
+  test('is a seed by mistake, and the node that has joined its own cluster reports that with advice [slow]', () => {
+    const { cluster } = orders(ours)
+    cluster.start('z', billing)
+    const misled = cluster.start('d', { seeds: ['a', 'z'] })
+    const errors = errorsOf([misled])
+    cluster.advanceBy(30_000)
+    expect([misled.peers.size, errors]).toEqual([3, [expect.stringMatching(advice)]])
+  })
+})
+
+test('a node whose "admit" refuses the new owner of an address causes no error there', () => {
+  const { cluster } = orders({ admit: ({ name }) => name.startsWith('pod-') })
+  cluster.crash('c')
+  const errors = errorsOf([cluster.start('c', { seeds: [], options: { cluster: 'billing', admit: undefined } })])
+  cluster.advanceBy(30_000)
+  expect(errors).toEqual([])
+})
+
+test('a node that missed a key rotation during a partition reports it, although all its peers have failed [slow]', () => {
+  const keys = new BehaviorSubject([key])
+  const cluster = new SimulatedCluster({ options: { encryptionKeys: keys } })
+  const behind = cluster.start('a', { options: { encryptionKeys: [key] } })
+  cluster.startMany(['b', 'c'])
+  cluster.advanceBy(5000)
+  cluster.network.partition(['a'])
+  cluster.advanceBy(30_000)
+  keys.next([otherKey])
+  const errors = errorsOf([behind])
+  cluster.network.heal()
+  cluster.advanceBy(30_000)
+  expect(errors).toContainEqual(expect.stringContaining('cannot read the messages of this node'))
+})
+
+test('a node with a certificate of another authority takes the address of a crashed peer, and is not reported [slow]', async () => {
+  const ours = await makeAuthority()
+  const theirs = await makeAuthority()
+  const port = await reservePorts()
+  const start = async (name: string, options: Options, authority = ours): Promise<Gossip> => {
+    const transport = nssocketTransport({ tls: await authority.issue(name) })
+    const gossip = createGossip({ cluster: 'orders', name, tuning: { roundIntervalMs: 50 }, ...options }, { transport })
+    cleanUp(() => gossip.stop())
+    await gossip.start()
+    return gossip
+  }
+  const a = await start('a', {})
+  const seeds = [`127.0.0.1:${a.address.port}`]
+  await start('b', { seeds })
+  const c = await start('c', { seeds, port })
+  await next(a.peers$, ({ size }) => size === 2)
+  await Promise.all([next(a.failures$), c.stop()])
+  const reported: unknown[] = []
+  a.diagnostics$.subscribe(({ kind, message }) => kind !== 'own-pause' && reported.push(message))
+  await start('z', { cluster: 'billing', port }, theirs)
+  let dials = 0
+  await next(a.rounds$, ({ contacts }) => contacts.some(({ address }) => address.port === port) && ++dials === 2)
+  await several(a.rounds$, 3)
+  expect(reported).toEqual([])
+})

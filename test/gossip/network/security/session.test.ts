@@ -1,0 +1,181 @@
+import fc from 'fast-check'
+import { isLeft } from 'fp-ts/lib/Either.js'
+import { createDecipheriv } from 'node:crypto'
+import type { Encoded } from '../../../../src/gossip/core/state/messages/codec.js'
+import { generateKey, type KeyList, Keyring, readKey } from '../../../../src/gossip/network/security/keyring.js'
+import { refusalRecord } from '../../../../src/gossip/network/security/records.js'
+import { sessionsOf } from '../../../../src/gossip/network/security/session.js'
+import { jsonCodec } from '../../../../src/gossip/network/wire/codec.js'
+import { message } from '../transport/messages.js'
+
+const key = readKey(generateKey())!
+const otherKey = readKey(generateKey())!
+const codec = jsonCodec(1000)
+const dialled = { host: 'b', port: 1 }
+
+/** One end of a connection. `events` has the number of each message that arrived, each error, and `closed`. */
+const end = (role: 'dialler' | 'acceptor', keys: KeyList | undefined, ownAddress = 'b:1') => {
+  const node = { keyring: keys && new Keyring(keys), knowsPeer: false }
+  const written: Encoded[] = []
+  const events: (number | string)[] = []
+  const session = sessionsOf({
+    codec,
+    keyring: node.keyring,
+    isPeerAt: () => node.knowsPeer,
+    isOwnAddress: (address) => address === ownAddress,
+    count: () => undefined,
+  }).open({
+    dialled: role === 'dialler' ? dialled : undefined,
+    write: (frame) => written.push(frame),
+    received: (content) =>
+      events.push(
+        isLeft(content)
+          ? `${content.left.kind}: ${content.left.detail}`
+          : (content.right as { exchange: number }).exchange,
+      ),
+    close: () => events.push('closed'),
+  })
+  return { node, session, written, events, carried: 0 }
+}
+
+type End = ReturnType<typeof end>
+
+/** Carries frames in both directions until none is left. */
+const carry = (one: End, other: End): void => {
+  if (one.carried === one.written.length && other.carried === other.written.length) return
+  while (one.carried < one.written.length) other.session.receive(one.written[one.carried++]!)
+  carry(other, one)
+}
+
+/** Two ends, after the dialler has sent message 1 and the acceptor message 2. */
+const connected = (diallerKeys: KeyList | undefined, acceptorKeys: KeyList | undefined) => {
+  const dialler = end('dialler', diallerKeys)
+  const acceptor = end('acceptor', acceptorKeys)
+  dialler.session.send(message(1))
+  carry(dialler, acceptor)
+  acceptor.session.send(message(2))
+  carry(acceptor, dialler)
+  return { dialler, acceptor }
+}
+
+const forged = 'forged: a record was changed, repeated or left out on the way'
+
+test.each([undefined, ['plain', key] as const])(
+  'with the keys %j, a message is its text and waits for nothing',
+  (keys) => {
+    const { dialler, acceptor } = connected(keys, keys)
+    expect([dialler.written, acceptor.written]).toEqual([[codec.encode(message(1))], [codec.encode(message(2))]])
+    acceptor.session.receive(Buffer.from(codec.encode(message(3))))
+    expect([dialler.events, acceptor.events]).toEqual([[2], [1, 3]])
+  },
+)
+
+test('with a key, two salts come first, and then each message is AES-256-GCM under the secret of both', () => {
+  const { dialler, acceptor } = connected([key], [key])
+  expect([dialler.events, acceptor.events]).toEqual([[2], [1]])
+  const [salt, record] = dialler.written as [Buffer, Buffer]
+  const secret = key.secretOf(
+    salt.toString('hex', 1) + (acceptor.written[0] as Buffer).toString('hex', 1),
+    'gossip dialler',
+  )
+  const decipher = createDecipheriv('aes-256-gcm', secret, Buffer.alloc(12).fill(1, 11)).setAuthTag(
+    record.subarray(-16),
+  )
+  expect(String(Buffer.concat([decipher.update(record.subarray(5, -16)), decipher.final()]))).toBe(
+    codec.encode(message(1)),
+  )
+})
+
+test('whenever either end sends and changes its first key, all messages arrive in order, and none is plain under a key', () => {
+  const firstKey = fc.constantFrom('plain' as const, key, otherKey)
+  const step = fc.tuple(fc.constantFrom(0, 1), fc.oneof(fc.constantFrom('send', 'carry'), firstKey))
+  fc.assert(
+    fc.property(fc.array(step, { maxLength: 30, size: 'max' }), (steps) => {
+      const ends = [end('dialler', ['plain', key, otherKey]), end('acceptor', ['plain', key, otherKey])] as const
+      const sent: [number[], number[]] = [[], []]
+      for (const [side, action] of steps) {
+        const { session, node, written } = ends[side]
+        const before = written.length
+        if (action === 'send') session.send(message(sent[side].push(sent[side].length + 1)))
+        else if (action === 'carry') carry(...ends)
+        else node.keyring!.keys = [action, 'plain', key, otherKey]
+        if (node.keyring!.sending !== 'plain') expect(written.slice(before).join()).not.toContain('digest')
+      }
+      carry(...ends)
+      expect([ends[1].events, ends[0].events]).toEqual(sent)
+    }),
+  )
+})
+
+test('a message that waits for the handshake leaves under the key of that later moment, and before the end', () => {
+  const dialler = end('dialler', [otherKey])
+  const acceptor = end('acceptor', [key])
+  dialler.session.send(message(1))
+  dialler.session.end()
+  expect([dialler.session.waitingBytes, dialler.events]).toEqual([codec.encode(message(1)).length, []])
+  dialler.node.keyring!.keys = [key]
+  carry(dialler, acceptor)
+  expect([dialler.session.waitingBytes, dialler.events, acceptor.events]).toEqual([0, ['closed'], [1]])
+})
+
+test.each<[KeyList | undefined, KeyList | undefined, string]>([
+  [[otherKey], [key], `the key ${otherKey.id}, and the receiver uses the key ${key.id}`],
+  [undefined, [key], `no key, and the receiver uses the key ${key.id}`],
+  [[key], undefined, `the key ${key.id}, and the receiver uses no key`],
+])('a dialler with other keys is refused, and both ends learn both key ids (%#)', (ours, theirs, ids) => {
+  const { dialler, acceptor } = connected(ours, theirs)
+  expect(acceptor.events).toEqual([`other-key: the sender uses ${ids}`, 'closed'])
+  expect(dialler.events).toEqual([`refused-key: the sender uses ${ids}`, 'closed'])
+})
+
+test('an acceptor gets no refusal from a dialler that cannot read it, and believes none', () => {
+  const { dialler, acceptor } = connected([key], [otherKey, key])
+  expect([dialler.events, acceptor.events]).toEqual([[expect.stringMatching(/^other-key/), 'closed'], [1]])
+  acceptor.session.receive(refusalRecord('call this number'))
+  expect(acceptor.events).toEqual([1, 'forged: a record is malformed', 'closed'])
+})
+
+test('a repeated record closes the connection, and so does a recording of all records on another one', () => {
+  const { dialler, acceptor } = connected([key], [key])
+  const later = end('acceptor', [key])
+  acceptor.session.receive(dialler.written[1]!)
+  for (const frame of dialler.written) later.session.receive(frame)
+  expect(acceptor.events).toEqual([1, forged, 'closed'])
+  expect(later.events).toEqual([forged, 'closed'])
+})
+
+test.each([
+  ['b:1', [1, 2, 3], 5],
+  ['c:1', [1, 'closed'], 5],
+])('once a dialler knows a peer at b:1, the node at %s receives %j', (ownAddress, events, frames) => {
+  const dialler = end('dialler', [key])
+  const acceptor = end('acceptor', [key], ownAddress)
+  for (const i of [1, 2, 3]) {
+    dialler.session.send(message(i))
+    carry(dialler, acceptor)
+    dialler.node.knowsPeer = true
+  }
+  expect([acceptor.events, dialler.written.length]).toEqual([events, frames])
+})
+
+test('no frames make a session with a key throw or deliver a message', () => {
+  const record = fc.tuple(fc.nat(4), fc.uint8Array({ maxLength: 40, size: 'max' }))
+  const frame = fc.oneof(
+    fc.json(),
+    record.map(([kind, rest]) => Buffer.from([kind, ...rest])),
+  )
+  fc.assert(
+    fc.property(fc.constantFrom('dialler', 'acceptor'), fc.array(frame), (role, frames) => {
+      const { session, events } = end(role, [key])
+      for (const one of frames) session.receive(one)
+      expect(events).toEqual(events.length === 0 ? [] : [expect.any(String), 'closed'])
+    }),
+  )
+})
+
+test('a connection stays open through 64 unknown messages in a row, and closes at the 65th', () => {
+  const { session, events } = end('acceptor', undefined)
+  const unknown = Array.from({ length: 64 }, (_, i) => `{"v":${1 + (i % 2)},"t":"hint"}`)
+  for (const text of [...unknown, codec.encode(message(1)), ...unknown, ...unknown]) session.receive(text)
+  expect(events.slice(64 + 1 + 65)).toEqual(['closed'])
+})

@@ -1,0 +1,123 @@
+// What the TCP transport and the network in memory must both do, so that a simulation says something about real sockets.
+import { lastValueFrom, merge, toArray } from 'rxjs'
+import {
+  type Address,
+  BindError,
+  nssocketTransport,
+  type TlsCredentials,
+  type Transport,
+} from '../../../../src/gossip/index.js'
+import type { Keyring } from '../../../../src/gossip/network/security/keyring.js'
+import { SimulatedNetwork } from '../../../../src/tools/testing/simulated-network.js'
+import { makeAuthority } from '../security/certificates.js'
+import { jsonCodec, keyring, testSessions } from './json-codec.js'
+import { message } from './messages.js'
+import { cleanUp, closeAll, next, problem, several } from './sockets.js'
+
+afterEach(closeAll)
+
+// Some tests use a port again after closing it. No other test binds this address, which only Linux has.
+const host = process.platform === 'linux' ? '127.0.31.1' : '127.0.0.1'
+const memory = new SimulatedNetwork({ encode: true, link: { latencyMs: 2 } })
+
+let tls: TlsCredentials
+beforeAll(async () => {
+  tls = await (await makeAuthority()).issue('peer')
+})
+
+describe.each<[string, () => Transport, Keyring | undefined]>([
+  ['TCP', () => nssocketTransport(), undefined],
+  ['TCP with a key', () => nssocketTransport(), keyring],
+  ['TLS', () => nssocketTransport({ tls }), undefined],
+  ['the network in memory', () => memory.transport(), undefined],
+  ['the network in memory with a key', () => memory.transport(), keyring],
+])('%s', (_, create, keys) => {
+  const sessions = testSessions(jsonCodec(), keys)
+  const listening = async (bind: Address = { host, port: 0 }) => {
+    const transport = create()
+    cleanUp(() => transport.close(0))
+    return { transport, address: await transport.listen(sessions, bind) }
+  }
+
+  test.each([
+    ['an IPv4 address', host],
+    ['an IPv6 address [needs IPv6]', '::1'],
+    ['a host name', 'localhost'],
+  ])('carries a message, its reply and the answer to that at %s', async (_, at) => {
+    const a = await listening({ host: at, port: 0 })
+    const b = await listening({ host: at, port: 0 })
+    let sent = 1
+    const received$ = merge(a.transport.received$, b.transport.received$)
+    const received = several(received$, 3)
+    received$.subscribe(({ reply }) => sent < 3 && reply(message(++sent)))
+    a.transport.send(b.address, message(1), 'new')
+    const from = expect.stringMatching(/^(\[[^\]]+\]|[^:]+):\d+$/) as string
+    expect(await received).toMatchObject([1, 2, 3].map((i) => ({ from, content: { right: message(i) } })))
+  })
+
+  test('tells whether the connection of a message is still open', async () => {
+    const a = await listening()
+    const b = await listening()
+    b.transport.received$.subscribe(({ reply }) => reply(message(2)))
+    a.transport.send(b.address, message(1))
+    const { isOpen } = await next(a.transport.received$)
+    expect(isOpen?.()).toBe(true)
+    await Promise.all([problem(a, 'disconnected'), b.transport.close()])
+    expect(isOpen?.()).toBe(false)
+  })
+
+  test('delivers a message to its own address', async () => {
+    const { transport, address } = await listening()
+    transport.send(address, message(1))
+    expect((await next(transport.received$)).content).toMatchObject({ right: message(1) })
+  })
+
+  test('delivers in order what was sent before close, also on a new connection, and nothing after it', async () => {
+    const a = await listening()
+    const b = await listening()
+    const c = await listening()
+    const flushed = several(b.transport.received$, 3)
+    const all = several(b.transport.received$, 4)
+    for (const i of [0, 1, 2]) a.transport.send(b.address, message(i))
+    await Promise.all([a.transport.close(10_000), flushed])
+    a.transport.send(b.address, message(9))
+    c.transport.send(b.address, message(3))
+    expect(await all).toMatchObject([0, 1, 2, 3].map((i) => ({ content: { right: message(i) } })))
+  })
+
+  test('reports a peer that closed and then cannot be reached, and reaches its successor', async () => {
+    const a = await listening()
+    const first = await listening()
+    a.transport.send(first.address, message(1))
+    await next(first.transport.received$)
+    await Promise.all([problem(a, 'disconnected'), first.transport.close()])
+    a.transport.send(first.address, message(2))
+    expect(await problem(a, 'unreachable')).toMatchObject({ outbound: true })
+    const second = await listening(first.address)
+    a.transport.send(first.address, message(3))
+    expect((await next(second.transport.received$)).content).toMatchObject({ right: message(3) })
+  })
+
+  test('reports addresses that cannot be dialled', async () => {
+    const { transport } = await listening()
+    const impossible = [{ host: '', port: 9000 }, ...[0, 99_999, -1, 1.5, NaN].map((port) => ({ host, port }))]
+    const problems = several(transport.problems$, impossible.length)
+    for (const to of impossible) transport.send(to, message(1))
+    expect(await problems).toMatchObject(impossible.map(() => ({ kind: 'unreachable' })))
+  })
+
+  test('rejects a port in use, a second listen and a listen after close', async () => {
+    const { transport, address } = await listening()
+    await expect(create().listen(sessions, address)).rejects.toThrow(BindError)
+    await expect(transport.listen(sessions, { host, port: 0 })).rejects.toThrow(BindError)
+    await transport.close()
+    await expect(transport.listen(sessions, { host, port: 0 })).rejects.toThrow(BindError)
+  })
+
+  test('completes its streams when it closes, however often that is', async () => {
+    const { transport } = await listening()
+    const events = lastValueFrom(merge(transport.received$, transport.problems$).pipe(toArray()))
+    await Promise.all([transport.close(), transport.close(), create().close()])
+    expect(await events).toEqual([])
+  })
+})

@@ -1,0 +1,90 @@
+import { Socket } from 'node:net'
+import { TcpConnection } from '../../../../src/gossip/network/transport/tcp/connection.js'
+import { Watchdog } from '../../../../src/gossip/network/transport/tcp/timeouts.js'
+import { GossipConnection } from '../../../../src/gossip/network/transport/tcp/gossip-connection.js'
+import { InboundLimits } from '../../../../src/gossip/network/transport/tcp/inbound-limits.js'
+import { nssocketDefaults } from '../../../../src/gossip/network/transport/tcp/options.js'
+import { testSessions } from './json-codec.js'
+import { lineOf, message } from './messages.js'
+
+beforeEach(() => jest.useFakeTimers({ doNotFake: ['nextTick', 'setImmediate', 'queueMicrotask'], now: 0 }))
+afterEach(() => jest.useRealTimers())
+
+/** Lets pending data arrive, and expired timeouts fire. */
+const turn = (): Promise<void> => new Promise((resolve) => void setImmediate(resolve))
+
+/** An inbound connection that has 100 ms for its first message. */
+const newcomer = () => {
+  const socket = new Socket()
+  const events = {
+    received: jest.fn(),
+    problem: jest.fn(),
+    ended: jest.fn(),
+  }
+  const options = { ...nssocketDefaults, stallTimeoutMs: 100 }
+  const watched: TcpConnection[] = []
+  const limits = new InboundLimits(options, (_, kind, detail) => void events.problem(kind, detail))
+  const context = { options, limits, report: events.problem, watchdog: new Watchdog(watched) }
+  const connection = new TcpConnection({ tcp: socket, stream: socket, remote: '10.0.0.1:1' }, context)
+  const { handler } = new GossipConnection(connection, testSessions(), events.received)
+  connection.use({ ...handler, idleTimeoutMs: 1000, ended: events.ended })
+  limits.add(socket)
+  watched.push(connection)
+  const says = async (text: string): Promise<void> => {
+    socket.push(text)
+    await turn()
+  }
+  return { connection, events, says }
+}
+
+test('the stall timeout starts with the first byte of a frame, and again after each 64 KiB', async () => {
+  const { connection, says } = newcomer()
+  const line = lineOf(message(1))
+  const start = line.slice(0, 20)
+  const middle = line.slice(20, 30)
+  const rest = line.slice(30)
+  const startMs = performance.now()
+  const due = [connection.dueMs - startMs]
+  for (const text of [start, middle + rest, start, middle, rest + start, 'x'.repeat(65_536)]) {
+    jest.advanceTimersByTime(10)
+    await says(text)
+    due.push(connection.dueMs - startMs)
+  }
+  connection.destroy()
+  expect(due).toEqual([1000, 110, 1020, 130, 130, 150, 160])
+})
+
+test('a silent connection is reported as stalled, unless it was closed before', async () => {
+  const silent = newcomer()
+  const cut = newcomer()
+  cut.connection.destroy()
+  jest.advanceTimersByTime(1_000)
+  await turn()
+  expect(silent.events.problem.mock.calls).toEqual([['stalled', 'connected, and no valid message for 100 ms']])
+  expect(cut.events.problem).not.toHaveBeenCalled()
+})
+
+test('a process that is short of CPU gets several turns for a handshake, however long each one takes', async () => {
+  jest.useRealTimers()
+  const dropped = jest.fn()
+  const socket = new Socket()
+  new InboundLimits({ ...nssocketDefaults, stallTimeoutMs: 20 }, dropped).add(socket)
+  for (let turns = 0; turns < 5; turns++) {
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 25)
+    await turn()
+  }
+  socket.destroy()
+  expect(dropped).not.toHaveBeenCalled()
+})
+
+test('after a pause of this process, pending data is read before a timeout fires', async () => {
+  const { connection, events, says } = newcomer()
+  const taken = says(lineOf(message(1)))
+  jest.advanceTimersByTime(1_000)
+  await taken
+  await turn()
+  expect(events.received).toHaveBeenCalledTimes(1)
+  expect(events.problem).not.toHaveBeenCalled()
+  expect(events.ended).not.toHaveBeenCalled()
+  connection.destroy()
+})

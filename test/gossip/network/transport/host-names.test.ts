@@ -1,0 +1,137 @@
+import { createSocket } from 'node:dgram'
+import { once } from 'node:events'
+import { Resolver } from 'node:dns/promises'
+import fs from 'node:fs/promises'
+import {
+  expectResponse,
+  HostNames,
+  lookUp,
+  type Lookup,
+} from '../../../../src/gossip/network/transport/tcp/host-names.js'
+import { cleanUp, closeAll } from './sockets.js'
+
+afterEach(closeAll)
+afterEach(() => jest.restoreAllMocks())
+
+const make = (lookup: Lookup, options = {}) => {
+  const names = new HostNames({ lookup, connectTimeoutMs: 10_000, ...options })
+  cleanUp(() => names.close())
+  return names
+}
+
+/** A resolver that answers when the test says so. */
+const manual = () => {
+  const asked: { host: string; answer: (ips: string[]) => void; fail: () => void }[] = []
+  const lookup: Lookup = (host) =>
+    new Promise((answer, reject) => asked.push({ host, answer, fail: () => reject(new Error('EAI_AGAIN')) }))
+  return { asked, lookup }
+}
+
+const turn = () => new Promise((done) => setImmediate(done))
+
+describe('the addresses of a host', () => {
+  it('are the valid ones that the resolver returns, each once', async () => {
+    const names = make(async () => ['::1', '127.0.0.1', 'no address', '::1'])
+    expect(await names.resolve('peer.test')).toEqual(['::1', '127.0.0.1'])
+    expect(await names.resolve('10.0.0.1')).toEqual(['10.0.0.1'])
+    await expect(make(async () => ['no address']).resolve('peer.test')).rejects.toThrow('peer.test has no address')
+  })
+
+  it('stay known while lookups fail', async () => {
+    let isDown = false
+    const names = make(async () => {
+      if (isDown) throw new Error('EAI_AGAIN')
+      return ['127.0.0.1']
+    })
+    await names.resolve('peer.test')
+    isDown = true
+    for (let i = 0; i < 3; i++) expect(await names.resolve('peer.test')).toEqual(['127.0.0.1'])
+    await expect(names.resolve('other.test')).rejects.toThrow('EAI_AGAIN')
+  })
+
+  it('stay known while a lookup hangs, and nobody waits for it twice', async () => {
+    const { asked, lookup } = manual()
+    const names = make(lookup)
+    const first = names.resolve('peer.test')
+    await turn()
+    asked[0]!.answer(['127.0.0.1'])
+    await first
+    expect(await names.resolve('peer.test')).toEqual(['127.0.0.1'])
+    expect(await Promise.race([names.resolve('peer.test'), turn()])).toEqual(['127.0.0.1'])
+    expect(asked).toHaveLength(2)
+    asked[1]!.answer(['127.0.0.2'])
+    await turn()
+    const again = names.resolve('peer.test')
+    await turn()
+    asked[2]!.answer(['127.0.0.2'])
+    expect(await again).toEqual(['127.0.0.2'])
+  })
+
+  it('are not waited for longer than allowed', async () => {
+    const names = make(() => new Promise(() => undefined), { connectTimeoutMs: 20 })
+    await expect(names.resolve('peer.test')).rejects.toThrow('peer.test did not resolve in 20 ms')
+    await expect(names.resolve('peer.test', AbortSignal.timeout(5))).rejects.toThrow('did not resolve')
+  })
+})
+
+describe('lookups', () => {
+  it('run one at a time, one for each name, so that they never occupy all threads of the process', async () => {
+    const { asked, lookup } = manual()
+    const names = make(lookup)
+    const results = ['a', 'b', 'a', 'b', 'a'].map((host) => names.resolve(host))
+    for (const host of ['a', 'b']) {
+      await turn()
+      expect(
+        asked.splice(0).map((one) => {
+          one.answer(['127.0.0.1'])
+          return one.host
+        }),
+      ).toEqual([host])
+    }
+    expect(await Promise.all(results)).toHaveLength(5)
+    expect(asked).toEqual([])
+  })
+
+  it('are cancelled when the transport closes', async () => {
+    let cancelled = false
+    const names = make((_, signal) => {
+      signal.addEventListener('abort', () => {
+        cancelled = true
+      })
+      return new Promise(() => undefined)
+    })
+    const resolved = names.resolve('peer.test')
+    await turn()
+    names.close()
+    await expect(resolved).rejects.toThrow('the transport is closed')
+    expect(cancelled).toBe(true)
+  })
+
+  it('start only when a name server responds, since the system cannot cancel them', async () => {
+    const server = createSocket('udp4')
+    cleanUp(() => server.close())
+    server.bind(0, '127.0.0.1')
+    await once(server, 'listening')
+    const resolver = (options = {}) => {
+      const made = new Resolver({ timeout: 30, tries: 1, ...options })
+      made.setServers([`127.0.0.1:${server.address().port}`])
+      return made
+    }
+    const never = new AbortController().signal
+    await expect(expectResponse('peer.test', never, resolver())).rejects.toThrow('no name server responds')
+    const slow = resolver({ timeout: 60_000 })
+    await expect(expectResponse('peer.test', AbortSignal.timeout(20), slow)).rejects.toThrow('no name server responds')
+    // the same query, as "no such name"
+    server.on('message', (query, { port }) => {
+      query.writeUInt16BE(0x8183, 2)
+      server.send(query, port, '127.0.0.1')
+    })
+    await expectResponse('peer.test', never, resolver({ timeout: 10_000 }))
+  })
+})
+
+test('localhost resolves without a name server, although the hosts file of Windows does not list it', async () => {
+  jest.spyOn(fs, 'readFile').mockResolvedValue('# 127.0.0.1 localhost')
+  jest.spyOn(Resolver.prototype, 'resolve4').mockRejectedValue(Object.assign(new Error(), { code: 'ETIMEOUT' }))
+  expect(await lookUp('localhost', new AbortController().signal)).toContain('127.0.0.1')
+})

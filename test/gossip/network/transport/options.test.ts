@@ -1,0 +1,40 @@
+import { ConfigError } from '../../../../src/lib/errors.js'
+import { completeNssocketOptions, nssocketDefaults } from '../../../../src/gossip/network/transport/tcp/options.js'
+import { nssocketTransport } from '../../../../src/gossip/network/transport/tcp/transport.js'
+
+const absent = (defaults: object): object => Object.fromEntries(Object.keys(defaults).map((name) => [name, undefined]))
+
+test('a transport option that is undefined gets its default', () => {
+  expect(completeNssocketOptions(absent(nssocketDefaults))).toEqual(nssocketDefaults)
+})
+
+test('a given transport option replaces its default', () => {
+  const random = () => 0
+  expect(completeNssocketOptions({ lingerMs: 1, random })).toEqual({ ...nssocketDefaults, lingerMs: 1, random })
+})
+
+describe('nssocketTransport refuses', () => {
+  const name = 'nssocketTransport'
+  test.each<[string, unknown, string]>([
+    ['an unknown option', { longerMs: 5 }, `${name} has no option "longerMs"; did you mean "lingerMs"?`],
+    ['one that is like none', { nagle: true }, `${name} has no option "nagle"`],
+    ['a name that every object has', { toString: 1 }, `${name} has no option "toString"`],
+    ['a name that no object should have', JSON.parse('{"__proto__":1}'), `${name} has no option "__proto__"`],
+    ['a text', { lingerMs: '1' }, `option "lingerMs" must be a whole number from 1 to 2147483647, not "1"`],
+    ['NaN', { lingerMs: NaN }, `option "lingerMs" must be a whole number from 1 to 2147483647, not NaN`],
+    ['null', { lingerMs: null }, `option "lingerMs" must be a whole number from 1 to 2147483647, not null`],
+    ['a number for a function', { lookup: 1 }, `option "lookup" must be a function, not 1`],
+    ['what is no function', { random: null }, `option "random" must be a function, not null`],
+    ['a function for a number', { lingerMs: Math.max }, 'to 2147483647, not the function max'],
+    ['one without a name', { lingerMs: [() => 1][0] }, 'to 2147483647, not a function'],
+    ['null in place of options', null, `the options of ${name} must be an object, not null`],
+    ['a text in place of options', 'fast', `the options of ${name} must be an object, not "fast"`],
+  ])('%s', (_, options, message) => {
+    expect(() => nssocketTransport(options as never)).toThrow(ConfigError)
+    expect(() => nssocketTransport(options as never)).toThrow(message)
+  })
+})
+
+test('nssocketTransport suggests the option "tls", although it has no default', () => {
+  expect(() => nssocketTransport({ tlss: {} } as never)).toThrow('did you mean "tls"?')
+})

@@ -1,0 +1,56 @@
+import { left, right } from 'fp-ts/lib/Either.js'
+import { filter, take, toArray } from 'rxjs'
+import { ConnectionPool } from '../../../../src/gossip/network/transport/tcp/connection-pool.js'
+import { nssocketDefaults } from '../../../../src/gossip/network/transport/tcp/options.js'
+import { message } from './messages.js'
+import { closeAll, listening, next } from './sockets.js'
+
+afterEach(closeAll)
+
+test('a node does not flood a host at which somebody invents peers', async () => {
+  const node = await listening()
+  const peer = await listening()
+  const known = next(peer.transport.received$)
+  node.transport.send(peer.address, message(1))
+  ;(await known).reply(message(2))
+  await next(node.transport.received$)
+
+  const notSent = new Promise<unknown[]>((resolve) => {
+    const lost$ = node.transport.problems$.pipe(filter(({ detail }) => detail.includes('unknown addresses')))
+    lost$.pipe(take(1000 - 128), toArray()).subscribe(resolve)
+  })
+  const clock = jest.spyOn(performance, 'now').mockReturnValue(performance.now()) // no refill during the burst
+  for (let port = 10_000; port < 11_000; port++) node.transport.send({ host: '127.0.0.9', port }, message(1))
+  clock.mockRestore()
+  expect(await notSent).toHaveLength(1000 - 128)
+
+  const again = next(peer.transport.received$)
+  node.transport.send(peer.address, message(3))
+  await again
+})
+
+test('a burst of dials that never connect leaves the connections to peers open', () => {
+  const pool = new ConnectionPool(nssocketDefaults)
+  const gossip = { isDrained: true, destroy: jest.fn() }
+  pool.add({ address: 'connected:1', route: 'any', gossip }, 0)
+  pool.reached('known:1')
+  for (let port = 1; port <= 1000; port++) pool.add({ address: `silent:${port}`, route: 'any' }, 60_000)
+
+  expect(gossip.destroy).not.toHaveBeenCalled()
+  expect(pool.add({ address: 'known:1', route: 'any' }, 60_000)).toEqual({})
+})
+
+test('only the first reply from an unknown address lets a node dial another one', () => {
+  const pool = new ConnectionPool(nssocketDefaults)
+  const dials = (port: number) => pool.add({ address: `host:${port}`, route: 'any' }, 0).refusal === undefined
+  for (let port = 1; port <= 128; port++) dials(port)
+  pool.reached('host:1')
+  pool.received('host:1', left({ kind: 'not-admitted', detail: 'a stranger' }))
+  pool.received('host:1', right(message(1)))
+  expect(dials(129)).toBe(false)
+
+  const { cluster, sender } = message(1)
+  for (const exchange of [1, 2])
+    pool.received('host:1', right({ type: 'reply', cluster, sender, exchange, rows: [], deltas: [] }))
+  expect([dials(129), dials(130)]).toEqual([true, false])
+})

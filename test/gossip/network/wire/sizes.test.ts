@@ -1,0 +1,139 @@
+import fc from 'fast-check'
+import type { Message, DigestRow, SuspicionReport } from '../../../../src/gossip/core/state/messages/message.js'
+import { jsonCodec } from '../../../../src/gossip/network/wire/codec.js'
+import { jsonSizes } from '../../../../src/gossip/network/wire/peer-state.js'
+import { jsonBytes } from '../../../../src/gossip/network/wire/bytes.js'
+import { anyText, message, row, suspicion, value } from './arbitraries.js'
+
+const codec = jsonCodec()
+const encodedBytes = (part: unknown): number => Buffer.byteLength(JSON.stringify(part))
+const wireBytes = (message: Message): number => Buffer.byteLength(codec.encode(message))
+
+const rowsOf = (message: Message) => ('rows' in message ? message.rows : [])
+const deltasOf = (message: Message) => ('deltas' in message ? message.deltas : [])
+const declinedBytes = (message: Message): number => {
+  const { declined } = message.type === 'digest' || message.type === 'reply' ? message : {}
+  return declined === undefined ? 0 : jsonSizes.names + sum(declined.map(jsonSizes.name))
+}
+const suspicionBytes = (message: Message): number => {
+  const { suspicions } = message.type === 'rumor' ? message : {}
+  return suspicions === undefined ? 0 : jsonSizes.suspicions + sum(suspicions.map(jsonSizes.suspicion))
+}
+const probeBytes = (message: Message): number =>
+  message.type === 'rumor' ? sum((message.probes ?? []).map(jsonSizes.indirectProbe)) : 0
+const sum = (numbers: readonly number[]): number => numbers.reduce((a, b) => a + b, 0)
+
+describe('jsonBytes counts the encoded bytes', () => {
+  it.each([
+    ['quotes and backslashes', '"\\'],
+    ['control characters', '\u0000\u001f\b\t\n\f\r'],
+    ['two, three and four bytes', 'é漢👩'],
+    ['lone surrogates', '\ud800a\udc00'],
+    ['a surrogate at the end', 'a\ud83d'],
+    ['line separators and DEL, which are not escaped', '\u2028\u2029\u007f'],
+  ])('of a string with %s', (_, text) => {
+    expect(jsonBytes(text)).toBe(encodedBytes(text))
+    expect(jsonBytes(text.repeat(50))).toBe(encodedBytes(text.repeat(50)))
+  })
+
+  it('of any string', () => {
+    fc.assert(fc.property(anyText(100), (text) => jsonBytes(text) === encodedBytes(text)))
+  })
+
+  it('of any value', () => {
+    fc.assert(fc.property(value, (json) => jsonBytes(json) === encodedBytes(json)))
+  })
+
+  it.each([0, 9, 10, 99, 100, 999_999, 1e15, Number.MAX_SAFE_INTEGER, 2 ** 53, 1e21, -1, 0.5, -0])(
+    'of the number %p',
+    (number) => {
+      expect(jsonBytes(number)).toBe(encodedBytes(number))
+    },
+  )
+})
+
+describe('jsonSizes', () => {
+  const sender = { name: 'b', address: { host: 'b', port: 1 }, generation: 1 }
+  const digest = (rows: readonly DigestRow[], by = sender): Message => {
+    return { type: 'digest', cluster: 'c', sender: by, exchange: 1, to: 'a:1', complete: true, rows }
+  }
+
+  it('counts a row and its comma exactly if it shares no prefix and the base is 1', () => {
+    const first: DigestRow = {
+      ...{ name: '\u0080', generation: 1, heartbeat: 0, maxVersion: 0, gcVersion: 0 },
+      ...{ status: 'alive', ageMs: 0 },
+    }
+    fc.assert(
+      fc.property(row, (r) => {
+        expect(jsonSizes.row(r)).toBe(wireBytes(digest([first, r])) - wireBytes(digest([first])))
+      }),
+    )
+  })
+
+  it('bounds any list of rows, with its base', () => {
+    const rows = fc.array(row, { minLength: 1, maxLength: 20 })
+    fc.assert(
+      fc.property(rows, message, (some, { sender: by }) => {
+        const reserved = jsonSizes.envelope('c', by, 'a:1') + sum(some.map(jsonSizes.row))
+        expect(wireBytes(digest(some, by))).toBeLessThanOrEqual(reserved)
+        const [, ...tuples] = (JSON.parse(codec.encode(digest(some, by))) as { rows: unknown[] }).rows
+        tuples.forEach((tuple, i) => expect(encodedBytes(tuple) + 1).toBeLessThanOrEqual(jsonSizes.row(some[i + 1]!)))
+      }),
+    )
+  })
+
+  it('bounds any message by the sum of its parts, with little to spare', () => {
+    fc.assert(
+      fc.property(message, (m) => {
+        if (m.type === 'refusal') return
+        const deltas = deltasOf(m)
+        const entries = deltas.flatMap((delta) => delta.entries)
+        const rowBytes = sum(rowsOf(m).map(jsonSizes.row))
+        const reserved =
+          jsonSizes.envelope(m.cluster, m.sender, m.type === 'digest' ? m.to : 'a:1') +
+          declinedBytes(m) +
+          suspicionBytes(m) +
+          probeBytes(m) +
+          rowBytes +
+          sum(deltas.map(jsonSizes.deltaHeader)) +
+          sum(entries.map((entry) => jsonSizes.entry(entry.key, entry.value)))
+        const spare = reserved - wireBytes(m)
+        const inCommon = rowBytes - encodedBytes((JSON.parse(codec.encode(m)) as { rows?: unknown }).rows ?? [])
+        // What is reserved for numbers, for properties only other types have, for commas behind the last, for null and a comma in each tombstone.
+        const slack = 164 + inCommon + 7 * 16 * deltas.length + 2 * deltas.length + 45 * entries.length + probeBytes(m)
+        expect(spare).toBeGreaterThanOrEqual(0)
+        expect(spare).toBeLessThanOrEqual(slack)
+      }),
+    )
+  })
+
+  it('counts a suspicion and its comma exactly, however many report it', () => {
+    const rumor = (...suspicions: SuspicionReport[]): Message => {
+      return { type: 'rumor', cluster: 'c', sender, deltas: [], suspicions }
+    }
+    const first = { name: 'a', generation: 1, heartbeat: 0, unansweredBy: [], unreachableFrom: [] }
+    fc.assert(
+      fc.property(suspicion, (s) => {
+        expect(jsonSizes.suspicion(s)).toBe(wireBytes(rumor(first, s)) - wireBytes(rumor(first)))
+      }),
+    )
+    const none: Message = { type: 'rumor', cluster: 'c', sender, deltas: [] }
+    expect(jsonSizes.suspicions).toBe(wireBytes(rumor()) - wireBytes(none))
+  })
+
+  it('bounds a delta and its entries with the longest numbers', () => {
+    const most = Number.MAX_SAFE_INTEGER
+    const entry = { key: 'k', version: most, kind: 'set' as const, value: 1, remainingMs: most, bytes: 0 }
+    const delta = {
+      ...{ name: 'n', address: { host: 'h', port: 65_535 }, generation: most, heartbeat: most, ageMs: most },
+      ...{ status: 'left' as const, fromVersion: most - 1, gcVersion: most, toVersion: most, senderMaxVersion: most },
+      entries: [entry],
+    }
+    const sender = { name: 'n', address: { host: 'h', port: 65_535 }, generation: most }
+    const reply: Message = { type: 'reply', cluster: 'c', sender, exchange: most, rows: [], deltas: [delta] }
+    const reserved = jsonSizes.envelope('c', sender, 'h:65535') + jsonSizes.deltaHeader(delta) + jsonSizes.entry('k', 1)
+    expect(reserved).toBeGreaterThanOrEqual(wireBytes(reply))
+    // Everything at its longest leaves only two commas, what a base of rows adds, and what a digest has and a reply has not.
+    expect(reserved - wireBytes(reply)).toBeLessThanOrEqual(36)
+  })
+})

@@ -1,0 +1,91 @@
+import { left, right } from 'fp-ts/lib/Either.js'
+import { firstValueFrom, of } from 'rxjs'
+import { admitted, isNamed } from '../../../src/gossip/node/runtime/admission.js'
+import type { Admit } from '../../../src/gossip/node/options/options.js'
+import type { Received } from '../../../src/gossip/network/transport/transport.js'
+import { rumor } from '../core/support/scene.js'
+
+const fromB: Received = { from: '10.0.0.2:40000', content: right(rumor('b').message), reply: () => undefined }
+
+const check = (received: Received, admit?: Admit): Promise<Received> => firstValueFrom(admitted(of(received), admit))
+
+test.each([[undefined], [['b']]])('without "admit", a sender with the certificate names %j passes', async (names) => {
+  const received = { ...fromB, names }
+  expect(await check(received)).toBe(received)
+})
+
+test('an undecodable message keeps its own error', async () => {
+  const received: Received = { ...fromB, content: left({ kind: 'not-json', detail: '' }) }
+  expect(await check(received, () => false)).toBe(received)
+})
+
+test.each([
+  ['10.0.0.2:40000', undefined, { address: '10.0.0.2', names: [] }],
+  ['pipe', ['b', 'c'], { address: 'pipe', names: ['b', 'c'] }],
+])('"admit" gets the name, host and certificate names of a sender at %s', async (from, names, expected) => {
+  const admit = jest.fn(() => true)
+  const received = { ...fromB, from, names }
+  expect(await check(received, admit)).toBe(received)
+  expect(admit).toHaveBeenCalledWith({ name: 'b', ...expected })
+})
+
+const fail = (): never => {
+  throw new Error('no list')
+}
+
+test.each<[string, () => unknown, string]>([
+  ['returns false', () => false, ''],
+  ['returns a truthy value other than true', () => 'yes', ''],
+  ['resolves to true', async () => true, ', which must return a boolean and not a promise'],
+  ['rejects', async () => fail(), ', which must return a boolean and not a promise'],
+  ['throws', fail, ', which threw Error: no list'],
+])('a message is refused if "admit" %s', async (_, admit, hint) => {
+  const refusal = { reason: 'admission', expected: 'a node that "admit" accepts', received: 'b' }
+  const content = left({ kind: 'not-admitted', detail: `b is refused by the option "admit"${hint}`, refusal })
+  expect(await check(fromB, admit as Admit)).toEqual({ ...fromB, content })
+})
+
+test.each([
+  ['no name', []],
+  ['c, d', ['c', 'd']],
+])('a sender whose certificate is for %s is refused, even if "admit" accepts it', async (issuedFor, names) => {
+  const refusal = {
+    reason: 'certificate',
+    expected: 'a certificate for b',
+    received: `the certificate is for ${issuedFor}`,
+  }
+  const detail = `its name is b, and its certificate is for ${issuedFor}`
+  for (const admit of [undefined, () => true]) {
+    expect((await check({ ...fromB, names }, admit)).content).toEqual(left({ kind: 'not-admitted', detail, refusal }))
+  }
+})
+
+test('a refusal quotes at most 200 characters of a certificate', async () => {
+  expect(await check({ ...fromB, names: ['c'.repeat(500)] })).toHaveProperty(
+    'content.left.refusal.received',
+    'the certificate is for '.padEnd(200, 'c'),
+  )
+})
+
+test.each([
+  ['A.example.org', 'a.EXAMPLE.org'],
+  ['*.example.org', 'web-1.example.org:9000'],
+  ['10.0.0.1', '10.0.0.1:9000'],
+  ['2001:DB8:0:0:0:0:0:1', '[2001:db8::1]:9000'],
+  ['worker:1', 'worker:1'],
+])('a certificate for %s names the peer %s', (issued, peer) => {
+  expect(isNamed(peer, ['other', issued])).toBe(true)
+})
+
+test.each([
+  ['*.example.org', 'a.b.example.org'],
+  ['*.example.org', 'example.org'],
+  ['*.example.org', 'spiffe://a.example.org'],
+  ['spiffe://*.example.org', 'spiffe://a.example.org'],
+  ['example.org', 'a.example.org'],
+  ['*', 'a'],
+  ['*.0.0.1', '10.0.0.1:9000'],
+  ['10.0.0.2', '10.0.0.1:9000'],
+])('a certificate for %s does not name the peer %s', (issued, peer) => {
+  expect(isNamed(peer, ['other', issued])).toBe(false)
+})

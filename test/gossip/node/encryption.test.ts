@@ -1,0 +1,196 @@
+import { inspect } from 'node:util'
+import { BehaviorSubject, EMPTY, NEVER, Observable, of, Subject, throwError } from 'rxjs'
+import { createGossip, type GossipInstance } from '../../../src/gossip/node/gossip.js'
+import type { Diagnostic } from '../../../src/gossip/node/contract/diagnostic.js'
+import { ConfigError, LifecycleError } from '../../../src/lib/errors.js'
+import type { EncryptionKeys } from '../../../src/gossip/node/options/options.js'
+import { generateKey, readKey } from '../../../src/gossip/network/security/keyring.js'
+import { record, VirtualCluster } from '../../support/virtual-cluster.js'
+import type { AnyValues } from '../../../src/gossip/node/contract/types.js'
+
+const key = generateKey()
+const tooShort = key.slice(4)
+
+test('createGossip throws a ConfigError for an invalid list of keys', () => {
+  expect(() => createGossip({ cluster: 'test', encryptionKeys: [tooShort] })).toThrow(ConfigError)
+})
+
+describe('a stream of key lists', () => {
+  let cluster: VirtualCluster
+  beforeEach(() => {
+    cluster = new VirtualCluster()
+  })
+  afterEach(() => cluster.stop())
+
+  test.each<[string, Observable<EncryptionKeys>, string]>([
+    ['fails', throwError(() => new Error(key)), 'a stream that failed with Error'],
+    ['completes without a list', EMPTY, 'a stream that completed without a list'],
+    ['begins with a bad list', of([tooShort]), 'has no valid key at index 0'],
+  ])('that %s makes start() reject', async (_, keys, message) => {
+    const error: unknown = await cluster
+      .make('a', { encryptionKeys: keys })
+      .start()
+      .catch((cause: unknown) => cause)
+    expect(error).toBeInstanceOf(ConfigError)
+    expect(String(error)).toContain(message)
+    expect(inspect(error, { depth: 10 })).not.toContain(tooShort)
+  })
+
+  test('is subscribed once and unsubscribed on stop, and an error in its teardown is reported', async () => {
+    const teardown = jest.fn(() => {
+      throw new Error(key)
+    })
+    const encryptionKeys = new Observable<EncryptionKeys>((subscriber) => {
+      subscriber.next([key])
+      return teardown
+    })
+    const node = await cluster.start('a', { encryptionKeys })
+    const diagnostics = record(node.diagnostics$, ({ kind, message }) => `${kind}: ${message}`)
+    await node.stop()
+    expect(teardown).toHaveBeenCalledTimes(1)
+    expect(diagnostics).toEqual(['keys: option "encryptionKeys" is a stream whose teardown threw: catch errors in it'])
+  })
+
+  test('that emits late delays start() until its first list', async () => {
+    const encryptionKeys = new Subject<EncryptionKeys>()
+    const started = cluster.make('a', { encryptionKeys }).start()
+    await new Promise(setImmediate)
+    encryptionKeys.next([key])
+    await expect(started).resolves.toBeUndefined()
+  })
+
+  test('that has not emitted prevents the synchronous start of a simulation', () => {
+    const node = cluster.make('a', { encryptionKeys: NEVER }) as unknown as Pick<GossipInstance<AnyValues>, 'sessions'>
+    expect(() => node.sessions()).toThrow('has not emitted a list yet')
+  })
+
+  test('that has not emitted delays start(), which rejects on stop()', async () => {
+    const node = cluster.make('a', { encryptionKeys: NEVER })
+    const started = expect(node.start()).rejects.toThrow(LifecycleError)
+    await node.stop()
+    await started
+  })
+
+  test('that later fails or emits an invalid list is reported without its content', async () => {
+    const keys = new Subject<EncryptionKeys>()
+    const node = cluster.make('a', { encryptionKeys: keys })
+    const diagnostics: Diagnostic[] = []
+    node.diagnostics$.subscribe((diagnostic) => diagnostics.push(diagnostic))
+    const started = node.start()
+    keys.next([key])
+    await started
+    keys.next([])
+    keys.next([tooShort])
+    keys.error(new Error(key))
+    expect(diagnostics.map(({ kind }) => kind)).toEqual(['keys', 'keys', 'keys'])
+    expect(diagnostics[0]?.message).toContain('the keys from before stay in use')
+    expect(inspect(diagnostics, { depth: 10 })).not.toContain(tooShort)
+  })
+})
+
+test('printing a node reveals none of its keys', async () => {
+  const cluster = new VirtualCluster()
+  const node = await cluster.start('a', { encryptionKeys: [key] })
+  const printed = inspect(node, { depth: Infinity, showHidden: true, maxArrayLength: null, maxStringLength: null })
+  await cluster.stop()
+  expect(printed).not.toContain(key)
+  expect(printed.replaceAll(' ', '')).not.toContain(Buffer.from(key, 'base64').toString('hex').slice(0, 20))
+})
+
+describe('messages that are not encrypted', () => {
+  const diagnosticsAt = async (host: string, advertise: string, keys?: EncryptionKeys): Promise<readonly string[]> => {
+    const node = createGossip({ cluster: 'test', host, advertise, encryptionKeys: keys })
+    const kinds: string[] = []
+    node.diagnostics$.subscribe(({ kind }) => kinds.push(kind))
+    await node.start()
+    await node.stop()
+    return kinds
+  }
+
+  test.each([
+    ['0.0.0.0', '10.0.0.1'],
+    ['0.0.0.0', '127.0.0.1'],
+    ['127.0.0.1', '10.0.0.1'],
+  ])('are reported once on a network: the node listens on %s and advertises %s', async (host, advertise) =>
+    expect(await diagnosticsAt(host, advertise)).toEqual(['unencrypted']),
+  )
+
+  test('are not reported on loopback', async () => expect(await diagnosticsAt('127.0.0.1', '127.0.0.1')).toEqual([]))
+
+  test.each([['plain'], [key]])('are not reported if "encryptionKeys" is set', async (...keys) =>
+    expect(await diagnosticsAt('0.0.0.0', '10.0.0.1', keys)).toEqual([]),
+  )
+})
+
+describe('nodes with keys', () => {
+  const newKey = generateKey()
+  const thirdKey = generateKey()
+  const [id, newId, thirdId] = [key, newKey, thirdKey].map((text) => readKey(text)!.id)
+  const seeds = ['a:9000']
+  let cluster: VirtualCluster
+  beforeEach(() => {
+    cluster = new VirtualCluster()
+  })
+  afterEach(() => cluster.stop())
+
+  test('emit on otherKeys$ each change of the peers whose keys differ', async () => {
+    const keysOfA = new BehaviorSubject([key])
+    const keysOfB = new BehaviorSubject([key])
+    const a = cluster.make('a', { encryptionKeys: keysOfA })
+    const emitted = record(a.otherKeys$, (peers) => Object.fromEntries(peers))
+    const emittedAfter = (keys: Subject<string[]>, list: string[]): unknown[] => {
+      keys.next(list)
+      cluster.run(2000)
+      return emitted.splice(0)
+    }
+    await a.start()
+    await cluster.start('b', { encryptionKeys: keysOfB, seeds })
+    expect(emittedAfter(keysOfB, [key]).at(-1)).toEqual({})
+    expect(emittedAfter(keysOfA, [key, newKey])).toEqual([{ b: [id] }])
+    expect(emittedAfter(keysOfA, [key, newKey])).toEqual([])
+    expect(emittedAfter(keysOfB, [key, thirdKey])).toEqual([{ b: [id, thirdId] }])
+    expect(emittedAfter(keysOfB, [newKey, key])).toEqual([{ b: [newId, id] }])
+    expect(emittedAfter(keysOfB, [key, newKey])).toEqual([{}])
+    expect(a.entries('b').size).toBe(0)
+    await a.stop()
+    expect(emitted).toEqual(['end'])
+  })
+
+  test('see a peer without keys as "plain", and that peer sees their ids', async () => {
+    const a = await cluster.start('a', { encryptionKeys: ['plain', key] })
+    const b = await cluster.start('b', { seeds })
+    await cluster.start('c', { seeds })
+    cluster.run(2000)
+    const current = [a, b].flatMap(({ otherKeys$ }) => record(otherKeys$, (peers) => Object.fromEntries(peers)))
+    expect(current).toEqual([{ b: ['plain'], c: ['plain'] }, { a: ['plain', id] }])
+  })
+
+  test('keep their keys if the stream emits an invalid list or fails', async () => {
+    const keys = new BehaviorSubject([key])
+    const a = await cluster.start('a', { encryptionKeys: keys })
+    keys.next([tooShort])
+    keys.error(new Error('no file'))
+    await cluster.start('b', { encryptionKeys: [key], seeds })
+    cluster.run(1000)
+    expect([...a.peers.keys()]).toEqual(['b'])
+  })
+
+  test('refuse a peer without keys until their list includes "plain"', async () => {
+    const encryptionKeys = new BehaviorSubject([key])
+    const a = await cluster.start('a', { encryptionKeys })
+    const kinds = record(a.diagnostics$, ({ kind }) => kind)
+    const started = cluster.make('b', { seeds }).start()
+    await new Promise(setImmediate)
+    cluster.run(2000)
+    await started
+    expect([a.peers.size, kinds]).toEqual([0, ['other-key']])
+    encryptionKeys.next(['plain', key])
+    cluster.run(30_000)
+    expect(a.peers.size).toBe(1)
+  })
+})
+
+test('a node without keys publishes no key ids, so the application can use all its entries', async () => {
+  await using node = await new VirtualCluster().start('a', { limits: { maxKeysPerPeer: 1 } })
+  expect(() => node.set('only', 1)).not.toThrow()
+})

@@ -1,0 +1,66 @@
+import * as t from 'io-ts'
+import { z } from 'zod'
+import { valueCodecOf } from '../../../src/gossip/node/contract/schema.js'
+import { createGossip } from '../../../src/gossip/index.js'
+
+test('the properties of a t.type or a t.partial are the keys of a node', () => {
+  for (const schema of [t.type({ load: t.number }), t.partial({ load: t.number })]) {
+    const gossip = createGossip({ cluster: 'test', schema })
+    gossip.set('load', 1)
+    expect(gossip.get('load')).toBe(1)
+    expect(() => gossip.get('name' as never)).toThrow('(it has "load")')
+  }
+})
+
+test('a node refuses any other single validator as its schema, and says what it needs', () => {
+  for (const schema of [t.number, z.object({ load: z.number() })] as never[]) {
+    expect(() => createGossip({ cluster: 'test', schema })).toThrow('needs a codec for each key')
+  }
+})
+
+describe('the error of an io-ts codec names the field', () => {
+  const owner = t.type({ mail: t.string })
+
+  test.each<[string, t.Mixed, object, string]>([
+    ['an object', t.type({ owner }), { owner: { mail: 1 } }, 'owner.mail'],
+    ['an array', t.array(owner), [{ mail: '' }, { mail: 1 }], '1.mail'],
+    ['a union', t.type({ owner: t.union([t.null, owner]) }), { owner: { mail: 1 } }, 'owner.mail'],
+    ['an intersection', t.intersection([t.partial({ id: t.string }), owner]), { mail: 1 }, 'mail'],
+  ])('in %s', (_, codec, value, path) => {
+    const { encode, decode } = valueCodecOf(codec)
+    expect(() => encode(value)).toThrow(`the schema wants string at "${path}", not 1`)
+    expect(() => decode(value as never)).toThrow(`"${path}" is not string`)
+  })
+
+  test('and not a valid field that has yet to be encoded', () => {
+    const parse: t.Validate<unknown, number> = (text, context) =>
+      typeof text === 'string' ? t.success(Number(text)) : t.failure(text, context)
+    const { encode } = valueCodecOf(t.type({ id: new t.Type('id', t.number.is, parse, String), mail: t.string }))
+    expect(() => encode({ id: 1, mail: 1 })).toThrow('at "mail"')
+  })
+})
+
+describe('a record of io-ts', () => {
+  const byNumber = t.record(t.number, t.number)
+  const lags = { 0: 12 }
+
+  test.each<[string, t.Mixed, unknown]>([
+    ['as the value', byNumber, lags],
+    ['with literal keys', t.record(t.union([t.literal(0), t.literal(1)]), t.number), lags],
+    ['in a strict object', t.strict({ lags: t.readonly(byNumber) }), { lags }],
+    ['in arrays', t.array(t.readonlyArray(byNumber)), [[{}, lags]]],
+    ['in a tuple', t.tuple([t.string, byNumber]), ['a', lags]],
+    ['in a union', t.union([t.null, byNumber]), lags],
+    ['in an intersection', t.intersection([t.type({}), t.partial({ lags: byNumber })]), { lags }],
+    ['in a recursive record', t.recursion('Lags', () => t.record(t.string, byNumber)), { lags }],
+  ])('that would drop a key is refused %s', (_, codec, value) => {
+    const gossip = createGossip({ cluster: 'test', schema: { lags: codec } })
+    expect(() => gossip.set('lags', value)).toThrow(/would drop the key "0".*use t\.record\(t\.string/)
+    expect(gossip.get('lags')).toBeUndefined()
+  })
+
+  test('that keeps its keys may strip the properties of its values', () => {
+    const { encode } = valueCodecOf(t.record(t.string, t.strict({ lag: t.number })))
+    expect(encode({ 0: { lag: 12, secret: 1 } })).toEqual({ 0: { lag: 12 } })
+  })
+})

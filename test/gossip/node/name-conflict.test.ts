@@ -1,0 +1,55 @@
+import { firstValueFrom } from 'rxjs'
+import { createGossip } from '../../../src/gossip/node/gossip.js'
+import type { Diagnostic } from '../../../src/gossip/node/contract/diagnostic.js'
+import { NameConflictError } from '../../../src/lib/errors.js'
+import { closeAll, cleanUp, next } from '../network/transport/sockets.js'
+
+/** Real sockets: nodes in different processes meet as these do. */
+const make = (name: string, seeds: readonly string[] = []) => {
+  const node = createGossip({ cluster: 'test', name, seeds })
+  cleanUp(() => node.stop())
+  return node
+}
+
+const addressOf = ({ address }: { address: { host: string; port: number } }): string =>
+  `${address.host}:${address.port}`
+
+afterEach(closeAll)
+
+test('the second process that starts under a name fails to start, and the first one goes on', async () => {
+  const first = make('api-1')
+  await first.start()
+  const other = make('api-2', [addressOf(first)])
+  await other.start()
+  await other.joined()
+  const told: Diagnostic[] = []
+  other.diagnostics$.subscribe((diagnostic) => told.push(diagnostic))
+  const events: string[] = []
+  other.membership$.subscribe(({ kind, peer }) => events.push(`${kind} ${peer}`))
+  const reported = firstValueFrom(first.diagnostics$)
+
+  const copy = make('api-1', [addressOf(other)])
+  const refusal = await copy.start().catch((cause: unknown) => cause)
+
+  expect(refusal).toBeInstanceOf(NameConflictError)
+  expect(refusal).toMatchObject({ rival: first.address })
+  expect(String(refusal)).toContain(`another process, at ${addressOf(first)}, uses the name api-1`)
+  expect(copy.statusDetails).toEqual({ status: 'stopped', reason: refusal })
+  expect(await reported).toMatchObject({ kind: 'name-conflict', severity: 'error', peer: 'api-1' })
+  if (told.length === 0) await next(other.diagnostics$, ({ kind }) => kind === 'name-conflict')
+  expect(told).toMatchObject([{ kind: 'name-conflict', peer: 'api-1' }])
+  expect([first.status, events]).toEqual(['ready', []])
+})
+
+test('a process that comes back at a new address takes its name over', async () => {
+  const seed = make('seed')
+  await seed.start()
+  const former = make('api-1', [addressOf(seed)])
+  await former.start()
+  await next(seed.peers$, ({ size }) => size === 1)
+  await former.stop() // without a goodbye: the seed still holds it alive
+  const again = make('api-1', [addressOf(seed)])
+  await again.start()
+  await next(seed.peers$, (peers) => peers.get('api-1')?.address.port === again.address.port)
+  expect(again.status).toBe('ready')
+})

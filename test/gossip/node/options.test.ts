@@ -1,0 +1,236 @@
+import * as t from 'io-ts'
+import type { Diagnostic } from '../../../src/gossip/node/contract/diagnostic.js'
+import { ConfigError } from '../../../src/lib/errors.js'
+import { createGossip } from '../../../src/gossip/node/gossip.js'
+import type { Gossip } from '../../../src/gossip/node/contract/types.js'
+import { nssocketTransport } from '../../../src/gossip/network/transport/tcp/transport.js'
+import { VirtualCluster } from '../../support/virtual-cluster.js'
+
+let cluster: VirtualCluster
+beforeEach(() => {
+  cluster = new VirtualCluster()
+})
+afterEach(() => cluster.stop())
+
+const parsed = (json: string) => JSON.parse(json) as object
+const make = (options: unknown) => createGossip(options as { cluster: string })
+
+describe('createGossip refuses at once, with a ConfigError that names the option', () => {
+  test.each<[string, object, string | RegExp]>([
+    ['no cluster', {}, 'option "cluster" is missing'],
+    ['an unknown option', { cluster: 'x', prot: 9000 }, /there is no option "prot"$/],
+    ['a mistyped option', { cluster: 'x', fanuot: 1 }, 'there is no option "fanuot"; did you mean "tuning.fanout"?'],
+    ['an option named toString', { cluster: 'x', toString: 1 }, 'there is no option "toString"'],
+    ['an option named __proto__', parsed('{"cluster":"x","__proto__":{}}'), 'there is no option "__proto__"'],
+    [
+      'a number out of range',
+      { cluster: 'x', port: 70_000 },
+      '"port" must be a whole number from 0 to 65535, or a range like "7820-7835", not 70000',
+    ],
+    ['a seed without port', { cluster: 'x', seeds: ['b:9000', 'c'] }, '"seeds": "c" is not "host:port"'],
+    ['a number as seeds', { cluster: 'x', seeds: 9000 }, 'option "seeds" must be a list'],
+    ['a host in brackets', { cluster: 'x', host: '[::1]' }, 'option "host" must be a host name or an IP address'],
+    ['a host with a space', { cluster: 'x', host: 'my host' }, 'option "host" must be'],
+    ['a host with a port', { cluster: 'x', host: '0.0.0.0:9000' }, 'option "host" must be'],
+    [
+      'an advertised port above 65535',
+      { cluster: 'x', advertise: 'b:99999' },
+      'option "advertise" must be "host:port" or',
+    ],
+    ['an advertised URL', { cluster: 'x', advertise: 'http://b:9000' }, 'option "advertise" must be'],
+    ['a schema that is no record', { cluster: 'x', schema: 5 }, 'option "schema"'],
+    [
+      'a schema without codecs',
+      { cluster: 'x', schema: { role: t.string, load: Number } },
+      'option "schema": the codec of "load" must be an io-ts codec like t.number, or a Standard Schema validator (Zod, Valibot, ...), not the function Number',
+    ],
+    ['a schema with a text', { cluster: 'x', schema: { load: 'number' } }, 'the codec of "load" must be'],
+  ])('%s', (_, options, message) => {
+    expect(() => make(options)).toThrow(ConfigError)
+    expect(() => make(options)).toThrow(message)
+  })
+
+  test.each<[string, unknown]>([
+    ['nothing', undefined],
+    ['null', null],
+    ['a text', 'orders'],
+  ])('%s in place of options', (_, options) => {
+    expect(() => make(options)).toThrow(ConfigError)
+  })
+
+  test.each<[string, object]>([
+    ['a list with a BigInt', { cluster: 'x', seeds: [1n] }],
+    ['an object without a prototype', { cluster: 'x', port: Object.create(null) as unknown }],
+  ])('%s, which is hard to print', (_, options) => {
+    expect(() => make(options)).toThrow(ConfigError)
+  })
+
+  test.each<[string, object]>([
+    ['a part that there is not', { trasnport: nssocketTransport() }],
+    ['a transport in its place', nssocketTransport()],
+  ])('an environment: %s', (_, environment) => {
+    expect(() => createGossip({ cluster: 'orders' }, environment)).toThrow(ConfigError)
+    expect(() => createGossip({ cluster: 'orders' }, environment)).toThrow(
+      /no part "[\w$]+" of the environment \(it has transport, scheduler, clock, random, watch\)/,
+    )
+  })
+
+  test.each<[string, unknown, string]>([
+    ['null in its place', null, 'an environment must be an object, not null'],
+    ['a text in its place', 'tcp', 'an environment must be an object, not "tcp"'],
+    [
+      'what makes a transport',
+      { transport: nssocketTransport },
+      'listen, send, close, not the function nssocketTransport',
+    ],
+    [
+      'a transport that cannot close',
+      { transport: { ...nssocketTransport(), close: 1 } },
+      'the methods listen, send, close',
+    ],
+    ['null for a part', { transport: null }, 'listen, send, close, not null'],
+    ['a number for a scheduler', { scheduler: 5 }, 'an object with the methods schedule, now, not 5'],
+    ['a time for a clock', { clock: 5 }, 'the part "clock" of the environment must be a function, not 5'],
+    ['a number for chance', { random: 0.5 }, 'the part "random" of the environment must be a function, not 0.5'],
+  ])('an environment: %s', (_, environment, message) => {
+    expect(() => createGossip({ cluster: 'orders' }, environment as never)).toThrow(ConfigError)
+    expect(() => createGossip({ cluster: 'orders' }, environment as never)).toThrow(message)
+  })
+
+  test.each([
+    [
+      { transport: nssocketTransport() },
+      {},
+      '"transport" belongs in the environment, not in the options: createGossip(options, {',
+    ],
+    [{}, { seeds: ['b:9000'] }, '"seeds" belongs in the options, not in the environment: createGossip({ seeds }, env'],
+  ])('a property in the wrong parameter is reported with the right one: %p, %p', (options, environment, message) => {
+    const misplaced = () => createGossip({ cluster: 'orders', ...options }, environment as never)
+    expect(misplaced).toThrow(ConfigError)
+    expect(misplaced).toThrow(message)
+  })
+
+  test('an undefined option counts as left out', () => {
+    expect(() => make({ cluster: 'x', port: undefined, seeds: undefined, schema: undefined })).not.toThrow()
+  })
+})
+
+describe('all nodes may have the same seeds', () => {
+  const saidOf = ({ diagnostics$ }: Pick<Gossip<object>, 'diagnostics$'>): Diagnostic[] => {
+    const said: Diagnostic[] = []
+    diagnostics$.subscribe((diagnostic) => said.push(diagnostic))
+    return said
+  }
+
+  test('several', async () => {
+    const seeds = ['a:9000', 'b:9000']
+    const a = cluster.make('a', { seeds })
+    const said = saidOf(a)
+    await cluster.until(a.start())
+    const b = await cluster.start('b', { seeds })
+    cluster.run(5000)
+    expect([...a.peers.keys(), ...b.peers.keys()]).toEqual(['b', 'a'])
+    expect(said).toEqual([])
+  })
+
+  test.each([
+    ['one', { seeds: ['a:9000', 'a:9000'] }],
+    ['one as it is advertised', { seeds: ['outside:9100'], advertise: 'outside:9100' }],
+  ])('%s: the seed itself reports that it waits for others', async (_, options) => {
+    const a = cluster.make('a', options)
+    const said = saidOf(a)
+    await cluster.until(a.start())
+    const [address] = options.seeds
+    expect(said).toMatchObject([
+      { kind: 'self-as-seed', address, message: expect.stringContaining('add another seed') as string },
+    ])
+    const b = await cluster.start('b', { seeds: ['a:9000'] })
+    cluster.run(5000)
+    expect([...a.peers.keys(), ...b.peers.keys()]).toEqual(['b', a.name])
+    expect(said).toHaveLength(1)
+  })
+})
+
+describe('start, where only this machine could reach the node', () => {
+  const here = { host: '127.0.0.1' }
+  const outcome = (options: object): Promise<unknown> =>
+    cluster.start('a', { ...here, ...options }).then(
+      () => 'started',
+      (cause: unknown) => cause,
+    )
+
+  test.each([
+    ['the default host', { host: undefined as never, seeds: ['10.0.0.7:9000'] }, '10.0.0.7:9000', '127.0.0.1:9000'],
+    ['a loopback host', { host: '::1', seeds: ['[2001:db8::7]:9000'] }, '[2001:db8::7]:9000', '[::1]:9000'],
+    ['localhost', { host: 'localhost', seeds: ['10.0.0.7:9000'] }, '10.0.0.7:9000', 'localhost:9000'],
+    ['one seed elsewhere', { seeds: ['127.0.0.1:9001', '10.0.0.7:9000'] }, '10.0.0.7:9000', '127.0.0.1:9000'],
+    [
+      'so advertised',
+      { host: '0.0.0.0', advertise: '127.0.0.1', seeds: ['10.0.0.7:1'] },
+      '10.0.0.7:1',
+      '127.0.0.1:9000',
+    ],
+  ])('%s: refused beside a seed on a network', async (_, options, seed, own) => {
+    const refusal = await outcome(options)
+    expect(refusal).toBeInstanceOf(ConfigError)
+    expect(String(refusal)).toContain(
+      `the seed ${seed} is on a network, where nobody can reach this node at ${own}: set "host" to an address of this ` +
+        'machine on that network, or to "0.0.0.0" (and "advertise" where others use another address)',
+    )
+  })
+
+  test.each([
+    ['seeds on this machine', { seeds: ['127.0.0.1:9001', '[::1]:9002', 'localhost:9003', '0.0.0.0:9004'] }],
+    ['seeds by name, which may be this machine', { seeds: ['gossip.internal:9000'] }],
+    ['an advertised address that others reach', { advertise: '10.0.0.5', seeds: ['10.0.0.7:9000'] }],
+    ['no seeds', {}],
+  ])('%s: starts', async (_, options) => {
+    expect(await outcome(options)).toBe('started')
+  })
+})
+
+describe('the smallest message limits either work or are refused', () => {
+  const smallest = { limits: { maxMessageBytes: 1024, maxEntryBytes: 256 } }
+  const outcome = (act: () => Promise<string>): Promise<string> =>
+    act().catch((cause: unknown) => (cause instanceof ConfigError ? 'refused' : 'neither'))
+
+  test('with a long cluster name: two nodes meet', async () => {
+    const meet = () => cluster.pair({ ...smallest, cluster: 'c'.repeat(200) }).then(() => 'met')
+    expect(['met', 'refused']).toContain(await outcome(meet))
+  })
+
+  test.each([
+    [128, 1, 'met'],
+    [128, 120, 'refused'],
+    [256, 200, 'refused'],
+    [512, 255, 'met'],
+  ])('digests of %d bytes among names of %d: %s', async (maxDigestBytes, length, expected) => {
+    const name = 'a'.repeat(length)
+    const meet = async (): Promise<string> => {
+      const a = cluster.make('a', { limits: { maxDigestBytes }, name })
+      const b = cluster.make('b', { limits: { maxDigestBytes }, seeds: ['a:9000'] })
+      await cluster.until(Promise.all([a.start(), b.start()]))
+      cluster.run(30_000)
+      return b.peers.has(name) && a.peers.size === 1 ? 'met' : 'neither'
+    }
+    expect(await outcome(meet)).toBe(expected)
+  })
+
+  test('with the largest entry allowed: it arrives', async () => {
+    const value = 'x'.repeat(190)
+    const send = async () => {
+      const { a, b } = await cluster.pair(smallest)
+      a.set('large', value)
+      cluster.run(30_000)
+      return b.value('a', 'large') === value ? 'arrived' : 'neither'
+    }
+    expect(['arrived', 'refused']).toContain(await outcome(send))
+  })
+})
+
+test('a name, an advertised port and an advertised host are taken as given', async () => {
+  const a = await cluster.start('a', { advertise: 'outside:9100', schema: { load: t.number } })
+  const b = await cluster.start('b', { advertise: 'beyond' })
+  expect([a.name, a.address]).toEqual(['a', { host: 'outside', port: 9100 }])
+  expect([b.name, b.address]).toEqual(['b', { host: 'beyond', port: 9000 }])
+})

@@ -1,0 +1,40 @@
+import { problemInput } from '../../../src/gossip/node/runtime/driver.js'
+import type { TransportProblem } from '../../../src/gossip/network/transport/transport.js'
+
+const problem = (kind: TransportProblem['kind'], refused = false): TransportProblem => ({
+  kind,
+  address: 'b:9000',
+  outbound: true,
+  refused,
+  detail: 'so it was',
+})
+
+test('an unreachable address becomes an input for the failure detector', () => {
+  const input = { kind: 'unreachable', address: 'b:9000', detail: 'so it was', isClosed: true }
+  expect(problemInput(problem('unreachable', true))).toEqual(input)
+})
+
+test('a local send failure does not count against the peer', () => {
+  expect(problemInput(problem('not-sent'))).toEqual({ kind: 'unsent', address: 'b:9000', detail: 'so it was' })
+})
+
+test.each(['slow-reader', 'oversized', 'stalled', 'too-many-connections', 'socket-error'] as const)(
+  '%s: what happened, and what to do',
+  (kind) => {
+    expect(problemInput(problem(kind))).toEqual({
+      kind: 'reported',
+      diagnostic: {
+        kind: 'transport',
+        address: 'b:9000',
+        message: expect.stringMatching(new RegExp(`^b:9000: ${kind}: so it was; [a-z].{10,}[^.]$`)) as string,
+      },
+    })
+  },
+)
+
+test('inbound problems are grouped by host, because the port varies', () => {
+  expect(problemInput({ ...problem('stalled'), address: '[fd00::2]:41000', outbound: false })).toMatchObject({
+    diagnostic: { address: '[fd00::2]:41000' },
+    about: '[fd00::2]',
+  })
+})

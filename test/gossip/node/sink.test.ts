@@ -1,0 +1,180 @@
+import * as fc from 'fast-check'
+import * as t from 'io-ts'
+import { of, Subject } from 'rxjs'
+import { ValueError } from '../../../src/lib/errors.js'
+import { record, VirtualCluster } from '../../support/virtual-cluster.js'
+
+let cluster: VirtualCluster
+beforeEach(() => {
+  cluster = new VirtualCluster()
+})
+afterEach(() => cluster.stop())
+
+const schema = { load: t.number }
+
+describe('sink', () => {
+  test('publishes each value of a stream', async () => {
+    const { a, b } = await cluster.pair({ schema })
+    const load = new Subject<number>()
+    const updates = record(b.updates$)
+    load.subscribe(a.sink('load'))
+    for (const value of [1, 2, 2]) {
+      load.next(value)
+      cluster.run(5000)
+    }
+    expect(updates).toMatchObject([
+      { peer: 'a', key: 'load', value: 1 },
+      { peer: 'a', key: 'load', value: 2, previous: 1 },
+    ])
+  })
+
+  test('gives each value the whole time to live', async () => {
+    const a = await cluster.start('a', { schema })
+    const sink = a.sink('load', { ttlMs: 1000 })
+    cluster.run(5000)
+    sink.next(1)
+    cluster.run(999)
+    expect(a.get('load')).toBe(1)
+    cluster.run(1)
+    expect(a.get('load')).toBeUndefined()
+  })
+
+  test('reports a value that set refuses, and goes on', async () => {
+    const a = await cluster.start('a', { schema })
+    const load = new Subject<number>()
+    const diagnostics = record(a.diagnostics$)
+    load.subscribe(a.sink('load'))
+    load.next(NaN)
+    load.next(3)
+    expect(diagnostics).toMatchObject([{ kind: 'handler-failed', key: 'load' }])
+    expect(diagnostics[0]?.message).toContain('cannot publish "load": the value is NaN')
+    expect(a.get('load')).toBe(3)
+  })
+
+  test('reports a value for which the type guard of the codec throws', async () => {
+    const everyText = (u: unknown): u is string[] => (u as unknown[]).every((part) => typeof part === 'string')
+    const tags = new t.Type<string[]>('tags', everyText, t.array(t.string).validate, t.identity)
+    const a = await cluster.start('a', { schema: { tags } })
+    const diagnostics = record(a.diagnostics$)
+    expect(() => a.set('tags', null as never)).toThrow(ValueError)
+    a.sink('tags').next(null as never)
+    const message = 'cannot publish "tags": the schema wants tags, not null'
+    expect(diagnostics).toMatchObject([{ kind: 'handler-failed', key: 'tags', message }])
+  })
+
+  test('reports a value of the right type that the codec cannot encode', async () => {
+    const date = new t.Type<Date, string>(
+      'date',
+      (value): value is Date => value instanceof Date,
+      (value, context) => (typeof value === 'string' ? t.success(new Date(value)) : t.failure(value, context)),
+      (value) => value.toISOString(), // throws where it is none
+    )
+    const a = await cluster.start('a', { schema: { when: date } })
+    const diagnostics = record(a.diagnostics$)
+    const refusal = 'cannot publish "when": encoding it as date failed: RangeError: Invalid time value'
+    expect(() => a.set('when', new Date(NaN))).toThrow(ValueError)
+    expect(() => a.set('when', new Date(NaN))).toThrow(refusal)
+    of(new Date(NaN), new Date(0)).subscribe(a.sink('when'))
+    expect(diagnostics).toMatchObject([{ kind: 'handler-failed', key: 'when', message: refusal }])
+    expect(a.get('when')).toEqual(new Date(0))
+  })
+
+  test('a stream that fails is reported; its last value stays', async () => {
+    const a = await cluster.start('a', { schema })
+    const load = new Subject<number>()
+    const diagnostics = record(a.diagnostics$)
+    load.subscribe(a.sink('load'))
+    load.next(3)
+    load.error(new Error('sensor gone'))
+    const message: unknown = expect.stringContaining(
+      'the stream that writes "load" ended with an error, and the key keeps its last value: Error: sensor gone\n    at ',
+    )
+    expect(diagnostics).toMatchObject([{ kind: 'handler-failed', key: 'load', message }])
+    expect(a.get('load')).toBe(3)
+  })
+
+  test('a stream that ends leaves its last value, and the node running', async () => {
+    const a = await cluster.start('a', { schema })
+    const load = new Subject<number>()
+    load.subscribe(a.sink('load'))
+    load.next(3)
+    load.complete()
+    a.set('load', 4)
+    expect(a.get('load')).toBe(4)
+  })
+
+  test('delivers diagnostics in order if a subscriber causes another one', async () => {
+    const a = await cluster.start('a', { schema })
+    const sink = a.sink('load')
+    a.diagnostics$.subscribe(({ message }) => {
+      if (message.includes('NaN')) sink.next(Infinity)
+    })
+    const seen = record(a.diagnostics$, ({ message }) => /NaN|Infinity/.exec(message)?.[0])
+    sink.next(NaN)
+    expect(seen).toEqual(['NaN', 'Infinity'])
+  })
+})
+
+describe('the command sink', () => {
+  test('sets values with either form of expiry, and deletes a key for undefined', async () => {
+    const { a, b } = await cluster.pair()
+    const updates = record(b.updates$, ({ kind, key }) => `${kind} ${key}`)
+    of(
+      { key: 'x', value: 1 },
+      { key: 'y', value: 1, expiresAt: new Date(cluster.nowMs + 2000) },
+      { key: 'z', value: 1, ttlMs: 1000 },
+    ).subscribe(a.sink())
+    cluster.run(3000)
+    a.sink().next({ key: 'x', value: undefined })
+    cluster.run(100)
+    expect(updates).toEqual(['set x', 'set y', 'set z', 'expired z', 'expired y', 'deleted x'])
+  })
+
+  test.each<[string, unknown]>([
+    ['null', null],
+    ['a misspelled value', { key: 'x', val: 1 }],
+    ['a misspelled ttlMs', { key: 'x', value: 1, ttl: 1000 }],
+    ['the expiry of set', { key: 'x', value: 1, expiry: { ttlMs: 1000 } }],
+    ['a command without a key', { value: 1 }],
+    ['a reserved key', { key: '\0draining', value: true }],
+    ['two expiries', { key: 'x', value: 1, ttlMs: 1, expiresAt: 2e12 }],
+    ['a duration as expiresAt', { key: 'x', value: 1, expiresAt: 5000 }],
+    ['null as expiresAt', { key: 'x', value: 1, expiresAt: null }],
+  ])('reports %s, changes nothing, and goes on', async (_, wrong) => {
+    const a = await cluster.start('a')
+    const diagnostics = record(a.diagnostics$)
+    of({ key: 'x', value: 0 }, wrong as never, { key: 'y', value: 0 }).subscribe(a.sink())
+    expect(diagnostics).toMatchObject([{ kind: 'handler-failed' }])
+    expect(Object.fromEntries(a.entries('a'))).toEqual({ x: 0, y: 0 })
+  })
+
+  test('no command throws or stops the node', async () => {
+    const a = await cluster.start('a')
+    const anything = fc.anything({ withBigInt: true, withDate: true, withNullPrototype: true, maxDepth: 1 })
+    const fields = { key: fc.oneof(fc.string(), anything), value: anything, expiresAt: anything, ttlMs: anything }
+    const commands = fc.oneof(anything, fc.record(fields, { requiredKeys: ['key'] }))
+    fc.assert(fc.property(commands, (command) => a.sink().next(command as never)))
+    expect(a.status).toBe('ready')
+  })
+})
+
+describe('an expiry that has passed', () => {
+  test.each([1e12, new Date(0), { ttlMs: 0 }, { ttlMs: -1 }])('%j ends the value on all nodes', async (expiry) => {
+    const { a, b } = await cluster.pair()
+    a.set('lease', 1)
+    cluster.run(100)
+    const updates = record(b.updates$, ({ kind, key }) => `${kind} ${key}`)
+    for (const key of ['lease', 'absent']) a.set(key, 2, expiry)
+    expect(a.get('lease')).toBeUndefined()
+    cluster.run(100)
+    expect(updates).toEqual(['set lease', 'expired lease'])
+  })
+
+  test.each([0, 10_000, 1e12 - 1])('set refuses the number %d, and a sink reports it', async (expiry) => {
+    const a = await cluster.start('a')
+    const diagnostics = record(a.diagnostics$)
+    expect(() => a.set('lease', 1, expiry)).toThrow('looks like a duration or Unix seconds')
+    a.sink('lease', expiry).next(1)
+    expect(diagnostics).toMatchObject([{ kind: 'handler-failed', key: 'lease' }])
+  })
+})

@@ -1,0 +1,52 @@
+import type { FlatOptions } from '../../../src/gossip/node/options/config.js'
+import { RecordedCluster } from '../clusters/recorded-cluster.js'
+import { hosts } from '../clusters/support.js'
+
+/** Starts a cluster. Returns a function that lets time pass, and returns the live contacts of each node in each of its rounds. */
+const started = (size: number, settings: FlatOptions = {}) => {
+  const cluster = new RecordedCluster(settings)
+  const nodes = cluster.startMany(hosts(size))
+  cluster.runUntilSettled()
+  const roundsWithin = (ms: number): string[][][] => {
+    const rounds = nodes.map((): string[][] => [])
+    const subscriptions = nodes.map(({ rounds$ }, i) =>
+      rounds$.subscribe(({ contacts }) =>
+        rounds[i]!.push(contacts.filter(({ reason }) => reason === 'live').map(({ address }) => address.host)),
+      ),
+    )
+    cluster.advanceBy(ms)
+    for (const subscription of subscriptions) subscription.unsubscribe()
+    return rounds
+  }
+  return { cluster, roundsWithin }
+}
+
+/** The share of the contacts that are not with one of the last four peers that their node contacted. */
+const shareOfStrangers = (rounds: readonly string[][][]): number => {
+  const isStranger = rounds.flatMap((ofNode) => {
+    const contacted = ofNode.flat()
+    return contacted.slice(4).map((name, i) => !contacted.slice(i, i + 4).includes(name))
+  })
+  return isStranger.filter(Boolean).length / isStranger.length
+}
+
+describe('the active view of HyParView (Leitão et al. 2007): its members', () => {
+  it('are contacted in turn, are replaced now and then, and are dropped when they crash [slow]', () => {
+    const { cluster, roundsWithin } = started(16)
+    const share = shareOfStrangers(roundsWithin(30_000))
+    expect(share).toBeGreaterThan(0.01)
+    expect(share).toBeLessThan(0.3)
+    cluster.crash('n5')
+    cluster.advanceBy(3000)
+    expect(roundsWithin(5000).flat(2)).not.toContain('n5')
+  })
+
+  it('are not used with `partners: 0` [slow]', () => {
+    expect(shareOfStrangers(started(16, { partners: 0 }).roundsWithin(10_000))).toBeGreaterThan(0.6)
+  })
+
+  it('provide `fanout` different contacts in each round', () => {
+    const rounds = started(12, { partners: 2, fanout: 5 }).roundsWithin(3000).flat()
+    expect(new Set(rounds.map((contacts) => new Set(contacts).size))).toEqual(new Set([5]))
+  })
+})

@@ -1,0 +1,40 @@
+import { Scenarios } from '../../../bench/detection/scenarios.js'
+import { median } from '../../../bench/lib/report.js'
+
+const clustersOf = (size: number, count = 5): Scenarios[] =>
+  Array.from({ length: count }, (_, i) => new Scenarios(size, i + 1))
+
+describe.each([2, 3, 10])('in a cluster of %d nodes', (size) => {
+  test('all nodes report a killed process within a second', () => {
+    expect(median(clustersOf(size).map((cluster) => cluster.kill().allMs))).toBeLessThan(1000)
+  })
+
+  test('all nodes report a vanished machine within 4.5 s, although their connections to it stay open', () => {
+    expect(median(clustersOf(size, 21).map((cluster) => cluster.vanish().allMs))).toBeLessThan(4500)
+  })
+
+  test('no node reports a process that pauses for 4 s', () => {
+    for (const cluster of clustersOf(size)) {
+      for (let i = 0; i < 4; i++) cluster.pause(4000)
+      expect(cluster.falseFailures).toBe(0)
+    }
+  })
+
+  test('no node reports a machine that is offline for 2.5 s', () => {
+    for (const scenarios of clustersOf(size)) {
+      const { cluster } = scenarios
+      cluster.network.partition(['n1'])
+      cluster.advanceBy(2500)
+      cluster.network.heal()
+      cluster.advanceBy(10_000)
+      expect(scenarios.falseFailures).toBe(0)
+    }
+  })
+})
+
+test('no node reports a failure when a fifth of all links is cut', () => {
+  for (const cluster of clustersOf(10)) {
+    cluster.cutLinks(0.2, 30_000)
+    expect(cluster.falseFailures).toBe(0)
+  }
+})

@@ -1,0 +1,177 @@
+import { once } from 'node:events'
+import { createServer, get, type IncomingMessage, type ServerResponse } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { buffer, text } from 'node:stream/consumers'
+import { setTimeout as delay } from 'node:timers/promises'
+import { defaultDelayMs } from '../../../src/gossip/shutdown/signals.js'
+import { ConfigError, createGossip, type ShutdownOptions, shutDownOnSignal } from '../../../src/gossip/index.js'
+import { record } from '../../support/virtual-cluster.js'
+
+/** Uses a signal that processes ignore by default. A listener of another library may raise an emitted signal in the Jest worker. */
+const prepare = async (options?: ShutdownOptions) => {
+  const gossip = createGossip({ cluster: 'test' })
+  const server = createServer()
+  const ended = new Promise<void>((resolve) =>
+    shutDownOnSignal(gossip, { server, cleanup: resolve, exit: false, signals: ['SIGURG'], ...options }),
+  )
+  await gossip.start()
+  /** Listens, and resolves when the server has got a request. */
+  const request = async (method = 'GET') => {
+    await once(server.listen(0, '127.0.0.1'), 'listening')
+    const sent = get({ host: '127.0.0.1', port: (server.address() as AddressInfo).port, method, path: '/pay?token=1' })
+    const body = once(sent, 'response')
+      .then(([response]) => text(response as IncomingMessage))
+      .catch(String)
+    const [, response] = (await once(server, 'request')) as [IncomingMessage, ServerResponse]
+    return { response, body, sent }
+  }
+  return { gossip, server, ended, request }
+}
+
+afterEach(() => jest.restoreAllMocks())
+afterEach(() => void process.removeAllListeners('uncaughtExceptionMonitor'))
+
+test('a repeated signal changes nothing, and the listeners are removed at the end', async () => {
+  const close = jest.fn(() => Promise.resolve())
+  const { gossip, ended } = await prepare({ closeServer: close })
+  process.emit('SIGURG')
+  expect(process.emit('SIGURG')).toBe(true)
+  await ended
+  await new Promise(setImmediate)
+  expect([gossip.status, close.mock.calls.length, process.listenerCount('SIGURG')]).toEqual(['stopped', 1, 0])
+})
+
+test('a request that outlasts the timeout is reported and cut off', async () => {
+  const { gossip, ended, request } = await prepare({ timeoutMs: 50 })
+  const messages = record(gossip.diagnostics$, ({ message }) => message)
+  const printed = jest.spyOn(console, 'error').mockImplementation(() => undefined)
+  const { body } = await request()
+  process.emit('SIGURG')
+  await ended
+  expect([await body, messages]).toEqual(['Error: socket hang up', [expect.stringContaining('runs: HTTP requests;')]])
+  expect(printed.mock.calls).toEqual([[expect.stringContaining('cut off HTTP requests (1 in all): GET /pay;')]])
+})
+
+test.each([
+  ['GET', 'Error: aborted'],
+  ['POST', 'first last'],
+])('the client of an event stream that answers a %s during a shutdown gets "%s" [slow]', async (method, expected) => {
+  const { ended, request } = await prepare({ eventStreamsMs: 0 })
+  const { response, body } = await request(method)
+  response.writeHead(200, { 'Content-Type': 'text/event-stream' }).write('first ')
+  process.emit('SIGURG')
+  await Promise.race([ended, delay(1000)])
+  response.end('last')
+  await ended
+  expect(await body).toBe(expected)
+})
+
+test('the node stays until a handler whose client has gone ends its response', async () => {
+  const { gossip, server, ended, request } = await prepare()
+  const { response, sent } = await request('POST')
+  sent.destroy()
+  process.emit('SIGURG')
+  await once(server, 'close')
+  await delay(50) // the rest of the handler's work
+  expect(gossip.status).toBe('draining')
+  response.end()
+  await ended
+})
+
+test('a response that has lost its client and never ends holds the shutdown for only 10 s, and is reported [slow]', async () => {
+  const { ended, request } = await prepare({ timeoutMs: 3_600_000 })
+  const printed = jest.spyOn(console, 'error').mockImplementation(() => undefined)
+  const { sent } = await request('POST')
+  const startMs = performance.now()
+  sent.destroy()
+  process.emit('SIGURG')
+  await ended
+  expect(performance.now() - startMs).toBeGreaterThan(9900)
+  expect(printed.mock.calls).toEqual([[expect.stringContaining('POST /pay')]])
+})
+
+test('a running request finishes although the node has stopped before', async () => {
+  const { gossip, server, ended, request } = await prepare({
+    closeServer: async () => {
+      const closed = once(server.close(), 'close')
+      await new Promise(setImmediate)
+      response.end('done')
+      await closed
+    },
+  })
+  const { response, body } = await request()
+  await gossip.stop()
+  process.emit('SIGURG')
+  await ended
+  expect(await body).toBe('done')
+})
+
+test('a large response that has ended reaches a client that reads it only after the server has closed [slow]', async () => {
+  const { server, ended } = await prepare()
+  const sentBytes = 32 * 2 ** 20 // more than the buffers of the kernel take
+  server.on('request', (_, response: ServerResponse) => response.end(Buffer.alloc(sentBytes)))
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const sent = get({ host: '127.0.0.1', port: (server.address() as AddressInfo).port })
+  const [response] = (await once(sent, 'response')) as [IncomingMessage]
+  process.emit('SIGURG')
+  while (server.listening) await new Promise(setImmediate)
+  expect((await buffer(response)).length).toBe(sentBytes)
+  await ended
+})
+
+test('a server that begins to listen after the signal is closed, but the application can first read its address', async () => {
+  const { server, ended } = await prepare()
+  process.emit('SIGURG')
+  await ended
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  expect(server.address()).toMatchObject({ address: '127.0.0.1' })
+  await once(server, 'close')
+  expect(server.listening).toBe(false)
+})
+
+test.each([
+  [0, {}],
+  [0, { host: '::1' }],
+  [3000, { host: '0.0.0.0' }],
+  [3000, { advertise: '10.0.0.1' }],
+])('a node without a peer waits for %i ms after SIGTERM with the options %j', (delayMs, options) => {
+  expect(defaultDelayMs(createGossip({ cluster: 'test', ...options }), 'SIGTERM', {})).toBe(delayMs)
+})
+
+test.each([
+  [320, {}],
+  [2000, { PM2_KILL_TIMEOUT: '10000' }],
+  [6000, { kill_timeout: '35000' }],
+])('under PM2, a node waits for %i ms with the settings %j', (delayMs, settings) => {
+  const gossip = createGossip({ cluster: 'test', host: '0.0.0.0' })
+  expect(defaultDelayMs(gossip, 'SIGTERM', { pm_id: '0', ...settings })).toBe(delayMs)
+})
+
+test.each<ShutdownOptions>([{}, { delayMs: 60_000, timeoutMs: 60_000 }])(
+  'under PM2, a node with the options %j leaves before the kill timeout, and reports what it cuts off [slow]',
+  async (options) => {
+    jest.replaceProperty(process, 'env', { ...process.env, pm_id: '0', kill_timeout: '3000' })
+    const printed = jest.spyOn(console, 'error').mockImplementation(() => undefined)
+    const { gossip, ended, request } = await prepare(options)
+    const messages = record(gossip.diagnostics$, ({ message }) => message)
+    gossip.delayLeave('export', new Promise(() => undefined))
+    await request()
+    process.emit('SIGURG')
+    expect(await Promise.race([ended.then(() => gossip.status), delay(3000, 'killed', { ref: false })])).toBe('stopped')
+    expect(messages).toEqual([expect.stringContaining('runs: export, HTTP requests;')])
+    expect(printed.mock.calls.join()).toMatch(/raise --kill-timeout.*GET \/pay/)
+  },
+)
+
+test.each<[string, object]>([
+  ['must be a server of node:http', { server: () => undefined }],
+  ['pass the server as an option', createServer()],
+  ['"delayMs" must be a number', { delayMs: -1 }],
+  ['"signals" must be an array of signal names', { signals: 'SIGTERM' }],
+  ['"signals" must be an array of signal names', { signals: ['TERM'] }],
+  ['no option "timeout"', { timeout: 1 }],
+])('an invalid argument is refused: %s', (message, options) => {
+  const call = () => shutDownOnSignal(createGossip({ cluster: 'test' }), options)
+  expect(call).toThrow(ConfigError)
+  expect(call).toThrow(message)
+})

@@ -1,0 +1,87 @@
+import { concat, ignoreElements, interval, map, merge, type Observable, take, tap, timer } from 'rxjs'
+import { NodeScheduler } from '../../../src/lib/pure/node-scheduler.js'
+import { inVirtualTime } from '../../support/virtual-time.js'
+import { at } from '../../gossip/core/support/settings.js'
+
+const toleranceMs = 2
+
+/** Expects what a stream on a node's scheduler emits. The node is woken at each `w`, and gets another input at each `i`. */
+const expectOn = (streamOn: (node: NodeScheduler) => Observable<unknown>, inputs: string, expected: string): void =>
+  inVirtualTime(({ hot, scheduler, expectObservable }) => {
+    const node = new NodeScheduler(at(0), toleranceMs)
+    const steps$ = hot(inputs).pipe(
+      tap((input) => {
+        node.moveTo(at(scheduler.now()))
+        if (input === 'w') node.runDue()
+      }),
+    )
+    expectObservable(merge(streamOn(node), steps$.pipe(ignoreElements()))).toBe(expected)
+  })
+
+const after = (delayMs: number, value: string, node: NodeScheduler) => timer(delayMs, node).pipe(map(() => value))
+
+describe('the scheduler of a node', () => {
+  it('runs a timer at the first wake at which it is due, and at no other input', () => {
+    const inputs = '  --wiw-w'
+    const expected = '----a--'
+    expectOn((node) => after(3, 'a', node), inputs, expected)
+  })
+
+  it('runs timers in the order in which they were set, and those without a delay in the same wake', () => {
+    const inputs = '  ---w    '
+    const expected = '---(abc)'
+    expectOn((node) => merge(concat(after(3, 'a', node), after(0, 'c', node)), after(3, 'b', node)), inputs, expected)
+  })
+
+  it('loses no time if a wake is late by the tolerance', () => {
+    const inputs = '  -----w-ww'
+    const expected = '-----a--b'
+    expectOn((node) => merge(after(3, 'a', node), after(8, 'b', node)), inputs, expected)
+  })
+
+  it('stops its time during a pause, so that later timers keep their distance', () => {
+    const inputs = '  ------------wwwww'
+    const expected = '------------a--b-'
+    expectOn((node) => merge(after(3, 'a', node), after(8, 'b', node)), inputs, expected)
+  })
+
+  it('lets no interval drift if its ticks are late', () => {
+    const inputs = '  -----w--www-w'
+    const expected = '-----x--x---x'
+    expectOn((node) => interval(4, node).pipe(map(() => 'x')), inputs, expected)
+  })
+
+  it('does not make up for the ticks that an interval has missed', () => {
+    const inputs = '  ---w--------wwwwwww'
+    const expected = '---0--------12--3--'
+    expectOn(
+      (node) =>
+        interval(3, node).pipe(
+          take(4),
+          map((tick) => String(tick)),
+        ),
+      inputs,
+      expected,
+    )
+  })
+
+  it('never shows a timer an earlier time than it waited for, even if the wake is early by a rounding error', () => {
+    const node = new NodeScheduler(at(0), toleranceMs)
+    const times: number[] = []
+    timer(3, node).subscribe(() => times.push(node.now()))
+    node.moveTo(at(2.9999))
+    node.runDue()
+    node.moveTo(at(2.99995))
+    expect([...times, node.now()]).toEqual([3, 3])
+  })
+
+  it('tells how much time it lost, and when the next timer that was not cancelled is due', () => {
+    const node = new NodeScheduler(at(0), toleranceMs)
+    const [first, second] = [3, 8].map((delayMs) => timer(delayMs, node).subscribe())
+    expect([node.moveTo(at(12)), node.now(), node.monotonicMs, node.dueMs]).toEqual([7, 5, 12, 10])
+    first!.unsubscribe()
+    expect(node.dueMs).toBe(15)
+    second!.unsubscribe()
+    expect([node.dueMs, node.moveTo(at(1000))]).toEqual([Infinity, 0])
+  })
+})

@@ -1,0 +1,158 @@
+/** Counts what the users have noticed of an event. It reads only what they get, and what the job prints. */
+import type { ClusterFeedMessage } from '../../../src/gossip/index.js'
+import type { Line, Pod } from './deployment.js'
+import { type Activity, type Exchange, type Resident, rooms, type Users } from './users.js'
+
+/** A process that was paused or killed. */
+export interface Fault {
+  readonly pod: Pod
+  readonly kind: 'paused' | 'killed'
+  /** When the chaos test had read all that the process printed before. */
+  readonly atMs: number
+  /** The users who were connected to it. */
+  readonly residents: readonly Resident[]
+}
+
+/** What an event has left behind. */
+export interface Evidence extends Activity {
+  readonly residents: readonly Resident[]
+  /** What the processes have printed since the chaos test began. */
+  readonly lines: readonly Line[]
+  readonly startMs: number
+  readonly endMs: number
+  readonly fault: Fault | undefined
+  /** The count of each room before the event. */
+  readonly likesBefore: ReadonlyMap<string, number>
+}
+
+/** Of `total` things, these went wrong. */
+export interface Count {
+  readonly total: number
+  /** The number of those that the faulty process has taken with it. No library could save them. */
+  readonly own: number
+  /** Describes each of the others. */
+  readonly others: readonly string[]
+}
+
+const isServedBy = (pod: Pod | undefined, { slot }: Exchange): boolean => pod?.role === 'web' && slot === pod.slot
+
+/** A request belongs to the faulty process if the load balancer has sent it there, or if it was calling that process. */
+export const failedRequests = ({ messages, flagWrites, likes, lines, startMs, fault }: Evidence): Count => {
+  const requests = [...messages, ...flagWrites, ...likes]
+  const failed = requests.filter(({ isOk }) => !isOk)
+  const isCallError = ({ text, atMs }: Line): boolean =>
+    fault !== undefined &&
+    atMs >= startMs &&
+    text.includes('RequestError') &&
+    text.includes(` to ${fault.pod.name} failed`)
+  let callErrors = lines.filter(isCallError).length
+  const others = failed.filter(
+    (request) => !isServedBy(fault?.pod, request) && !(request.status === 500 && callErrors-- > 0),
+  )
+  return {
+    total: requests.length,
+    own: failed.length - others.length,
+    others: others.map(({ status, slot }) => `a request to slot ${slot} ended with ${status}`),
+  }
+}
+
+/** Each resident must get an accepted message of its room once, a refused one at most once, and none of another room. */
+export const wrongDeliveries = ({ messages, residents, fault }: Evidence): Count => {
+  const killed = fault?.kind === 'killed' ? fault : undefined
+  const others: string[] = []
+  let total = 0
+  let own = 0
+  for (const message of messages) {
+    for (const resident of residents) {
+      const times = resident.received.get(message.text) ?? 0
+      const isInRoom = resident.room === message.room
+      const isDue = isInRoom && message.isOk
+      if (isDue) total += 1
+      if (times >= Number(isDue) && times <= Number(isInRoom)) continue
+      if (times === 0 && (isServedBy(killed?.pod, message) || killed?.residents.includes(resident) === true)) own += 1
+      else others.push(`${resident.name} got ${message.text} of slot ${message.slot} ${times} times`)
+    }
+  }
+  return { total, own, others }
+}
+
+/** The run of each second must begin once and end. One that the faulty process had begun may begin once more. */
+export const wrongRuns = ({ lines, startMs, endMs, fault }: Evidence): Count => {
+  const others: string[] = []
+  let total = 0
+  let own = 0
+  for (let ms = Math.ceil(startMs / 1000) * 1000; ms <= endMs; ms += 1000) {
+    const run = `census ${new Date(ms).toISOString()}`
+    const [begun, ended] = ['begins', 'ends'].map((word) =>
+      lines.filter(({ text }) => text.startsWith(`${run} ${word}`)),
+    ) as [Line[], Line[]]
+    total += 1
+    if (begun.length === 1 && ended.length === 1) continue
+    const wasInterrupted = begun.some(({ pod, atMs }) => pod === fault?.pod && atMs <= fault.atMs)
+    if (wasInterrupted && begun.length === 2 && ended.length > 0) own += 1
+    else others.push(`${run} began on [${begun.map(({ pod }) => pod.name).join()}] and ended ${ended.length} times`)
+  }
+  return { total, own, others }
+}
+
+/** Each confirmed like must have a count of its own, above that before the event. A like that has failed may count, too. */
+export const wrongLikes = ({ likes, likesBefore }: Evidence, likesAfter: ReadonlyMap<string, number>): Count => {
+  const others: string[] = []
+  for (const room of rooms) {
+    const before = likesBefore.get(room)!
+    const after = likesAfter.get(room)!
+    const sent = likes.filter((like) => like.room === room)
+    const seen = new Set<number>()
+    for (const { body } of sent.filter(({ isOk }) => isOk)) {
+      const { count } = JSON.parse(body) as { count: number }
+      if (seen.has(count) || count <= before || count > after) others.push(`like ${count} of ${room} was lost`)
+      seen.add(count)
+    }
+    for (let count = before + sent.length; count < after; count++) others.push(`a like of ${room} counts twice`)
+  }
+  return { total: likes.filter(({ isOk }) => isOk).length, own: 0, others }
+}
+
+/** The count of each room, as a web process shows it. */
+export const likesOn = async ({ url }: Pod): Promise<Map<string, number>> => {
+  const countOf = async (room: string) =>
+    ((await firstEventOf(`${url}/rooms/${room}/likes`)) as { count: number }).count
+  return new Map(await Promise.all(rooms.map(async (room) => [room, await countOf(room)] as const)))
+}
+
+/** Compares what each web process shows to a browser with the flags that were written and the users who are there. */
+export const wrongState = async (pods: readonly Pod[], { flags, residents }: Users): Promise<Count> => {
+  const others: string[] = []
+  for (const pod of pods) {
+    const { maps = [], presence = [] } = await snapshotOf(pod)
+    const shownFlags = new Map(maps.find(({ name }) => name === 'flags')?.set)
+    for (const [name, on] of flags) {
+      if (on !== undefined && shownFlags.get(name) !== on) others.push(`${pod.name} does not show ${name} as ${on}`)
+    }
+    for (const room of rooms) {
+      const shown = new Map(presence.find(({ name }) => name === room)?.set) as Map<string, unknown[]>
+      const there = residents.filter((resident) => resident.room === room).map(({ name }) => name)
+      for (const user of new Set([...there, ...shown.keys()])) {
+        const times = shown.get(user)?.length ?? 0
+        if (times !== Number(there.includes(user))) others.push(`${pod.name} lists ${user} ${times} times in ${room}`)
+      }
+    }
+  }
+  return { total: pods.length * (flags.size + residents.length), own: 0, others }
+}
+
+const snapshotOf = async ({ url }: Pod): Promise<ClusterFeedMessage> => {
+  const query = rooms.map((room) => `topic=${room}`).join('&')
+  return (await firstEventOf(`${url}/feed?${query}`)) as ClusterFeedMessage
+}
+
+const firstEventOf = async (url: string): Promise<unknown> => {
+  const { body } = await fetch(url, { headers: { authorization: 'Bearer reader' } })
+  let text = ''
+  for await (const part of body!.pipeThrough(new TextDecoderStream())) {
+    text += part
+    const data = /^data: (.*)\n/m.exec(text)?.[1]
+    if (data !== undefined) return JSON.parse(data)
+  }
+  throw new Error(`${url} has no event: ${text}`)
+}

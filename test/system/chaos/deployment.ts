@@ -1,0 +1,191 @@
+import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join, resolve } from 'node:path'
+import { createInterface } from 'node:readline'
+import { setTimeout as delay } from 'node:timers/promises'
+import { reservePorts } from '../../support/ports.js'
+import { PostgresServer } from '../../support/postgres-server.js'
+import { type RunningProcess, startNode, startProcess, succeeds } from '../../support/processes.js'
+import { exampleFolder } from './example.js'
+
+export type Role = 'web' | 'worker'
+
+/** One process of the example. */
+export interface Pod {
+  readonly name: string
+  readonly role: Role
+  /** Its place among the ports, and its name in the load balancer. */
+  readonly slot: number
+  readonly url: string
+  readonly process: RunningProcess
+}
+
+/** A line that a process has printed. */
+export interface Line {
+  readonly pod: Pod
+  readonly text: string
+  readonly atMs: number
+}
+
+/** Ports for this many processes at a time. New processes take the slots in turn. */
+const slots = 7
+
+const newKey = (): string => randomBytes(32).toString('base64')
+
+/** Asks until the answer is yes. Resolves to `false` after the timeout. */
+export const within = async (timeoutMs: number, holds: () => boolean | Promise<boolean>): Promise<boolean> => {
+  const endMs = Date.now() + timeoutMs
+  while (Date.now() < endMs) {
+    if (await holds()) return true
+    await delay(100)
+  }
+  return false
+}
+
+export const until = async (what: string, holds: () => boolean | Promise<boolean>): Promise<void> => {
+  if (!(await within(90_000, holds))) throw new Error(`the chaos test has waited 90 s until ${what}`)
+}
+
+const isOk = (url: string): Promise<boolean> =>
+  fetch(url).then(
+    async (response) => (await response.text()) !== '' && response.ok,
+    () => false,
+  )
+
+export const isReady = ({ url }: Pod): Promise<boolean> => isOk(`${url}/ready`)
+
+/** The processes of the example behind HAProxy, which does what a Kubernetes service or a cloud's load balancer would. */
+export class DeployedExample {
+  readonly pods = new Set<Pod>()
+  readonly lines: Line[] = []
+  readonly url: string
+  readonly #key = newKey()
+  readonly #wrongKey = newKey()
+  readonly #balancer: RunningProcess
+  readonly #postgres = new PostgresServer()
+  #started = 0
+  #lastSlot = -1
+
+  /** @param preload A CommonJS file that each process loads first. */
+  static async create(preload?: string): Promise<DeployedExample> {
+    if (!succeeds('haproxy', '-v')) throw new Error('the chaos test needs HAProxy: apt install haproxy')
+    return new DeployedExample(await reservePorts(), await reservePorts(), preload)
+  }
+
+  private constructor(
+    /** The load balancer has the first port. The slots of the web processes follow, and then those of the workers. */
+    private readonly httpPort: number,
+    private readonly gossipPort: number,
+    private readonly preload: string | undefined,
+  ) {
+    this.url = `http://127.0.0.1:${httpPort}`
+    const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-chaos-'))
+    process.on('exit', () => rmSync(folder, { recursive: true, force: true }))
+    writeFileSync(join(folder, 'haproxy.cfg'), balancerConfig(httpPort))
+    this.#balancer = startProcess('haproxy', ['-q', '-db', '-f', join(folder, 'haproxy.cfg')], { stdio: 'inherit' })
+  }
+
+  of(role: Role): Pod[] {
+    return [...this.pods].filter((pod) => pod.role === role)
+  }
+
+  /** Starts the database and the first processes, and resolves when the job runs. */
+  async start(roles: readonly Role[]): Promise<void> {
+    await this.#postgres.start()
+    await Promise.all(roles.map((role) => this.add(role)))
+    await until('the job runs', () => this.lines.some(({ text }) => text.endsWith(' begins')))
+  }
+
+  /** As Kubernetes does it: a new process becomes ready, and then the old one gets SIGTERM. */
+  async replace(old: Pod): Promise<void> {
+    await this.add(old.role)
+    await this.end(old, 'SIGTERM')
+  }
+
+  /** Starts a process, and resolves when it is ready and gets its share of the requests. */
+  async add(role: Role): Promise<void> {
+    const pod = this.spawn(role)
+    await until(`${pod.name} is ready`, () => isReady(pod))
+    if (role === 'worker') return
+    await until(`the load balancer uses ${pod.name}`, () => isOk(`${this.url}/has/${pod.slot}`))
+  }
+
+  spawn(role: Role, { hasWrongKey = false } = {}): Pod {
+    do this.#lastSlot = (this.#lastSlot + 1) % slots
+    while ([...this.pods].some(({ slot }) => slot === this.#lastSlot))
+    const slot = this.#lastSlot
+    const name = `${role}-${++this.#started}`
+    const port = this.httpPort + 1 + slot + (role === 'web' ? 0 : slots)
+    const env = {
+      ...process.env,
+      NO_COLOR: '1',
+      ROLE: role,
+      NODE_NAME: name,
+      PORT: String(port),
+      GOSSIP_PORT: String(this.gossipPort + slot),
+      GOSSIP_SEEDS: `127.0.0.1:${this.gossipPort}-${this.gossipPort + slots - 1}`,
+      GOSSIP_KEY: hasWrongKey ? this.#wrongKey : this.#key,
+      DATABASE_URL: this.#postgres.connectionString,
+      CENSUS_CRON: '* * * * * *',
+    }
+    const preload = this.preload === undefined ? [] : ['--require', resolve(this.preload)]
+    const server = startNode([...preload, 'dist/server/main.js'], { cwd: exampleFolder, env, buffer: false })
+    const pod = { name, role, slot, url: `http://127.0.0.1:${port}`, process: server }
+    for (const input of [server.child.stdout!, server.child.stderr!]) {
+      createInterface({ input }).on('line', (text) => this.lines.push({ pod, text, atMs: Date.now() }))
+    }
+    this.pods.add(pod)
+    return pod
+  }
+
+  /** Resolves when the process has ended. Throws if it had ended before, or does not end by the signal. */
+  async end(pod: Pod, signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
+    if (!pod.process.kill(signal)) throw new Error(`${pod.name} has ended by itself`)
+    const [code] = (await once(pod.process.child, 'close', { signal: AbortSignal.timeout(60_000) })) as [number | null]
+    if (code !== null) throw new Error(`${pod.name} has ended with the status ${code}`)
+    this.pods.delete(pod)
+  }
+
+  /** Removes the lines that the processes have printed, and appends them to a file. */
+  flushLines(file: string | undefined): void {
+    const lines = this.lines
+      .splice(0)
+      .map(({ atMs, pod, text }) => `${new Date(atMs).toISOString()} ${pod.name} (slot ${pod.slot}) ${text}\n`)
+    if (file !== undefined) writeFileSync(file, lines.join(''), { flag: 'a' })
+  }
+
+  async close(): Promise<void> {
+    for (const child of [this.#balancer, ...[...this.pods].map((pod) => pod.process)]) {
+      await child.end('SIGKILL')
+    }
+    await this.#postgres.remove()
+  }
+}
+
+/** Without retries, so that the load balancer hides no failure. Each response names the slot that has got its request. */
+const balancerConfig = (port: number): string => {
+  const each = (line: (slot: number) => string): string =>
+    Array.from({ length: slots }, (_, slot) => line(slot)).join('\n')
+  return `
+global
+  nbthread 1
+  maxconn 400
+listen web
+  bind 127.0.0.1:${port}
+  mode http
+  balance roundrobin
+  retries 0
+  http-reuse always
+  timeout connect 5s
+  timeout client 60s
+  timeout server 30s
+  timeout check 5s
+  option httpchk GET /ready
+  http-after-response set-header x-slot %[srv_name]
+${each((slot) => `  http-request return content-type text/plain string yes if { path /has/${slot} } { srv_is_up(${slot}) }`)}
+  http-request return status 404 if { path_beg /has/ }
+${each((slot) => `  server ${slot} 127.0.0.1:${port + 1 + slot} check inter 250ms rise 1 fall 1`)}
+`
+}

@@ -1,0 +1,80 @@
+import { monitorEventLoopDelay } from 'node:perf_hooks'
+import { setTimeout as delay } from 'node:timers/promises'
+import { progress, seconds } from '../../../bench/lib/report.js'
+import {
+  type Count,
+  type Fault,
+  failedRequests,
+  likesOn,
+  wrongDeliveries,
+  wrongLikes,
+  wrongRuns,
+  wrongState,
+} from './damage.js'
+import { type DeployedExample, within } from './deployment.js'
+import type { ChaosEvent } from './events.js'
+import type { Users } from './users.js'
+
+/** What the users have noticed of one event. */
+export interface Outcome {
+  readonly title: string
+  readonly counts: readonly Count[]
+  readonly slowestMs: number
+}
+
+/** The load runs this long before and after each event. */
+export const marginMs = 2000
+/** After the load has ended, late messages, runs and state get this long. */
+export const settleMs = 20_000
+
+export const damageOf = ({ counts }: Outcome): string[] => counts.flatMap(({ others }) => others)
+
+/** Runs one event under load. Waits up to `waitMs` for late messages, runs and state. */
+export const observe = async (
+  { title, run }: ChaosEvent,
+  deployment: DeployedExample,
+  users: Users,
+  waitMs: number,
+): Promise<Outcome> => {
+  console.error(`${new Date().toISOString()} ${title}`)
+  await users.connected()
+  const readLikes = () => likesOn(deployment.of('web')[0]!)
+  const likesBefore = await readLikes()
+  const startMs = Date.now()
+  const stalls = monitorEventLoopDelay()
+  stalls.enable()
+  let fault: Fault | undefined
+  const activity = await users.during(async () => {
+    await delay(marginMs)
+    fault = await run(deployment, users)
+    await users.connected()
+    await delay(marginMs)
+  })
+  const evidence = {
+    ...activity,
+    residents: users.residents,
+    lines: deployment.lines,
+    startMs,
+    endMs: Date.now(),
+    fault,
+    likesBefore,
+  }
+  const count = async (): Promise<Count[]> => [
+    failedRequests(evidence),
+    wrongDeliveries(evidence),
+    wrongRuns(evidence),
+    wrongLikes(evidence, await readLikes()),
+    await wrongState(deployment.of('web'), users),
+  ]
+  await within(waitMs, async () => (await count()).slice(1).every(({ others }) => others.length === 0))
+  await delay(marginMs) // for a late duplicate
+  const requests = [...activity.messages, ...activity.flagWrites, ...activity.likes]
+  const slowestMs = Math.max(...requests.map(({ durationMs }) => durationMs))
+  const counts = await count()
+  stalls.disable()
+  progress(`${counts.map(cellOf).join(', ')}; the chaos test itself paused for at most ${seconds(stalls.max / 1e6)}`)
+  return { title, counts, slowestMs }
+}
+
+export const cellOf = ({ total, own, others }: Count): string =>
+  `${others.length} of ${total}${own === 0 ? '' : ` (and ${own} of its own)`}`

@@ -1,0 +1,35 @@
+import type { Settings } from '../../../../src/gossip/core/state/settings.js'
+import type { Entry } from '../../../../src/gossip/core/state/maps/entry.js'
+import { drainingKey, zoneKey } from '../../../../src/gossip/core/state/maps/peer-state.js'
+import { type Checker, peersOf } from './step.js'
+
+/** The memory limits hold, and the byte counts are correct. */
+export const memoryIsBounded = (limits: Pick<Settings, 'maxPeers' | 'maxStateBytes' | 'maxKeysPerPeer'>): Checker => {
+  const { maxPeers, maxStateBytes, maxKeysPerPeer } = limits
+  return (step) => {
+    const { peers, own } = step.node
+    // These two keys take the room of tombstones, so that a full node still has its zone and can drain.
+    const keyCount = own.entries.valueCount - [zoneKey, drainingKey].filter((key) => own.entries.get(key)).length
+    if (keyCount > maxKeysPerPeer) return `${own.name} publishes ${keyCount} keys, more than ${maxKeysPerPeer}`
+    if (own.entries.tombstoneCount > maxKeysPerPeer)
+      return `${own.name} keeps ${own.entries.tombstoneCount} tombstones, more than ${maxKeysPerPeer}`
+    if (own.entries.size > 2 * maxKeysPerPeer) return `${own.name} has more entries than its peers accept`
+    if (peers.size > maxPeers) return `${own.name} holds ${peers.size} peers, more than ${maxPeers}`
+    if (peers.bytes > maxStateBytes) return `${own.name} holds ${peers.bytes} bytes, more than ${maxStateBytes}`
+    let bytes = 0
+    for (const { replica, entries } of peersOf(step)) {
+      const { name, resync } = replica
+      bytes += Math.max(bytesOf(entries), resync === undefined ? 0 : bytesOf(resync.entries))
+      const keys = Math.max(entries.length, resync?.entries.size ?? 0)
+      if (keys > 2 * maxKeysPerPeer)
+        return `${own.name} holds ${keys} keys of ${name}, more than twice ${maxKeysPerPeer}`
+    }
+    return bytes === peers.bytes ? undefined : `${own.name} counts ${peers.bytes} bytes and holds ${bytes}`
+  }
+}
+
+const bytesOf = (entries: Iterable<Entry>): number => {
+  let bytes = 0
+  for (const entry of entries) bytes += entry.bytes
+  return bytes
+}

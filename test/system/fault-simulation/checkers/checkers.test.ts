@@ -1,0 +1,388 @@
+import type { GossipNode } from '../../../../src/gossip/core/node.js'
+import type { JsonUpdate } from '../../../../src/gossip/core/state/events.js'
+import type { Effect } from '../../../../src/gossip/core/state/journal.js'
+import { indexesMatch } from './indexes.js'
+import { memoryIsBounded } from './bounds.js'
+import { noFalseFailures } from './false-failures.js'
+import { theForgottenStayAway } from './forgotten-peers.js'
+import { safetyCheckers } from './index.js'
+import { Ledger } from './ledger.js'
+import { peersAreReal, eventsInOrder } from './membership-events.js'
+import { messagesFit } from './messages.js'
+import { neverGoesBack } from './monotonic.js'
+import { noFalseNameConflicts } from './name-conflicts.js'
+import { nothingComesBack } from './resurrection.js'
+import { updatesInOrder } from './update-order.js'
+import { onlyWhatWasWritten } from './written-values.js'
+import {
+  codec,
+  delta,
+  entry,
+  forged,
+  generation,
+  news,
+  rumorMessage,
+  nodeNamed,
+  set,
+  settings,
+  stepOf,
+} from './stub.js'
+
+// Each test makes one checker fail, with a forged step or a manipulated node.
+
+const held = (name = 'a', ...entries: ReturnType<typeof entry>[]) => {
+  const node = nodeNamed(name)
+  const first = stepOf(node, news(delta(entries)))
+  return { node, first, replica: node.peers.get('b')! }
+}
+
+const update = (kind: JsonUpdate['kind'], version: number, more: Partial<JsonUpdate> = {}): Effect => {
+  const value = kind === 'set' ? `k${version}` : undefined
+  const what = { peer: 'b', key: 'k', kind, version, value, previous: undefined, expiresAt: undefined }
+  return { kind: 'update', update: { ...what, ...more } }
+}
+
+test('an honest exchange breaks no rule', () => {
+  const check = safetyCheckers(() => settings, codec)
+  const a = nodeNamed('a')
+  const b = nodeNamed('b')
+  expect(check(stepOf(b, set('k', 'k1')))).toEqual([])
+  expect(check(stepOf(a, news(delta([entry(1, 'k')]))))).toEqual([])
+})
+
+/** Removes a peer as a faulty node would: old gossip can bring it back. */
+const dropWithoutRecord = ({ peers }: GossipNode, name: string): void => {
+  peers.forget(peers.get(name)!)
+  peers.forgotten.readmit(name)
+}
+
+describe('the checker of counters', () => {
+  test('reports a max version that decreases', () => {
+    const check = neverGoesBack()
+    const { node, first, replica } = held('a', entry(2, 'k'))
+    expect(check(first)).toBeUndefined()
+    replica.maxVersion = 1
+    expect(check(forged(node))).toMatch(/b went back from \(\d+, 2, 2\) to \(\d+, 1, 1\)/)
+  })
+
+  test('reports a gc version that decreases', () => {
+    const check = neverGoesBack()
+    const { node, first, replica } = held('a', entry(2, 'k'))
+    replica.gcVersion = 1
+    check(first)
+    replica.gcVersion = 0
+    expect(check(forged(node))).toMatch(/max, gc or heartbeat of b went back/)
+  })
+
+  test('reports a node that lowers its own generation', () => {
+    const check = neverGoesBack()
+    const node = nodeNamed('a')
+    check(forged(node))
+    node.own.generation -= 1
+    expect(check(forged(node))).toMatch(/a went back/)
+  })
+
+  test('a peer that was forgotten may start over', () => {
+    const check = neverGoesBack()
+    const { node, first } = held('a', entry(2, 'k'))
+    check(first)
+    dropWithoutRecord(node, 'b')
+    check(forged(node))
+    expect(check(stepOf(node, news(delta([entry(1, 'k')]))))).toBeUndefined()
+  })
+})
+
+describe('the checker of written values reports', () => {
+  test.each([
+    ['a value nobody wrote', delta([entry(1, 'k', 'other')]), /v1 k as set "other": written was set "k1"/],
+    ['a key nobody wrote', delta([entry(1, 'q', 'k1')]), /that version wrote k/],
+    ['a version nobody wrote', delta([entry(2, 'k')]), /never written/],
+    ['another generation', delta([entry(1, 'k')], { generation: generation + 5 }), /never written/],
+    ['an expiry of what does not expire', delta([{ ...entry(1, 'k', null), kind: 'expired' }]), /does not expire/],
+  ])('%s', (_, forgery, words) => {
+    const ledger = new Ledger()
+    const check = onlyWhatWasWritten(ledger)
+    const owner = nodeNamed('b')
+    stepOf(owner, set('k', 'k1'))
+    ledger.record(owner)
+    const node = nodeNamed('a')
+    expect(check(stepOf(node, news(forgery)))).toMatch(words)
+    const sent = { kind: 'send', to: { host: 'b', port: 1 }, message: rumorMessage(forgery) } as const
+    expect(onlyWhatWasWritten(ledger)(forged(nodeNamed('c'), [sent]))).toMatch(words)
+  })
+})
+
+describe('the checker of resurrections reports the return of', () => {
+  test('a deleted key', () => {
+    const check = nothingComesBack()
+    const { node, first, replica } = held('a', entry(1, 'k'))
+    expect(check(first)).toBeUndefined()
+    expect(check(stepOf(node, news(delta([entry(2, 'k', null)], { fromVersion: 1 }))))).toBeUndefined()
+    replica.entries.put({ ...entry(1, 'k'), deadlineMs: Infinity })
+    expect(check(forged(node))).toMatch(/b.k v1 came back: it was gone at v2/)
+  })
+
+  test('a key whose tombstone was collected', () => {
+    const check = nothingComesBack()
+    const { node, first, replica } = held('a', entry(1, 'k'))
+    check(first)
+    const value = replica.entries.get('k')!
+    replica.entries.drop(value)
+    expect(check(forged(node))).toBeUndefined()
+    replica.entries.put({ ...value })
+    expect(check(forged(node))).toMatch(/came back/)
+  })
+
+  test('an older value', () => {
+    const check = nothingComesBack()
+    const { node, first, replica } = held('a', entry(2, 'k'))
+    check(first)
+    replica.entries.put({ ...entry(1, 'k'), deadlineMs: Infinity })
+    expect(check(forged(node))).toMatch(/k went back from v2 to v1/)
+  })
+})
+
+describe('a forgotten peer', () => {
+  test('must not return without a newer heartbeat', () => {
+    const check = theForgottenStayAway(() => 10)
+    const { node, first } = held()
+    expect(check(first)).toBeUndefined()
+    dropWithoutRecord(node, 'b')
+    expect(check(forged(node))).toBeUndefined()
+    expect(check(stepOf(node, news(delta([]))))).toMatch(/b returned without a newer heartbeat/)
+  })
+
+  test('must not return with a lower generation', () => {
+    const check = theForgottenStayAway(() => 10)
+    const { node, first } = held()
+    check(first)
+    dropWithoutRecord(node, 'b')
+    check(forged(node))
+    const earlier = delta([], { generation: generation - 1, heartbeat: 9 })
+    expect(check(stepOf(node, news(earlier)))).toMatch(/b returned without a newer heartbeat/)
+  })
+
+  test('may return with a newer heartbeat', () => {
+    const check = theForgottenStayAway(() => 10)
+    const { node, first } = held()
+    check(first)
+    dropWithoutRecord(node, 'b')
+    check(forged(node))
+    expect(check(stepOf(node, news(delta([], { heartbeat: 2 }))))).toBeUndefined()
+  })
+})
+
+describe('updates in order', () => {
+  test.each([
+    ['one repeated', [update('set', 1), update('set', 1, { previous: 'k1' })], /out of order or repeated/],
+    ['an older one', [update('set', 2), update('set', 1, { previous: 'k2' })], /out of order or repeated/],
+    ['a wrong previous value', [update('set', 1), update('set', 2)], /previous is undefined, shown was "k1"/],
+    ['an end of nothing', [update('deleted', 1)], /takes back what was not shown/],
+    [
+      'a second expiry',
+      [update('set', 1), update('expired', 1, { previous: 'k1' }), update('expired', 1)],
+      /not shown/,
+    ],
+    ['a value that entries() does not show', [update('set', 1)], /gone, its 1 values were never taken back/],
+  ])('%s', (_, effects, words) => {
+    expect(updatesInOrder()(forged(nodeNamed('a'), effects))).toMatch(words)
+  })
+
+  test('a value without an update', () => {
+    const { node } = held('a', entry(1, 'k'))
+    expect(updatesInOrder()(forged(node))).toMatch(/k is "k1", told was nothing/)
+  })
+
+  test('an expiry repeats the version of its set', () => {
+    const check = updatesInOrder()
+    const { node, replica } = held('a', entry(1, 'k'), entry(2, 'q'))
+    replica.entries.drop(replica.entries.get('k')!)
+    const q = update('set', 2, { key: 'q', value: 'q2' })
+    expect(check(forged(node, [update('set', 1), q, update('expired', 1, { previous: 'k1' })]))).toBeUndefined()
+  })
+})
+
+describe('the checker of membership events reports', () => {
+  test('a peer that joins twice', () => {
+    const check = eventsInOrder()
+    const { first } = held()
+    expect(check(first)).toBeUndefined()
+    expect(check(first)).toMatch(/b joined while alive/)
+  })
+
+  test('a status without an event', () => {
+    const check = eventsInOrder()
+    const { node, first, replica } = held()
+    check(first)
+    node.peers.setStatus(replica, 'failed')
+    expect(check(forged(node))).toMatch(/is failed, the events say alive/)
+  })
+
+  test('an event with the wrong generation', () => {
+    const { node, first } = held()
+    const effects = first.effects.map((effect) =>
+      effect.kind === 'membership' ? { ...effect, event: { ...effect.event, generation: 7 } } : effect,
+    )
+    expect(eventsInOrder()(forged(node, effects))).toMatch(/the events say 7/)
+  })
+})
+
+describe('the checker of invented peers reports', () => {
+  const known = () => {
+    const ledger = new Ledger()
+    ledger.record(nodeNamed('b'))
+    return peersAreReal(ledger)
+  }
+
+  test('a heartbeat ahead of its owner', () => {
+    expect(known()(stepOf(nodeNamed('a'), news(delta([], { heartbeat: 7 }))))).toMatch(/has heartbeat 7, its own is 1/)
+  })
+
+  test('a goodbye that nobody said', () => {
+    const check = known()
+    const node = nodeNamed('a')
+    expect(check(stepOf(node, news(delta([]))))).toBeUndefined()
+    expect(check(stepOf(node, news(delta([], { status: 'left' }))))).toMatch(/said to have left and did not/)
+  })
+
+  test('a run that never existed', () => {
+    expect(peersAreReal(new Ledger())(held().first)).toMatch(/never ran/)
+  })
+})
+
+describe('the checker of indexes reports', () => {
+  const tampered = (tamper: (known: ReturnType<typeof held>) => void): string | undefined => {
+    const known = held()
+    const check = indexesMatch()
+    expect(check(known.first)).toBeUndefined()
+    tamper(known)
+    return check(forged(known.node))
+  }
+
+  test('a peer in the wrong group', () => {
+    expect(
+      tampered(({ replica }) => {
+        replica.status = 'failed'
+      }),
+    ).toMatch(/b stands among the alive/)
+  })
+})
+
+describe('the checker of memory limits reports', () => {
+  const { node } = held('a', entry(1, 'k'), entry(2, 'q'), entry(3, 'r'))
+
+  test.each([
+    [{ ...settings, maxPeers: 0 }, /holds 1 peers, more than 0/],
+    [{ ...settings, maxStateBytes: 59 }, /holds 60 bytes, more than 59/],
+    [{ ...settings, maxKeysPerPeer: 1 }, /holds 3 keys of b, more than twice 1/],
+  ])('exceeded limit %#', (limits, words) => {
+    expect(memoryIsBounded(settings)(forged(node))).toBeUndefined()
+    expect(memoryIsBounded(limits)(forged(node))).toMatch(words)
+  })
+
+  test('too many keys of a peer that are being resynced', () => {
+    const cooked = held('a', entry(1, 'k'))
+    const anew = { fromVersion: 0, gcVersion: 5, senderMaxVersion: 9, heartbeat: 1 }
+    stepOf(cooked.node, news(delta([entry(6, 'q'), entry(7, 'r'), entry(8, 's')], { ...anew, toVersion: 8 })))
+    expect(cooked.replica.resync?.entries.size).toBe(3)
+    expect(memoryIsBounded(settings)(forged(cooked.node))).toBeUndefined()
+    expect(memoryIsBounded({ ...settings, maxKeysPerPeer: 1 })(forged(cooked.node))).toMatch(/holds 3 keys of b/)
+  })
+
+  test('too many own keys', () => {
+    const owner = nodeNamed('b')
+    for (const key of ['k', 'q']) stepOf(owner, set(key, 'v'))
+    expect(memoryIsBounded(settings)(forged(owner))).toBeUndefined()
+    expect(memoryIsBounded({ ...settings, maxKeysPerPeer: 1 })(forged(owner))).toMatch(
+      /b publishes 2 keys, more than 1/,
+    )
+  })
+
+  test('wrong byte counts', () => {
+    const cooked = held('a', entry(1, 'k'))
+    cooked.replica.entries.put({ ...entry(2, 'q'), deadlineMs: Infinity })
+    expect(memoryIsBounded(settings)(forged(cooked.node))).toMatch(/counts 20 bytes and holds 40/)
+  })
+})
+
+describe('the checker of messages reports', () => {
+  const sends = (bytes: number): Effect => {
+    const message = rumorMessage(delta([entry(1, 'k', 'x'.repeat(bytes))]))
+    return { kind: 'send', to: { host: 'b', port: 1 }, message }
+  }
+
+  test('a message that is too long', () => {
+    expect(messagesFit(codec)(forged(nodeNamed('a'), [sends(100)]))).toBeUndefined()
+    expect(messagesFit(codec)(forged(nodeNamed('a'), [sends(70_000)]))).toMatch(
+      /a rumor takes 7\d{4} bytes, more than 65536/,
+    )
+  })
+
+  test('a digest that takes more than half', () => {
+    const { name, address, generation } = nodeNamed('a').own
+    const row = { generation, heartbeat: 1, maxVersion: 1, gcVersion: 0, status: 'alive', ageMs: 0 } as const
+    const rows = Array.from({ length: 2000 }, (_, i) => ({ ...row, name: `${i} of them` }))
+    const sender = { name, address, generation }
+    const message = { type: 'digest', cluster: 'c', sender, exchange: 1, to: 'b:1', complete: true, rows } as const
+    const effect: Effect = { kind: 'send', to: { host: 'b', port: 1 }, message }
+    expect(messagesFit(codec)(forged(nodeNamed('a'), [effect]))).toMatch(/a digest takes \d+ bytes, more than half/)
+  })
+
+  test('a message that cannot be decoded', () => {
+    const input = { kind: 'undecodable', error: { kind: 'not-json', detail: 'oops' } } as const
+    const channel = { from: 'b', reply: () => undefined }
+    expect(messagesFit(codec)({ ...forged(nodeNamed('a')), input: { ...input, origin: channel } })).toMatch(
+      /cannot decode: oops/,
+    )
+  })
+})
+
+describe('no false name conflicts', () => {
+  const yields: Effect[] = [{ kind: 'yielded', message: 'a conflict', rival: undefined }]
+
+  test('a node must not give up a name that no other process used', () => {
+    const check = noFalseNameConflicts()
+    const node = nodeNamed('a')
+    expect(check(forged(node))).toBeUndefined()
+    expect(check(forged(nodeNamed('b')))).toBeUndefined()
+    expect(check(forged(node, yields))).toMatch(/a yielded its name/)
+  })
+
+  test('a node must not give up its name to its own earlier run', () => {
+    const check = noFalseNameConflicts()
+    check(forged(nodeNamed('a')))
+    const later = nodeNamed('a')
+    check(forged(later))
+    expect(check(forged(later, yields))).toMatch(/a yielded its name/)
+  })
+
+  test('a node may give up its name to a concurrent process', () => {
+    const check = noFalseNameConflicts()
+    const one = nodeNamed('a')
+    const other = nodeNamed('a')
+    for (const node of [one, other]) check(forged(node))
+    expect(check(forged(one, yields))).toBeUndefined()
+  })
+})
+
+describe('no false failures', () => {
+  const peer = { peer: 'b', address: { host: 'b', port: 1 }, generation, at: 0 }
+  const evidence = { unanswered: 1, refused: 0, declarations: 0, reporters: 0, unansweredBy: [], unreachableFrom: [] }
+  const failed: Effect = {
+    kind: 'membership',
+    event: { kind: 'failed', ...peer, phi: 11, silentForMs: 5000, evidence },
+  }
+  const recovered: Effect = { kind: 'membership', event: { kind: 'recovered', ...peer } }
+  const node = nodeNamed('a')
+
+  test('a stopped node may fail, and a live one may recover', () => {
+    expect(noFalseFailures(() => false)(forged(node, [failed]))).toBeUndefined()
+    expect(noFalseFailures(() => true)(forged(node, [recovered]))).toBeUndefined()
+  })
+
+  test('only a failure of the running generation is false', () => {
+    const runs = jest.fn(() => true)
+    expect(noFalseFailures(runs)(forged(node, [failed]))).toMatch(/^a: b runs, and is called failed: .*"unanswered":1/)
+    expect(runs).toHaveBeenCalledWith('b', generation)
+  })
+})

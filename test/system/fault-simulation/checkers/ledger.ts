@@ -1,0 +1,50 @@
+import type { GossipNode } from '../../../../src/gossip/core/node.js'
+import type { Entry } from '../../../../src/gossip/core/state/maps/entry.js'
+
+interface Run {
+  readonly writes: Map<number, Entry>
+  /** The highest version that was recorded. */
+  recorded: number
+  heartbeat: number
+  left: boolean
+}
+
+/** Every write by (name, generation, version), and the highest heartbeat of each run. */
+export class Ledger {
+  readonly #runs = new Map<string, Map<number, Run>>()
+
+  /** Call it after each step of a node, before the checkers run. */
+  record({ own }: Pick<GossipNode, 'own'>): void {
+    const run = this.#run(own.name, own.generation)
+    if (own.maxVersion > run.recorded) {
+      for (const entry of own.entries.since(run.recorded)) run.writes.set(entry.version, entry)
+      run.recorded = own.maxVersion
+    }
+    run.heartbeat = Math.max(run.heartbeat, own.heartbeat)
+    run.left ||= own.status === 'left'
+  }
+
+  /** The owner's write with this version. For an expired entry, it is the original value. */
+  written(name: string, generation: number, version: number): Entry | undefined {
+    return this.#runs.get(name)?.get(generation)?.writes.get(version)
+  }
+
+  /** That run of a name, if there ever was one. */
+  run(name: string, generation: number): Pick<Run, 'heartbeat' | 'left'> | undefined {
+    return this.#runs.get(name)?.get(generation)
+  }
+
+  #run(name: string, generation: number): Run {
+    let runs = this.#runs.get(name)
+    if (runs === undefined) {
+      runs = new Map<number, Run>()
+      this.#runs.set(name, runs)
+    }
+    let run = runs.get(generation)
+    if (run === undefined) {
+      run = { writes: new Map(), recorded: 0, heartbeat: 0, left: false }
+      runs.set(generation, run)
+    }
+    return run
+  }
+}

@@ -1,0 +1,61 @@
+import type { MembershipEvent } from '../../../../src/gossip/core/state/events.js'
+import type { Ledger } from './ledger.js'
+import { type Checker, only, PerPeer } from './step.js'
+
+type Shown = 'alive' | 'failed' | 'left' | undefined
+
+/** The state of a peer according to its membership events. */
+interface Told {
+  readonly status: Shown
+  /** The generation in the last event. */
+  readonly generation: number
+}
+
+/** The valid transitions of a peer's status. */
+const lives: Readonly<Record<MembershipEvent['kind'], { readonly from: readonly Shown[]; readonly to: Shown }>> = {
+  joined: { from: [undefined], to: 'alive' },
+  recovered: { from: ['failed'], to: 'alive' },
+  failed: { from: ['alive'], to: 'failed' },
+  left: { from: ['alive', 'failed'], to: 'left' },
+  restarted: { from: ['alive', 'failed', 'left'], to: 'alive' },
+  forgotten: { from: ['failed', 'left'], to: undefined },
+}
+
+/** Membership events are valid transitions, and lead to the stored status and generation. */
+export const eventsInOrder = (): Checker => {
+  const memory = new PerPeer<Told>()
+  return ({ node, effects }) => {
+    const told = memory.of(node)
+    for (const { event } of only(effects, 'membership')) {
+      const { kind, peer, generation } = event
+      const before = told.get(peer)?.status
+      if (!lives[kind].from.includes(before)) return `${node.own.name}: ${peer} ${kind} while ${before ?? 'unknown'}`
+      told.set(peer, { status: lives[kind].to, generation })
+    }
+    for (const { name, status, generation, announced } of node.peers.all()) {
+      const shown = told.get(name)
+      const is = announced ? status : undefined
+      if (shown?.status !== is) {
+        return `${node.own.name}: ${name} is ${status}, the events say ${shown?.status ?? 'unknown'}`
+      }
+      if (is !== undefined && shown?.generation !== generation) {
+        return `${node.own.name}: ${name} runs as ${generation}, the events say ${shown?.generation ?? 'nothing'}`
+      }
+    }
+    return undefined
+  }
+}
+
+/** No node stores a generation, heartbeat or goodbye that the peer never had. */
+export const peersAreReal =
+  (ledger: Ledger): Checker =>
+  ({ node }) => {
+    for (const { name, generation, heartbeat, status } of node.peers.all()) {
+      const where = `${node.own.name}: ${name}/${generation}`
+      const run = ledger.run(name, generation)
+      if (run === undefined) return `${where} never ran`
+      if (heartbeat > run.heartbeat) return `${where} has heartbeat ${heartbeat}, its own is ${run.heartbeat}`
+      if (status === 'left' && !run.left) return `${where} is said to have left and did not`
+    }
+    return undefined
+  }

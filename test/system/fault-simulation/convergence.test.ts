@@ -1,0 +1,63 @@
+import { SimulatedCluster } from '../../../src/tools/testing/simulated-cluster.js'
+import { FaultInjector } from './simulation/apply.js'
+import { convergenceBoundMs } from './simulation/bound.js'
+import { drawSimulation, runSimulation, type FaultSimulation } from './simulation/index.js'
+import { timeToConverge } from './simulation/run.js'
+
+const quiet: FaultSimulation = {
+  ...drawSimulation(1),
+  nodes: ['n0', 'n1'],
+  stableNames: true,
+  actions: [],
+  endsMs: 3000,
+}
+
+test('a simulation with an odd seed sets no option, and must converge within exactly 25 s', () => {
+  const simulation = drawSimulation(7)
+  expect({ ...simulation.options, ...simulation.own }).toEqual({})
+  expect(convergenceBoundMs(simulation)).toBe(25_000)
+})
+
+test.each<[string, (ms: number) => boolean, number | undefined]>([
+  ['counts if it begins at the bound', (ms) => ms >= 60_000, 60_000],
+  ['does not count if it begins after the bound', (ms) => ms > 60_000, undefined],
+  ['counts from the end of its last break', (ms) => ms < 10_000 || ms >= 20_000, 20_000],
+  ['does not count if it breaks again and again', (ms) => ms % 10_000 !== 0, undefined],
+])('convergence %s', (_, isConvergedAt, expectedMs) => {
+  const cluster = new SimulatedCluster()
+  expect(timeToConverge(cluster, () => isConvergedAt(cluster.scheduler.now()), 60_000)).toBe(expectedMs)
+})
+
+test('a simulation fails if only another restart would make the cluster converge [slow]', () => {
+  const clockOffsetMs = 101 * 365 * 86_400_000
+  const { violations } = runSimulation({
+    ...quiet,
+    actions: [{ atMs: 2000, kind: 'restart', node: 'n1', clockOffsetMs }],
+  })
+  expect(violations.map(({ rule }) => rule)).toEqual(['converges'])
+})
+
+test('a simulation notices a node that stops although no fault has ended it', () => {
+  const cluster = new SimulatedCluster()
+  const injector = new FaultInjector(cluster, quiet)
+  for (const host of quiet.nodes) injector.start(host, 0)
+  injector.apply({ kind: 'crash', node: 'n0' })
+  cluster.crash('n1')
+  expect(injector.selfStopped().map(({ own }) => own.name)).toEqual(['n1'])
+})
+
+test('a node keeps its name if a later process with that name answers a probe and then stops [slow]', () => {
+  expect(runSimulation(drawSimulation(3_000_219)).violations).toEqual([])
+})
+
+test('a throttled host delays only its own work, also after a restart, and its queue does not extend the bound', () => {
+  const cluster = new SimulatedCluster()
+  const injector = new FaultInjector(cluster, quiet)
+  injector.apply({ kind: 'throttle', node: 'n0', costMs: 100 })
+  for (const host of quiet.nodes) injector.start(host, 0)
+  const done: string[] = []
+  for (const host of ['n0', 'n0', 'n1', 'n1']) cluster.time(host).whenRunning(() => done.push(host))
+  injector.endFaults()
+  expect(done).toEqual(['n0', 'n1', 'n1', 'n0'])
+  expect(cluster.scheduler.now()).toBe(0)
+})

@@ -1,0 +1,33 @@
+import type { Settings } from '../../../../src/gossip/core/state/settings.js'
+import { configOn } from './mixed.js'
+import { hostsOf, type FaultSimulation } from './simulation.js'
+
+/** The promise of docs/guides/guarantees.md: with default options, a cluster converges within this time after its last fault. */
+export const defaultBoundMs = 25_000
+
+/** The bound for other options. With tight limits on the state and a fan-out of 1, simulation 36 needs far longer than the default. */
+const tunedBoundMs = 60_000
+
+/** Whether a node's grace time is so short that it must also forget the stopped peers in order to converge. */
+export const mustForget = ({ failedGraceMs }: Pick<Settings, 'failedGraceMs'>): boolean => failedGraceMs <= tunedBoundMs
+
+/**
+ * The time in which a simulation must converge. Options that tell a node to wait extend the bound for other options:
+ *
+ * - The protocol counts time in rounds and heartbeats, so intervals above 1 s multiply the bound.
+ * - Forgetting a stopped peer takes `failedGraceMs` more.
+ * - Exponential phi reaches `suspectPhi` only after a silence of `suspectPhi` x ln 10 intervals.
+ */
+export const convergenceBoundMs = (simulation: FaultSimulation): number => {
+  if (Object.keys({ ...simulation.options, ...simulation.own }).length === 0) return defaultBoundMs
+  const nodes = hostsOf(simulation).map((host) => configOn(simulation, host).settings)
+  const max = (of: (settings: Settings) => number): number => Math.max(...nodes.map(of))
+  const slowdown = max(
+    ({ roundIntervalMs, heartbeatIntervalMs }) => Math.max(1000, roundIntervalMs, heartbeatIntervalMs) / 1000,
+  )
+  const forgettingMs = max((settings) => (mustForget(settings) ? settings.failedGraceMs : 0))
+  const silenceMs = max(({ phi, suspectPhi, maxIntervalMs }) =>
+    phi.distribution === 'exponential' ? Math.round(suspectPhi * Math.LN10 * maxIntervalMs) : 0,
+  )
+  return slowdown * tunedBoundMs + forgettingMs + silenceMs
+}

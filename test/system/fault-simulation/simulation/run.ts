@@ -1,0 +1,142 @@
+import assert from 'node:assert'
+import { GossipNode } from '../../../../src/gossip/core/node.js'
+import { jsonCodec } from '../../../../src/gossip/network/wire/codec.js'
+import { maxDirectPeers } from '../../../../src/gossip/core/state/tuning.js'
+import type { Generation } from '../../../../src/gossip/core/state/generation.js'
+import type { PeerName } from '../../../../src/gossip/core/state/messages/message.js'
+import type { Settings } from '../../../../src/gossip/core/state/settings.js'
+import { SimulatedCluster } from '../../../../src/tools/testing/simulated-cluster.js'
+import { noFalseFailures, type Step, safetyCheckers, type Violation } from '../checkers/index.js'
+import { runWithLeases } from '../leases/run.js'
+import { FaultInjector } from './apply.js'
+import { convergenceBoundMs } from './bound.js'
+import { type Census, Counter } from './census.js'
+import { configOn } from './mixed.js'
+import { unsettled } from './settled.js'
+import { hostsOf, type FaultSimulation } from './simulation.js'
+import { isOnlyThrottled } from './throttled.js'
+
+/** The result of a simulation. */
+export interface Outcome {
+  /** Empty if the simulation passed. */
+  readonly violations: readonly Violation[]
+  readonly census: Census
+  /** The time from the end of the faults to lasting convergence; `undefined` if the cluster did not converge. */
+  readonly convergedMs: number | undefined
+}
+
+const maxViolations = 5
+const sampleIntervalMs = 500
+/** Convergence counts only if it lasts this long without a break. That is longer than a node watches a rival for its name. */
+const lastingMs = 15_000
+/** A suspicion that a fault has caused may still end in a failure for this many rounds. */
+const roundsToQuieten = 5
+/** In a large cluster, a scan of all replicas of a node costs far more than its step. */
+const stepsPerLargeScan = 50
+
+/** Injects the faults of a simulation, and then only observes the cluster until it has converged. `log` sees every step of every node. */
+export const runSimulation = (simulation: FaultSimulation, log?: (step: Step, nowMs: number) => void): Outcome => {
+  if (simulation.leases !== undefined) return runWithLeases(simulation, simulation.leases)
+  const hosts = new Map(hostsOf(simulation).map((host) => [host, configOn(simulation, host).settings]))
+  const settingsOn = (host: string): Settings => hosts.get(host) as Settings
+  const counter = new Counter()
+  const violations: Violation[] = []
+  const report = (rule: string, detail: string | undefined): void => {
+    if (detail !== undefined) violations.push({ rule, detail })
+  }
+  const checkSafety = safetyCheckers(
+    ({ own }) => settingsOn(own.address.host),
+    jsonCodec(configOn(simulation, '').settings.maxMessageBytes),
+  )
+  // A process whose messages wait for longer than the tolerance cannot be told from one that hangs.
+  const keepsUp = (host: string): boolean => injector.backlogMs(host) <= settingsOn(host).pauseToleranceMs
+  const checkQuiet = noFalseFailures((name, generation) => hostsRunning(cluster, name, generation).some(keepsUp))
+  const isScanDue = scanSchedule(simulation.nodes.length > maxDirectPeers ? stepsPerLargeScan : 1)
+  const yielded = new Set<Step['node']>()
+  let quietFromMs = isOnlyThrottled(simulation) ? 0 : Infinity
+  const cluster: SimulatedCluster = new SimulatedCluster({
+    seed: simulation.seed,
+    settings: simulation.options,
+    encode: simulation.encode,
+    watch: (node, input, effects) => {
+      assert(node instanceof GossipNode)
+      const step = { node, input, effects, skipsScan: !isScanDue(node, effects) }
+      log?.(step, cluster.scheduler.now())
+      counter.step(step)
+      if (effects.some(({ kind }) => kind === 'yielded')) yielded.add(step.node)
+      if (violations.length >= maxViolations) return
+      violations.push(...checkSafety(step))
+      if (cluster.scheduler.now() >= quietFromMs) report('no false failures', checkQuiet(step))
+    },
+  })
+  const injector = new FaultInjector(cluster, simulation)
+  const outcome = (convergedMs?: number): Outcome => {
+    for (const node of injector.selfStopped()) {
+      if (!yielded.has(node)) report('no node crashes', `${node.own.name} stopped without a name conflict`)
+    }
+    counter.setup(simulation)
+    counter.traffic(cluster.network.traffic)
+    counter.refused(injector.refusedWrites)
+    return { violations, census: counter.census, convergedMs }
+  }
+
+  for (const node of simulation.nodes) injector.start(node, 0)
+  for (const action of simulation.actions) {
+    cluster.scheduler.advanceTo(action.atMs)
+    if (violations.length > 0) return outcome()
+    if (injector.apply(action)) counter.fault(action)
+  }
+  cluster.scheduler.advanceTo(simulation.endsMs)
+  quietFromMs = Infinity // the end of a throttle empties the backlog that excuses its suspicions
+  injector.endFaults()
+
+  // The clock starts here. Nothing below changes the cluster.
+  const settings = [...hosts.values()]
+  const names = runningNames(cluster)
+  const boundMs = convergenceBoundMs(simulation)
+  const problems = (): string[] => unsettled(cluster, settingsOn, (host) => injector.lastWritten(host))
+  quietFromMs = cluster.scheduler.now() + roundsToQuieten * Math.max(...settings.map((each) => each.roundIntervalMs))
+  const convergedMs = timeToConverge(cluster, () => problems().length === 0, boundMs)
+  if (convergedMs === undefined) report('converges', `not within ${boundMs} ms: ${problems().join('; ')}`)
+  const remaining = runningNames(cluster)
+  for (const name of names) if (!remaining.has(name)) report('each name keeps one process', `${name} has none`)
+  return outcome(convergedMs)
+}
+
+/** A node is scanned whenever its members change, and at least once in `maxSteps` of its steps. */
+const scanSchedule = (maxSteps: number) => {
+  const lastScans = new WeakMap<GossipNode, { readonly peers: number; stepsAgo: number }>()
+  return (node: GossipNode, effects: Step['effects']): boolean => {
+    const last = lastScans.get(node)
+    if (last?.peers === node.peers.size && !effects.some(({ kind }) => kind === 'membership')) {
+      last.stepsAgo += 1
+      if (last.stepsAgo < maxSteps) return false
+    }
+    lastScans.set(node, { peers: node.peers.size, stepsAgo: 0 })
+    return true
+  }
+}
+
+/** Lets time pass, and returns when lasting convergence began. Returns `undefined` at the first miss after `boundMs`. */
+export const timeToConverge = (
+  time: Pick<SimulatedCluster, 'advanceBy'>,
+  isConverged: () => boolean,
+  boundMs: number,
+): number | undefined => {
+  let sinceMs = 0
+  for (let elapsedMs = 0; elapsedMs <= sinceMs + lastingMs; elapsedMs += sampleIntervalMs) {
+    if (!isConverged()) sinceMs = elapsedMs + sampleIntervalMs
+    if (sinceMs > boundMs) return undefined
+    time.advanceBy(sampleIntervalMs)
+  }
+  return sinceMs
+}
+
+const runningNames = (cluster: SimulatedCluster): Set<PeerName> =>
+  new Set(cluster.names.map((host) => cluster.node(host).own.name))
+
+const hostsRunning = (cluster: SimulatedCluster, name: PeerName, generation: Generation): string[] =>
+  cluster.names.filter((host) => {
+    const { own } = cluster.node(host)
+    return own.name === name && own.generation === generation
+  })

@@ -1,0 +1,120 @@
+import type { Settings } from '../../../../src/gossip/core/state/settings.js'
+import type { OwnPeer } from '../../../../src/gossip/core/state/own/own-peer.js'
+import type { Replica } from '../../../../src/gossip/core/state/peers/replica.js'
+import type { SimulatedCluster } from '../../../../src/tools/testing/simulated-cluster.js'
+import { mapDifferences } from '../../../../src/tools/testing/views.js'
+import type { LastWritten } from './apply.js'
+import { mustForget } from './bound.js'
+
+/** The settings that decide which state a node must hold. */
+type Caps = Pick<Settings, 'failedGraceMs' | 'maxPeers' | 'maxKeysPerPeer' | 'maxStateBytes'>
+
+/**
+ * Describes why a cluster has not converged; empty if it has.
+ *
+ * Each name has one process, and no write waits.
+ *
+ * Each node sees the running peers as alive, in their current generation, and as many as `maxPeers` allows. A node that no
+ * peer has capacity for must know at least one. Stopped peers have failed or left; with a short grace time they are forgotten.
+ *
+ * Each replica equals its owner's map, unless it would exceed `maxStateBytes` or `maxKeysPerPeer`.
+ */
+export const unsettled = (
+  cluster: SimulatedCluster,
+  capsOn: (host: string) => Caps,
+  lastWritten: (host: string) => LastWritten,
+): string[] => {
+  const hostOf = new Map<string, string>()
+  for (const host of cluster.names) {
+    const { name } = cluster.node(host).own
+    const other = hostOf.get(name)
+    if (other !== undefined) return [`${name} runs on ${other} and on ${host}`]
+    hostOf.set(name, host)
+  }
+  const unpublished = cluster.names.flatMap((host) => notPublished(cluster, host, lastWritten(host)))
+  return unpublished.length > 0
+    ? unpublished
+    : cluster.names.flatMap((host) => notKnown(cluster, host, hostOf, capsOn)).slice(0, 10)
+}
+
+const notPublished = (cluster: SimulatedCluster, host: string, written: LastWritten): string[] => {
+  const { own, writes } = cluster.node(host)
+  const { waitingKeys } = writes.pressure
+  if (waitingKeys > 0) return [`${host}: ${waitingKeys} writes wait`]
+  const nowMs = cluster.time(host).now()
+  const found: string[] = []
+  for (const [key, value] of written) {
+    const published = own.entries.live(key, nowMs)?.value
+    if (published !== value) {
+      found.push(
+        `${host}: the last write of ${key} was ${JSON.stringify(value)}, published is ${JSON.stringify(published)}`,
+      )
+    }
+  }
+  return found
+}
+
+const notKnown = (
+  cluster: SimulatedCluster,
+  observer: string,
+  hostOf: ReadonlyMap<string, string>,
+  capsOn: (host: string) => Caps,
+): string[] => {
+  const { peers } = cluster.node(observer)
+  const caps = capsOn(observer)
+  const found: string[] = []
+  for (const replica of peers.all()) {
+    const { name, status } = replica
+    const host = hostOf.get(name)
+    if (host === undefined) {
+      const mayRemain = status !== 'alive' && !mustForget(caps)
+      if (!mayRemain) found.push(`${observer}: ${name} is ${status} and does not run`)
+    } else if (status !== 'alive') found.push(`${observer}: ${name} is ${status} and runs`)
+    else found.push(...notCopied(cluster, observer, host, replica, caps))
+  }
+  const { name: self } = cluster.node(observer).own
+  const isHeld = cluster.names.some((host) => cluster.node(host).peers.get(self) !== undefined)
+  const others = [...hostOf].filter(([name]) => name !== self)
+  const unknown = others.filter(([name]) => peers.get(name) === undefined)
+  const hasPlaces = (host: string): boolean => capsOn(host).maxPeers >= others.length
+  const isLacking = hasPlaces(observer)
+    ? unknown.some(([, host]) => hasPlaces(host))
+    : peers.size < Math.min(isHeld ? caps.maxPeers : 1, others.length)
+  if (isLacking)
+    found.push(`${observer}: knows ${peers.size} peers and not ${unknown.map(([name]) => name).join(', ')}`)
+  return found
+}
+
+const notCopied = (
+  cluster: SimulatedCluster,
+  observer: string,
+  owner: string,
+  replica: Replica,
+  { maxStateBytes, maxKeysPerPeer }: Caps,
+): string[] => {
+  const { own } = cluster.node(owner)
+  const { name, generation, resync, gcVersion, entries } = replica
+  if (generation !== own.generation) return [`${observer}: ${name} in another generation`]
+  if (own.entries.size > 2 * maxKeysPerPeer) return []
+  if (growthBytes(replica, own) > maxStateBytes - cluster.node(observer).peers.bytes) return []
+  const found = mapDifferences(cluster, observer, owner)
+  if (resync !== undefined) found.push(`${observer}: copies ${name} anew`)
+  if (own.gcVersion !== gcVersion) found.push(`${observer}: collects ${name} up to ${gcVersion}, not ${own.gcVersion}`)
+  else if (own.entries.size !== entries.size) {
+    found.push(`${observer}: holds ${entries.size - own.entries.size} tombstones of ${name} too many`)
+  }
+  return found
+}
+
+/** The additional space that a replica may need to equal its owner. During a resync, the larger of its two copies counts. */
+const growthBytes = ({ maxVersion, gcVersion, entries, resync, bytes: heldBytes }: Replica, own: OwnPeer): number => {
+  const isBehind = maxVersion < own.gcVersion && gcVersion < own.gcVersion
+  const isAnew = resync === undefined ? isBehind : resync.goal < own.gcVersion
+  if (isAnew) return Math.max(0, own.entries.bytes - heldBytes)
+  let bytes = (resync ?? { entries }).entries.bytes
+  for (const entry of own.entries.since(resync?.maxVersion ?? maxVersion)) {
+    const replaced = resync === undefined ? (entries.get(entry.key)?.bytes ?? 0) : 0
+    bytes += Math.max(0, entry.bytes - replaced)
+  }
+  return bytes - heldBytes
+}

@@ -1,0 +1,37 @@
+// A gateway of the drill: the pipes of the example, a new job each second, and a feed. A message blocks it for that many milliseconds.
+import { createServer } from 'node:http'
+import { clusterFeed, createGossip, sendEvents, shutDownOnSignal } from 'grapevine-rx'
+import { interval, map, merge, tap } from 'rxjs'
+import { jobsWithoutLease$, offers$ } from '../../../examples/fleet/gateway.js'
+import { schema } from '../../../examples/fleet/schema.js'
+import { reports$ } from './reports.js'
+
+const [name = '', ports = '', ...openJobs] = process.argv.slice(2)
+const encryptionKeys = [process.env.GOSSIP_KEY]
+const gossip = createGossip({
+  cluster: 'fleet',
+  name,
+  schema,
+  encryptionKeys,
+  port: ports,
+  seeds: `127.0.0.1:${ports}`,
+})
+const print = (report: string): void => console.log(`${name} ${report}`)
+
+const server = createServer((request, response) => {
+  if (request.url?.startsWith('/feed')) sendEvents(response, clusterFeed(gossip, { keys: ['lease:*'] }))
+  else response.setHeader('content-type', 'text/html').end()
+})
+server.listen(0, '127.0.0.1', () => process.send!(server.address()!))
+shutDownOnSignal(gossip, { server, delayMs: 0 })
+
+process.on('message', (blockMs: number) => {
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, blockMs)
+  process.send!('awake')
+})
+
+const unleased$ = jobsWithoutLease$(gossip, openJobs).pipe(tap((job) => print(`unleased ${job}`)))
+const newJobs$ = interval(1000).pipe(map((number) => `${name}/${number}`))
+reports$(gossip).subscribe(print)
+offers$(gossip, merge(unleased$, newJobs$)).subscribe(gossip.sink())
+await gossip.start()

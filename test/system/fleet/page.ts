@@ -1,0 +1,12 @@
+// The page of the drill runs the gateway's pipe in Angular, and logs its reports.
+import '@angular/compiler'
+import { provideZonelessChangeDetection, runInInjectionContext } from '@angular/core'
+import { createApplication } from '@angular/platform-browser'
+import { injectCluster, provideGossip } from 'grapevine-rx/angular'
+import type { FleetValues } from '../../../examples/fleet/schema.js'
+import { reports$ } from './reports.js'
+
+const providers = [provideZonelessChangeDetection(), provideGossip({ url: '/feed' })]
+const { injector } = await createApplication({ providers })
+const cluster = runInInjectionContext(injector, () => injectCluster<FleetValues>())
+reports$(cluster).subscribe((report) => console.log(`page ${report}`))

@@ -1,0 +1,258 @@
+/**
+ * One rate limit, with either algorithm, and with or without a tolerance. After the deploy and its fault, one process is
+ * isolated and keeps answering requests. At the end, each client that has used up its limit tries again. A second limit
+ * has either resets or a window of a second.
+ */
+import { kinds, type Limiter } from '../../../features/rate-limit/limited-cluster.js'
+import { isCut, transitMs } from '../disturbance.js'
+import type { Fault, History, Process } from '../history.js'
+import { isClockFault, isCpuFault } from '../plan.js'
+import type { Run, Workload } from '../workload.js'
+import { RefusalChecker, ResetChecker } from './rate-limit-lockouts.js'
+
+const limit = 12
+/** The whole history lies in one window, even if a clock is wrong by a day. */
+const windowMs = 365 * 86_400_000
+const newClientEveryMs = 1000
+/** A node reports `rate-limit-local` at most once in this time. */
+const reportIntervalMs = 10_000
+const detectWithinMs = 10_000
+const mergeWithinMs = 20_000
+
+const sides = ['the side of the victims', 'the other side'] as const
+/** After a split has healed, a request may reach the owner of either side. It can then get what the two have left together. */
+const bothSides = 'both sides'
+
+/** Requests that one client sends to one process at the same time. */
+interface Burst {
+  readonly process: Process
+  readonly wasIsolated: boolean
+  readonly size: number
+  readonly allowed: number
+  readonly sentMs: number
+  readonly answeredMs: number
+}
+
+class RateLimitRun implements Run {
+  readonly #kind: (typeof kinds)[number]
+  readonly #tolerance: number
+  readonly #timeoutMs: number
+  readonly #limiters = new Map<Process, Limiter>()
+  readonly #burstsByClient = new Map<string, Burst[]>()
+  readonly #longWindow: RefusalChecker
+  readonly #shortWindow: RefusalChecker
+  readonly #resets: ResetChecker
+  readonly #hasResets: boolean
+  #isQuiet = false
+  #isolated: Process | undefined
+  #isolation: Fault | undefined
+
+  constructor(private readonly history: History) {
+    this.#kind = history.dice.one(kinds)
+    this.#tolerance = history.dice.one([0, 0.75])
+    this.#hasResets = history.dice.chance(0.5)
+    // The guide recommends a longer timeout for processes in several regions.
+    this.#timeoutMs = Math.max(1000, 40 * history.plan.latencyMs)
+    const options = { tolerance: this.#tolerance, timeoutMs: this.#timeoutMs }
+    this.#longWindow = new RefusalChecker(history, this.#kind, { ...options, limit, windowMs })
+    this.#shortWindow = new RefusalChecker(history, this.#kind, { ...options, name: 'polls', limit: 3, windowMs: 1000 })
+    this.#resets = new ResetChecker(history, options)
+    history.note(`the ${this.#kind} store has a tolerance of ${this.#tolerance}`)
+  }
+
+  readonly start: Run['start'] = (process) => {
+    this.#limiters.set(process, this.#longWindow.limiterOf(process))
+    const useSecondLimit = this.#hasResets
+      ? this.#resets.start(process)
+      : this.#shortWindow.limiterOf(process).bind(undefined, 'poller')
+    return { ready: Promise.resolve(), act: () => this.#act(process, useSecondLimit) }
+  }
+
+  async afterDeploy(): Promise<void> {
+    const { history } = this
+    if (history.fault !== undefined) await this.#isolate(history.dice.one(history.running))
+    this.#isQuiet = true
+    await history.sleep(mergeWithinMs)
+    const usedUp = [...this.#burstsByClient].filter(([, bursts]) =>
+      bursts.some((burst) => this.#usesUpLimit(burst, bursts)),
+    )
+    await Promise.all(usedUp.map(([client]) => this.#expectRefusal(client)))
+    await this.#resets.check(this.#faults)
+  }
+
+  /** The faults that can delay or lose a message. */
+  get #faults(): Fault[] {
+    return [this.history.fault ?? [], this.#isolation ?? []].flat().filter(({ kind }) => !isClockFault(kind))
+  }
+
+  readonly check = (): void => {
+    this.#longWindow.check(this.#faults)
+    this.#shortWindow.check(this.#faults)
+    for (const [client, bursts] of this.#burstsByClient) {
+      this.#checkBound(client, bursts)
+      for (const burst of bursts) this.#checkWait(client, burst)
+    }
+  }
+
+  #act(process: Process, useSecondLimit: () => Promise<unknown>): void {
+    if (this.#isQuiet) return
+    const { dice, nowMs } = this.history
+    const newest = Math.floor(nowMs / newClientEveryMs)
+    const client = dice.chance(0.5) ? newest : dice.between(0, newest)
+    void this.#send(process, `client-${client}`, dice.one([1, 1, 4, limit]))
+    if (dice.chance(0.3)) void useSecondLimit()
+  }
+
+  async #send(process: Process, client: string, size: number): Promise<Burst> {
+    const { history } = this
+    const sentMs = history.nowMs
+    const wasIsolated = process === this.#isolated
+    const answers = await Promise.all(Array.from({ length: size }, () => this.#limiters.get(process)!(client)))
+    const allowed = answers.filter(({ isAllowed }) => isAllowed).length
+    const burst = { process, wasIsolated, size, allowed, sentMs, answeredMs: history.nowMs }
+    // The simulation still runs the timers of a killed process, but no client gets its answers.
+    if (process.wasKilled) return burst
+    this.#burstsByClient.set(client, [...(this.#burstsByClient.get(client) ?? []), burst])
+    history.trace(process, `allows ${allowed} of ${size} requests of ${client} after ${history.nowMs - sentMs} ms`)
+    return burst
+  }
+
+  async #isolate(process: Process): Promise<void> {
+    const { history } = this
+    await history.sleep(mergeWithinMs)
+    history.note(`FAULT: ${process.id} is isolated`)
+    history.cluster.network.partition([process.host])
+    this.#isolated = process
+    const durationMs = history.dice.between(2000, 25_000)
+    this.#isolation = {
+      kind: 'partition',
+      victims: [process],
+      fromMs: history.nowMs,
+      untilMs: history.nowMs + durationMs,
+    }
+    await history.sleep(durationMs)
+    history.note('FAULT ends')
+    history.cluster.network.heal()
+    await history.sleep(3000)
+    this.#isolated = undefined
+  }
+
+  /** Whether a burst has reached the limit by itself, and the guide allows no loss of its hits. */
+  #usesUpLimit(burst: Burst, bursts: readonly Burst[]): boolean {
+    const { wasIsolated, size, allowed, sentMs, answeredMs } = burst
+    if (size < limit || this.#hasTimedOut(burst)) return false
+    // The throttler does not count refused requests. The isolated side may continue from zero, and hits that time out may be lost.
+    const followsTimeout = bursts.some(
+      (other) => other.process === burst.process && other.answeredMs <= answeredMs && this.#hasTimedOut(other),
+    )
+    if ((wasIsolated || followsTimeout) && this.#kind === 'throttler' && allowed < limit) return false
+    const { fault, plan } = this.history
+    if (fault === undefined || sentMs > fault.untilMs + mergeWithinMs) return true
+    // Both replicas of a counter may have been cut off, and then replaced by the deploy.
+    if (plan.fault.kind === 'partition' && fault.victims.length > 1) return false
+    return answeredMs + transitMs(this.history) < fault.fromMs
+  }
+
+  /** The first requests may use the allowance of the process. */
+  async #expectRefusal(client: string): Promise<void> {
+    const { history } = this
+    const allowance = Math.floor((limit * this.#tolerance) / history.running.length)
+    const { allowed } = await this.#send(history.dice.one(history.running), client, allowance + 1)
+    if (allowed > allowance) history.violate('a used-up limit is not forgotten', client)
+    history.count('used-up limits')
+  }
+
+  #checkWait(client: string, { process, sentMs, answeredMs }: Burst): void {
+    const { fault, longestCpuWaitMs } = this.history
+    const pausedMs = fault?.kind === 'pause' && fault.victims.includes(process) ? fault.untilMs - fault.fromMs : 0
+    // A request needs the core to send its batch, and again for its timeout.
+    if (Math.floor(answeredMs - sentMs) > this.#timeoutMs + pausedMs + 2 * longestCpuWaitMs)
+      this.history.violate('no request waits beyond timeoutMs', `${client} from ${sentMs} to ${answeredMs} ms`)
+  }
+
+  /** Each allowed request is charged to a budget of one limit. Without a fault, the whole cluster has a single budget. */
+  #checkBound(client: string, bursts: readonly Burst[]): void {
+    const { history } = this
+    const firstMs = Math.min(...bursts.map(({ sentMs }) => sentMs))
+    const spent = new Map<string, number>()
+    const mixedBudgets = new Set<string>()
+    for (const burst of bursts) {
+      const budget = this.#budgetOf(burst)
+      spent.set(budget, (spent.get(budget) ?? 0) + burst.allowed)
+      const pooled = budget.startsWith(bothSides) ? sides.map((side) => budget.replace(bothSides, side)) : []
+      const allowed = [budget, ...pooled].reduce((sum, name) => sum + (spent.get(name) ?? 0), 0)
+      // Each process that starts brings one more allowance.
+      const starts = history.processes.filter(
+        ({ startMs, readyMs }) => readyMs + transitMs(history) >= firstMs && startMs <= burst.answeredMs,
+      )
+      if (this.#mayBeFromOwner(burst, budget)) mixedBudgets.add(budget)
+      const limits = mixedBudgets.has(budget) ? 2 : 1
+      const bound = limit * (limits + this.#tolerance * (1 + starts.length / history.plan.size))
+      if (allowed > bound * Math.max(1, pooled.length))
+        return history.violate(
+          'no client exceeds the bound',
+          `${client} has got ${allowed} from ${budget} at ${burst.answeredMs} ms`,
+        )
+    }
+    const total = [...spent.values()].reduce((sum, allowed) => sum + allowed)
+    history.count(`clients with up to ${Math.ceil(total / (limit * (1 + this.#tolerance)))} times their limit`)
+  }
+
+  /** A late answer of an owner looks like a decision of the process itself. Such a budget covers one limit of each. */
+  #mayBeFromOwner(burst: Burst, budget: string): boolean {
+    if (burst.allowed === 0 || !budget.includes(burst.process.id)) return false
+    // On a slow core, the answers of an owner also arrive after `timeoutMs`.
+    return this.#hasTimedOut(burst) ? isCpuFault(this.history.plan.fault.kind) : burst.answeredMs > burst.sentMs
+  }
+
+  #budgetOf(burst: Burst): string {
+    const { fault } = this.history
+    const inIsolation = this.#isolation && this.#budgetDuring(this.#isolation, burst)
+    if (inIsolation !== undefined) return `${inIsolation} in the isolation`
+    if (fault === undefined || isClockFault(fault.kind)) return 'the cluster'
+    // Both replicas of a counter may have been cut off, and then replaced by the deploy.
+    const mayLoseBoth = fault.kind === 'partition' && fault.victims.length > 1 && burst.sentMs > fault.fromMs
+    return this.#budgetDuring(fault, burst) ?? (mayLoseBoth ? 'the healed cluster' : 'the cluster')
+  }
+
+  /** The extra budget that a fault gives to a burst, if any. The guide lists the same bounds. */
+  #budgetDuring({ kind, victims, fromMs, untilMs }: Fault, burst: Burst): string | undefined {
+    const { history } = this
+    const { process, sentMs, answeredMs } = burst
+    const detectedMs = fromMs + detectWithinMs + transitMs(history) + this.#timeoutMs
+    const endMs = untilMs === fromMs ? detectedMs : untilMs + mergeWithinMs
+    if (answeredMs + transitMs(history) < fromMs || sentMs > endMs) return undefined
+    const isSettled = kind === 'partition' && sentMs > detectedMs && answeredMs < untilMs
+    if (!isSettled && this.#hasWarned(burst)) {
+      if (this.#hasTimedOut(burst)) return `the lost hits of ${process.id}`
+      // A process decides by itself either at once, or when no time is left for another attempt.
+      if (answeredMs === sentMs || answeredMs - sentMs > this.#timeoutMs / 2) return `${process.id} alone`
+    }
+    if (answeredMs <= fromMs + history.plan.latencyMs * 2)
+      return isCpuFault(kind) ? undefined : 'the hits without a backup'
+    const splitsCluster = kind === 'partition' || kind === 'pause' || isCut(history.plan)
+    if (!splitsCluster) return undefined
+    if (answeredMs > untilMs) return bothSides
+    return victims.some(({ host }) => host === process.host) ? sides[0] : sides[1]
+  }
+
+  #hasTimedOut({ sentMs, answeredMs }: Burst): boolean {
+    // After an overload, times are fractional, so the difference may miss the timeout by a rounding error.
+    return Math.ceil(answeredMs - sentMs) >= this.#timeoutMs
+  }
+
+  /** Whether a report of `rate-limit-local` by its own process covers a burst. */
+  #hasWarned({ process, sentMs, answeredMs }: Burst): boolean {
+    return process.diagnostics.some(
+      ({ kind, key, atMs }) =>
+        kind === 'rate-limit-local' && key === 'api' && sentMs <= atMs + reportIntervalMs && atMs <= answeredMs,
+    )
+  }
+}
+
+export const rateLimits: Workload = {
+  name: 'rate-limits',
+  actEveryMs: 600,
+  settleMs: 0,
+  begin: (history) => new RateLimitRun(history),
+}

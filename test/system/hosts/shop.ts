@@ -1,0 +1,63 @@
+// The application of docs/guides/vms-and-paas.md, with entities, a job and a map. Its only settings are those in its environment.
+import { createServer } from 'node:http'
+import { createGossip, shutDownOnSignal } from 'grapevine-rx'
+import { createEntities } from 'grapevine-rx/entities'
+import { createJobs } from 'grapevine-rx/jobs'
+import { createSharedMap } from 'grapevine-rx/shared-map'
+import { postgresStore, storeSeeds } from 'grapevine-rx/storage'
+import { poolOfGuide } from '../../support/postgres-pools.js'
+
+const store = postgresStore(poolOfGuide('pg', process.env.DATABASE_URL!))
+const gossip = createGossip({
+  cluster: 'shop',
+  host: '0.0.0.0',
+  port: 7820,
+  encryptionKeys: [process.env.GOSSIP_KEY],
+  seeds: storeSeeds(store),
+})
+
+const carts = createEntities(gossip, 'cart', {
+  store,
+  initial: [] as string[],
+  commands: { add: (items, item: string) => ({ state: [...items, item], reply: items.length }) },
+})
+const flags = createSharedMap(gossip, 'flags', { store })
+const jobs = createJobs(gossip, { store })
+jobs.schedule('report', '*/10 * * * * *', ({ scheduledAt }) => console.log(`ran ${scheduledAt.getTime()}`), {
+  catchUpMs: 3_600_000,
+})
+jobs.statuses$.subscribe(({ lastRun }) => {
+  if (lastRun?.state === 'completed') console.log(`recorded ${lastRun.scheduledAt?.getTime()}`)
+})
+
+const routes: Record<string, (key: string, item: string) => unknown> = {
+  health: () => ({
+    status: gossip.status,
+    members: [...gossip.members.values()].filter(({ status }) => status === 'alive').length,
+  }),
+  add: (id, item) => carts.dispatch(id, 'add', item),
+  cart: (id) => carts.read(id),
+  set: (key) => {
+    flags.set(key, true)
+    return flags.replicated()
+  },
+  delete: (key) => {
+    flags.delete(key)
+    return flags.replicated()
+  },
+  flags: () => [...flags.keys()],
+}
+
+const server = createServer((request, response) => {
+  const [, route = '', key = '', item = ''] = request.url!.split('/')
+  Promise.resolve(routes[route]!(key, item)).then(
+    (value) => response.end(JSON.stringify({ value })),
+    (error: unknown) => response.end(JSON.stringify({ error: (error as { code: string }).code })),
+  )
+})
+
+shutDownOnSignal(gossip, { server })
+
+await gossip.start()
+await gossip.ready()
+server.listen(process.env.PORT ?? 3000)

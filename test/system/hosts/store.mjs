@@ -1,0 +1,141 @@
+// npm run test:hosts:store
+// Three processes on separate hosts keep their entities, jobs, maps and seeds in one PostgreSQL. Under load, they go through a deploy,
+// a failover of the database, and a kill of all. No address is used twice.
+import assert from 'node:assert/strict'
+import { randomBytes } from 'node:crypto'
+import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
+import { buildSync } from 'esbuild'
+import { PostgresServer } from '../../support/postgres-server.js'
+import { killProcesses, startProcess } from '../../support/processes.js'
+import { checkRequirements, Network } from './network.mjs'
+import { request, ShopClients } from './shop-clients.mjs'
+
+/** The schedule of the job in shop.ts. */
+const jobIntervalMs = 10_000
+/** Only ends a run that hangs. The simulations check the time bounds. */
+const stepTimeoutMs = 120_000
+
+// One bundle spares nine processes the loading of the TypeScript sources.
+const bundle = 'node_modules/.cache/hosts/shop.mjs'
+buildSync({
+  entryPoints: ['test/system/hosts/shop.ts'],
+  outfile: bundle,
+  bundle: true,
+  packages: 'external',
+  platform: 'node',
+  format: 'esm',
+  target: 'node20',
+})
+
+checkRequirements()
+const network = new Network('store', 10)
+process.on('exit', () => network.remove())
+for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1))
+
+const [databaseHost, ...unusedHosts] = network.hosts
+const database = new PostgresServer({ host: databaseHost.ip, port: 5432, namespace: databaseHost.space })
+const settings = { DATABASE_URL: database.connectionString, GOSSIP_KEY: randomBytes(32).toString('base64') }
+const clients = new ShopClients()
+const allShops = []
+
+const until = async (description, holds) => {
+  for (const endMs = Date.now() + stepTimeoutMs; !(await holds()); await delay(100))
+    assert.ok(Date.now() < endMs, `timed out before ${description}`)
+  console.log(`${process.uptime().toFixed(1).padStart(6)} s  ${description}`)
+}
+
+/** Each process serves HTTP on a Unix socket, because the test is outside their network. */
+const startShop = () => {
+  const { name, space } = unusedHosts.shift()
+  const socketPath = join(database.folder, `${name}.sock`)
+  const command = ['netns', 'exec', space, process.execPath, '--require', './test/support/patch-nssocket.cjs', bundle]
+  allShops.push({ name, socketPath, process: startProcess('ip', command, { env: { ...settings, PORT: socketPath } }) })
+  return allShops.at(-1)
+}
+
+const untilOneCluster = (shops) =>
+  until(`${shops.map(({ name }) => name).join(', ')} are ready in one cluster`, async () => {
+    const replies = await Promise.all(shops.map((shop) => request(shop, '/health')))
+    return replies.every(({ value }) => value?.status === 'ready' && value.members === shops.length)
+  })
+
+const untilMoreWrites = () => {
+  const commands = clients.committed.length
+  const flags = clients.flags.size
+  return until('writes succeed', () => clients.committed.length > commands + 30 && clients.flags.size > flags + 10)
+}
+
+/** The scheduled times of the job that any process has printed after this word, in their order. */
+const jobTimes = (word) =>
+  allShops
+    .flatMap((shop) => [...shop.process.output.matchAll(new RegExp(`^${word} (\\d+)$`, 'gm'))])
+    .map(([, unixMs]) => Number(unixMs))
+    .sort((a, b) => a - b)
+
+const startThree = async () => {
+  clients.targets = [startShop(), startShop(), startShop()]
+  await untilOneCluster(clients.targets)
+  clients.start()
+  await untilMoreWrites()
+}
+
+const deploy = async () => {
+  const oldShops = clients.targets
+  const oldAndNewShops = [...oldShops, startShop(), startShop(), startShop()]
+  await untilOneCluster(oldAndNewShops)
+  clients.targets = oldAndNewShops
+  for (const old of oldShops) {
+    clients.targets = clients.targets.filter((shop) => shop !== old)
+    old.process.kill('SIGTERM')
+    await until(`${old.name} has left`, () => old.process.child.exitCode === 0)
+  }
+  await untilMoreWrites()
+  assert.deepEqual(
+    clients.commands.filter(({ error }) => error !== undefined),
+    [],
+  )
+}
+
+const failOver = async () => {
+  await database.failOver()
+  await untilMoreWrites()
+  await untilOneCluster(clients.targets)
+}
+
+/** The kill comes between two runs, because the library rightly repeats a run whose end is not recorded. */
+const killAllAcrossRun = async () => {
+  const nextRunMs = () => jobTimes('recorded').at(-1) + jobIntervalMs
+  await until('the job is between two runs', () => nextRunMs() - Date.now() > 2000)
+  await Promise.all([killProcesses(), clients.stop()])
+  await until('the job is due, and all processes are dead', () => Date.now() > nextRunMs())
+}
+
+const check = async () => {
+  await clients.stop()
+  for (const shop of clients.targets) await clients.check(shop)
+  await until('the job has caught up', () => jobTimes('ran').at(-1) > Date.now() - jobIntervalMs)
+  await killProcesses()
+  const runs = jobTimes('ran')
+  assert.deepEqual(
+    runs,
+    runs.map((_, i) => runs[0] + i * jobIntervalMs),
+  )
+  console.log(`${clients.committed.length} commands, ${clients.flags.size} keys and ${runs.length} runs are correct`)
+}
+
+try {
+  await database.start()
+  await database.addStandby()
+  for (const step of [startThree, deploy, failOver, killAllAcrossRun, startThree, check]) {
+    console.log(step.name)
+    await step()
+  }
+} catch (error) {
+  for (const shop of allShops) console.error(`The output of ${shop.name}:\n${shop.process.output}`)
+  console.error(error)
+  process.exitCode = 1
+} finally {
+  await Promise.all([killProcesses(), clients.stop()])
+  await database.remove()
+}

@@ -1,0 +1,92 @@
+/** The files and commands of the Docker, Kubernetes and deploys guides. The chaos test has no copy of them. */
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { transformSync } from 'esbuild'
+import { execaSync } from 'execa'
+import { blocksOf, blockWith, read, root } from '../../docs/support.js'
+import { tools } from './tools.js'
+
+const dockerGuide = 'docs/guides/docker.md'
+export const kubernetesGuide = 'docs/guides/kubernetes.md'
+
+/** The block of the Kubernetes guide that contains this text. */
+export const fromGuide = (text: string): string => blockWith(kubernetesGuide, text)
+
+export const fromDeploysGuide = (text: string): string => blockWith('docs/guides/deploys.md', text)
+
+export const allManifests = (): string =>
+  blocksOf(kubernetesGuide)
+    .flatMap(({ code }) => (code.startsWith('apiVersion:') ? code : []))
+    .join('---\n')
+
+/** Throws if the guide no longer has the part that the chaos test changes. */
+export const replace = (code: string, part: string | RegExp, replacement: string): string => {
+  const hasPart = typeof part === 'string' ? code.includes(part) : part.test(code)
+  if (!hasPart) throw new Error(`the chaos test expects ${part} in this block of a guide:\n${code}`)
+  return code.replace(part, replacement)
+}
+
+/**
+ * Each project has a folder of this name, and an image. `dns` and `api-server` are the server of the Docker guide with these sources of
+ * seeds. `invoices` is the program of the deploys guide.
+ */
+export type Project = 'dns' | 'api-server' | 'invoices'
+
+const compile = (typescript: string): string => transformSync(typescript, { loader: 'ts' }).code
+
+/** Packs the built library, and application.ts as a second package, so that the Dockerfile needs no further line for it. */
+export const packPackages = (folder: string): void => {
+  const packages = join(folder, 'packages')
+  const application = join(folder, 'application')
+  for (const path of [packages, application]) mkdirSync(path)
+  const manifest = {
+    name: 'application',
+    version: '1.0.0',
+    type: 'module',
+    exports: './index.js',
+    dependencies: { pg: '8' },
+  }
+  writeFileSync(join(application, 'package.json'), JSON.stringify(manifest))
+  writeFileSync(join(application, 'index.js'), compile(read('test/system/kubernetes/application.ts')))
+  execaSync('npm', ['pack', '--ignore-scripts', '--silent', root, application], { cwd: packages })
+}
+
+/** The commands that set up a project, and its files by name. */
+interface Recipe {
+  readonly commands: string
+  readonly files: Readonly<Record<string, string>>
+}
+
+/** The project of the Docker guide. Only its request handler and its start-up work are those of application.ts. */
+const ordersRecipe = (project: Project): Recipe => {
+  let commands = blockWith(dockerGuide, 'npm init')
+  let server = `import * as application from 'application'\n${blockWith(dockerGuide, '// server.mjs')}`
+  server = replace(server, /= createServer\(.*/, '= createServer(application.createHandler(gossip))')
+  server = replace(server, 'server.listen(', 'await application.connectToDatabase()\n$&')
+  if (project === 'api-server') {
+    commands += fromGuide('npm install @kubernetes')
+    server = compile(fromGuide('const podsOf')) + replace(server, 'process.env.GOSSIP_SEEDS', "podsOf('orders-gossip')")
+  }
+  return { commands, files: { 'server.mjs': server, Dockerfile: blockWith(dockerGuide, '# Dockerfile') } }
+}
+
+const invoicesRecipe = (): Recipe => ({
+  commands: replace(fromDeploysGuide('npm init'), /^mkdir invoices\W+cd invoices\n/, ''),
+  files: {
+    'app.mjs': fromDeploysGuide('// app.mjs'),
+    'invoices.yaml': fromDeploysGuide('# invoices.yaml'),
+    Dockerfile: replace(blockWith(dockerGuide, '# Dockerfile'), /server\.mjs/g, 'app.mjs'),
+  },
+})
+
+/** Follows a guide in an empty folder. */
+export const createProject = (folder: string, project: Project): void => {
+  const { commands, files } = project === 'invoices' ? invoicesRecipe() : ordersRecipe(project)
+  const cwd = join(folder, project)
+  mkdirSync(cwd)
+  for (const [name, content] of Object.entries(files)) writeFileSync(join(cwd, name), content)
+  const install = replace(commands, 'install grapevine-rx@next', 'install ../packages/*.tgz')
+  // The build of the image has no network. So `npm ci` runs here first, and leaves all that it needs in the cache.
+  const npmSettings = { npm_config_cache: tools.npmCache, npm_config_prefer_offline: 'true', npm_config_audit: 'false' }
+  execaSync('bash', ['-ec', `${install}npm ci --omit=dev`], { cwd, env: { ...process.env, ...npmSettings } })
+}

@@ -1,0 +1,210 @@
+/** The events that concern whole machines, or many pods at once. */
+import assert from 'node:assert/strict'
+import { setTimeout as delay } from 'node:timers/promises'
+import { progress } from '../../../bench/lib/report.js'
+import { until } from '../chaos/deployment.js'
+import { apiServerDeployment, grantRole } from './api-server.js'
+import { type Course, type KubernetesEvent, overloadWarnings } from './event.js'
+import { fromGuide, replace } from './guides.js'
+import { apply, deleteWorkload, listPods, type Pod, rolledOut } from './kubectl.js'
+import { machines } from './machines.js'
+import { shell } from './programs.js'
+import type { Request } from './users.js'
+
+const [victim, ...survivors] = machines
+
+/** Gossip reports the pods of a lost machine within this time. */
+const detectionMs = 10_000
+
+/** The time between the start of an event and the moment at which the router drops the packets of a machine. */
+const cuttingMs = 500
+
+const slowStartMs = 25_000
+
+/** The Deployment of the guide. Each call gives a new release, whose pods Kubernetes spreads evenly. */
+const deployment = (replicas: number, startMs = 0): string => {
+  const variables = { RELEASE: Date.now(), START_MS: startMs }
+  const entries = Object.entries(variables).map(([name, value]) => `$1  - { name: ${name}, value: '${value}' }\n`)
+  const manifest = replace(fromGuide('kind: Deployment'), 'replicas: 3', `replicas: ${replicas}`)
+  return replace(manifest, /^( +)env:\n/m, `$&${entries.join('')}`)
+}
+
+const deploySixPods = async (): Promise<void> => {
+  await shell('kubectl delete statefulset/orders deploy/orders-green --ignore-not-found --cascade=foreground')
+  await apply(deployment(6))
+  await rolledOut()
+  const pods = await listPods()
+  const counts = machines.map(({ name }) => pods.filter(({ machine }) => machine === name).length)
+  assert.deepEqual(counts, [2, 2, 2], 'the pods are not spread evenly')
+}
+
+/** Keeps slow pods that run already. Others are deleted, because a rollout would take much longer than a first start. */
+const deploySlowPods = async (): Promise<void> => {
+  const variables = await shell('kubectl set env deployments --all --list')
+  if (variables.includes(`START_MS=${slowStartMs}`)) return
+  await deleteWorkload()
+  await apply(deployment(3, slowStartMs))
+  await rolledOut()
+}
+
+/** As an upgrade of the cluster does, it goes on to the next machine without waiting for the new pods. */
+const drainInTurn = async (): Promise<string> => {
+  for (const { name } of machines) {
+    progress(`draining ${name}`)
+    await shell(`kubectl drain ${name} --timeout=200s && kubectl uncordon ${name}`)
+  }
+  await rolledOut()
+  return 'completes'
+}
+
+const drains: KubernetesEvent = {
+  name: 'drains',
+  title: 'all machines drained in turn, 6 pods',
+  maxCommandMs: 2000,
+  prepare: deploySixPods,
+  run: drainInTurn,
+}
+
+const drainsWithSlowStart: KubernetesEvent = {
+  name: 'slow-drains',
+  title: 'all machines drained in turn, 3 pods that start in 25 s',
+  // Two pods remain, and they may share a machine.
+  expectedWarnings: [/zone/],
+  prepare: deploySlowPods,
+  run: drainInTurn,
+}
+
+/** The user's connection led to the machine when it was lost. */
+const wasInFlight = ({ status, connectedMs }: Request, { startMs }: Course): boolean =>
+  status === undefined && connectedMs < startMs + cuttingMs
+
+/**
+ * Another pod has passed the request on to a lost one, before gossip reported that pod. The caller cannot know whether the handler
+ * has run, so it must not repeat the call. Commands have no such excuse, because an entity recognizes a repetition.
+ */
+const wasSentBeforeDetection = ({ route, connectedMs, body = '' }: Request, course: Course): boolean => {
+  const callee = course.pods.find(({ name, machine }) => machine === victim.name && body.includes(name))
+  if (callee === undefined || (route !== 'owner' && route !== 'any')) return false
+  const lastReport = course.lines.findLast(({ text }) => text === `${callee.name} failed`)
+  return lastReport !== undefined && connectedMs < Math.min(lastReport.atMs, course.startMs + detectionMs)
+}
+
+const excusesOfLostMachine = { 'in flight': wasInFlight, 'before detection': wasSentBeforeDetection }
+
+/** Asks once a second, because each call of kubectl takes CPU from the pods. */
+const untilPods = (what: string, hold: (pods: readonly Pod[]) => boolean): Promise<void> =>
+  until(what, async () => hold(await delay(1000).then(listPods)))
+
+const untilSixAreReady = (): Promise<void> =>
+  untilPods('six pods are ready', (pods) => pods.length === 6 && pods.every(({ isReady }) => isReady))
+
+const switchedOff: KubernetesEvent = {
+  name: 'switched-off',
+  title: 'machine with 2 of 6 pods switched off',
+  isFault: true,
+  lostPods: 'some',
+  excuses: excusesOfLostMachine,
+  maxCommandMs: detectionMs,
+  prepare: deploySixPods,
+  run: async () => {
+    await victim.switchOff()
+    await delay(70_000) // long enough for Kubernetes to notice the loss
+    await victim.replace()
+    await untilSixAreReady()
+    return 'goes on'
+  },
+}
+
+const cutOff: KubernetesEvent = {
+  name: 'cut-off',
+  title: 'machine cut off for 2 minutes',
+  isFault: true,
+  lostPods: 'some',
+  excuses: excusesOfLostMachine,
+  prepare: deploySixPods,
+  run: async (logs) => {
+    await victim.cutOff()
+    await delay(120_000)
+    const healedMs = Date.now()
+    await victim.reconnect()
+    await untilPods('each pod has seen the other side recover', (pods) => {
+      const recoveries = logs().filter(({ atMs, text }) => atMs > healedMs && text.endsWith(' recovered'))
+      return pods.every(({ name }) => recoveries.some(({ pod }) => pod === name))
+    })
+    await untilSixAreReady()
+    await delay(10_000) // the returning pods take their entities back under load
+    return 'goes on'
+  },
+}
+
+const earlySigterm: KubernetesEvent = {
+  name: 'early-sigterm',
+  title: 'SIGTERM while a pod starts',
+  prepare: deploySlowPods,
+  run: async () => {
+    await shell('kubectl scale deploy/orders --replicas=4')
+    await untilPods('the new pod runs', (pods) => pods.filter(({ ip }) => ip !== '').length === 4)
+    await shell('kubectl scale deploy/orders --replicas=3')
+    const startMs = Date.now()
+    await untilPods('the new pod has ended', ({ length }) => length === 3)
+    assert.ok(Date.now() - startMs < 15_000, 'the pod has missed its SIGTERM')
+    return 'ends at once'
+  },
+}
+
+const blueGreen: KubernetesEvent = {
+  name: 'blue-green',
+  title: 'blue/green with 6 + 6 pods',
+  expectedWarnings: overloadWarnings,
+  maxCommandMs: 3000,
+  prepare: deploySixPods,
+  run: async () => {
+    await apply(replace(deployment(6), /^ {2}name: orders$/m, '  name: orders-green'))
+    await rolledOut('deploy/orders-green')
+    progress('removing the blue pods')
+    await shell('kubectl delete deploy/orders --cascade=foreground')
+    return 'completes'
+  },
+}
+
+/** Kubernetes replaces the pods of an unreachable machine after five minutes. The chaos test does not wait that long. */
+const toleration = '{ key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 1 }'
+
+const lastMachineLost: KubernetesEvent = {
+  name: 'last-machine',
+  title: 'machine with all pods switched off',
+  project: 'api-server',
+  isFault: true,
+  lostPods: 'all',
+  prepare: async () => {
+    const others = survivors.map(({ name }) => name).join(' ')
+    await deleteWorkload()
+    const manifest = await apiServerDeployment()
+    await grantRole()
+    await shell(`kubectl cordon ${others}`)
+    await apply(replace(manifest, /^( +)containers:/m, `$1tolerations: [${toleration}]\n$&`))
+    await rolledOut()
+    await shell(`kubectl uncordon ${others}`)
+  },
+  run: async () => {
+    const isNew = ({ machine }: Pod): boolean => machine !== victim.name
+    await victim.switchOff()
+    await untilPods('Kubernetes replaces the pods', (pods) => pods.some(isNew))
+    const startMs = Date.now()
+    await untilPods('the new pods are ready', (pods) => pods.filter((pod) => isNew(pod) && pod.isReady).length === 3)
+    const readyAfterMs = Date.now() - startMs
+    assert.equal((await listPods()).length, 6, 'the old pods are gone, so the new ones had no reason to wait')
+    return `new pods serve after ${Math.round(readyAfterMs / 1000)} s`
+  },
+}
+
+/** Each replaces the pods first. The last one leaves a machine switched off. */
+export const machineEvents: readonly KubernetesEvent[] = [
+  switchedOff,
+  drains,
+  cutOff,
+  blueGreen,
+  drainsWithSlowStart,
+  earlySigterm,
+  lastMachineLost,
+]

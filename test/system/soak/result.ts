@@ -1,0 +1,75 @@
+import { digits, kilobytes, markdown, mean, megabytes, paragraphs } from '../../../bench/lib/report.js'
+
+/** A pod is replaced at this interval. */
+export const replacementMs = 20_000
+
+/** The use of resources at the end of some time. */
+export interface Sample {
+  /** After a garbage collection. */
+  readonly heapBytes: number
+  /** Open files, sockets and timers, of a real process. */
+  readonly handles?: number
+  /** Of one node. */
+  readonly bytesPerSecond: number
+}
+
+export interface Result {
+  readonly title: string
+  /** The cluster without load, before the first replacement. */
+  readonly before: Sample
+  /** At even intervals, under load and with replacements. */
+  readonly during: readonly Sample[]
+  /** The cluster without load, from the time at which the next replacement would be due. */
+  readonly after: Sample
+  /** What was checked besides, in a sentence. */
+  readonly checked: string
+  /** What went wrong of that. */
+  readonly damage: readonly string[]
+}
+
+const measures = [
+  { key: 'heapBytes', title: 'heap', show: megabytes },
+  { key: 'handles', title: 'handles', show: digits },
+  { key: 'bytesPerSecond', title: 'traffic a second', show: kilobytes },
+] as const
+
+const measuresOf = (sample: Sample) => measures.filter(({ key }) => key in sample)
+
+/** The most that departed pods may cost. Handles have no such limit, because clients gather at the pods that stay. */
+const maxCost = 1.2
+/** The most that a measure may grow from the second quarter of the run to the last. */
+const maxGrowth = 1.1
+
+export const describeSample = (sample: Sample): string =>
+  measuresOf(sample)
+    .map(({ key, title, show }) => `${title} ${show(sample[key]!)}`)
+    .join(', ')
+
+const meanOfQuarter = ({ during }: Result, quarter: number, key: keyof Sample): number => {
+  const from = Math.floor((during.length * (quarter - 1)) / 4)
+  const to = Math.ceil((during.length * quarter) / 4)
+  return mean(during.slice(from, to).map((sample) => sample[key]!))
+}
+
+export const reportOf = (result: Result): string => {
+  const rows = measuresOf(result.before).map(({ key, title, show }) => {
+    const before = result.before[key]!
+    const after = result.after[key]!
+    const second = meanOfQuarter(result, 2, key)
+    const last = meanOfQuarter(result, 4, key)
+    const [cost, growth] = [after / before, last / second].map((ratio) => ratio.toFixed(2)) as [string, string]
+    return [title, show(before), show(after), cost, show(second), show(last), growth]
+  })
+  const header = ['', 'idle, before', 'idle, after', 'ratio', 'second quarter', 'last quarter', 'ratio']
+  return paragraphs(`**${result.title}**`, markdown(header, rows), result.checked)
+}
+
+export const problemsOf = (result: Result): string[] => [
+  ...measuresOf(result.before)
+    .filter(({ key }) => key !== 'handles' && !(result.after[key] <= maxCost * result.before[key]))
+    .map(({ title }) => `the ${title} is more than ${maxCost} times that without departed pods`),
+  ...measuresOf(result.before)
+    .filter(({ key }) => !(meanOfQuarter(result, 4, key) <= maxGrowth * meanOfQuarter(result, 2, key)))
+    .map(({ title }) => `the last quarter has more than ${maxGrowth} times the ${title} of the second`),
+  ...result.damage.slice(0, 20),
+]

@@ -1,0 +1,27 @@
+import { type Platform, Scenario } from '../../../bench/growth/scenario.js'
+import { simulatedPlatform } from '../../../bench/growth/simulated.js'
+import type { Store } from '../../../src/features/storage/index.js'
+import { memoryStore } from '../../../src/tools/testing/index.js'
+import { runNode } from '../../support/processes.js'
+
+const run = (platform: Platform) => new Scenario(platform, 3, 2000).run()
+
+beforeEach(() => void jest.spyOn(console, 'error').mockImplementation(() => undefined))
+afterEach(() => void jest.restoreAllMocks())
+
+test('the command takes both simulated clusters and real processes through the scenario', async () => {
+  const { stdout } = await runNode(['bench/run.mjs', '--growth', '--quick'])
+  expect(stdout.match(/lost machine: its processes +\| 1 /g)).toHaveLength(3)
+  expect(stdout.match(/committed commands +\| [1-9]/g)).toHaveLength(2)
+})
+
+test('a run fails if a node reports the failure of a process that the scenario has not ended', async () => {
+  const platform = simulatedPlatform(undefined)
+  const loseMachine = (): void => platform.loseMachine('machine-2')
+  await expect(run({ ...platform, loseMachine, socketsOf: () => 0 })).rejects.toThrow('false failure of process-4')
+})
+
+test('a run fails if the database loses committed commands', async () => {
+  const store: Store = { ...memoryStore(), save: (_type, writes) => writes.map(({ id }) => id) }
+  await expect(run(simulatedPlatform(store))).rejects.toThrow(/counter|store-mismatch/)
+})

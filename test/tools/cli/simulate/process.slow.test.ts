@@ -1,0 +1,35 @@
+import { resolve } from 'node:path'
+import { sourceFlags } from '../../../support/node-flags.js'
+import { runNode, startNode } from '../../../support/processes.js'
+
+const root = resolve(__dirname, '../../../..')
+
+const run = (...args: string[]) => runNode([...sourceFlags, 'src/tools/cli/grapevine-rx.ts', ...args], { cwd: root })
+
+const version = jest.requireActual<{ version: string }>('../../../../package.json').version
+
+test.each([
+  ['--version', `${version}\n`],
+  ['--help', expect.stringMatching(/^Usage: grapevine-rx[\s\S]*--version/)],
+])('the program answers %s on its standard output', async (flag, words) => {
+  const { stdout } = await run(flag)
+  expect(stdout).toEqual(words)
+})
+
+test('a closed pipe ends the program with one sentence', async () => {
+  const program = run('simulate', '--help')
+  program.stdout.destroy()
+  await expect(program).rejects.toMatchObject({ exitCode: 1, stderr: 'grapevine-rx: the reader closed the output\n' })
+})
+
+test.each(['SIGINT', 'SIGTERM'] as const)('%s ends a simulation, although it blocks the event loop', async (signal) => {
+  const asTerminal = 'data:text/javascript,process.stderr.isTTY=true'
+  const line = 'src/tools/cli/grapevine-rx.ts simulate --nodes 10 --repeats 10000'.split(' ')
+  const program = startNode([...sourceFlags, '--import', asTerminal, ...line], {
+    cwd: root,
+    timeout: 50_000,
+    killSignal: 'SIGKILL',
+  })
+  await program.prints(/\S/) // the first phase has begun
+  expect(await program.end(signal)).toEqual({ signal })
+})

@@ -1,0 +1,114 @@
+import { describeSetup } from '../../../../src/tools/cli/commands/simulate.js'
+import { defaultSetup, quantile, runSimulation, type SimulationSetup } from '../../../../src/tools/cli/simulation.js'
+
+const small: SimulationSetup = { ...defaultSetup, nodes: 12, durationS: 10, writes: 3, newcomers: 2, crashes: 2 }
+/** Matches a time within the limit. */
+const finite = { asymmetricMatch: Number.isFinite }
+
+test('a simulation takes all samples, and an event reaches half of the nodes before all', () => {
+  const measures = runSimulation(small)
+  expect(measures.times.allKnowAllMs).toEqual([finite])
+  for (const [i, all] of measures.times.writeAllMs.entries()) {
+    expect(all).toBeGreaterThanOrEqual(measures.times.write99Ms[i]!)
+    expect(measures.times.write99Ms[i]).toBeGreaterThanOrEqual(measures.times.writeHalfMs[i]!)
+  }
+  expect(measures.times.writeAllMs).toHaveLength(3)
+  expect(measures.rumorBytesPerNodeAndWrite).toBeGreaterThan(100)
+  expect(measures.times.newPeerAllMs).toEqual([finite, finite])
+  for (const [i, all] of measures.times.crashAllMs.entries()) {
+    expect(all).toBeGreaterThanOrEqual(measures.times.crashHalfMs[i]!)
+    expect(measures.times.crashHalfMs[i]).toBeGreaterThanOrEqual(measures.times.crashFirstMs[i]!)
+    expect(measures.times.crashFirstMs[i]).toBeGreaterThan(600) // the shortest time in which a node can refute a suspicion
+  }
+  expect(measures.times.crashAllMs).toHaveLength(2)
+  expect(measures.falseFailures).toBe(0)
+  expect(measures.nodeHours).toBeGreaterThan((12 * 10) / 3600)
+  expect(measures.idle.messagesPerNodeSecond).toBeGreaterThan(1)
+  expect(measures.idle.messagesPerNodeSecond).toBeLessThan(5)
+  expect(measures.idle.bytesPerNodeSecond).toBeGreaterThan(measures.idle.messagesPerNodeSecond * 50)
+  expect(measures.largestMessageBytes).toBeGreaterThanOrEqual(measures.idle.largestMessageBytes)
+})
+
+test('the seed determines the measures, and each repeat uses the next seed', () => {
+  const lossy = { ...small, latencyMs: 3, jitterMs: 5, loss: 0.1 }
+  const first = runSimulation(lossy)
+  expect(first.idleCpuMsPerNodeSecond).toBeGreaterThan(0)
+  expect({ ...runSimulation(lossy), idleCpuMsPerNodeSecond: first.idleCpuMsPerNodeSecond }).toEqual(first)
+  const second = runSimulation({ ...lossy, seed: 2 })
+  expect(second.times.crashAllMs).not.toEqual(first.times.crashAllMs)
+  const both = runSimulation({ ...lossy, repeats: 2 })
+  expect(both.times.crashAllMs).toEqual([...first.times.crashAllMs, ...second.times.crashAllMs])
+  expect(2 * both.idle.bytesPerNodeSecond).toBeCloseTo(first.idle.bytesPerNodeSecond + second.idle.bytesPerNodeSecond)
+})
+
+test('a simulation measures the utilization of a shared core', () => {
+  expect(runSimulation(small).idle.coreShare).toBe(0)
+  const measures = runSimulation({ ...small, durationS: 60, inputCostMs: 2 })
+  // two timers and two messages a node-second, and the connections that open and close after the start
+  const share = measures.idle.coreShare
+  expect(share).toBeGreaterThan((12 * 4 * 2) / 1000)
+  expect(share).toBeLessThan((12 * 5 * 2) / 1000)
+  expect(measures.falseFailures).toBe(0)
+})
+
+test('a timeout gives an infinite sample', () => {
+  const deaf = runSimulation({ ...small, loss: 1, withinS: 2, durationS: 1 })
+  expect(deaf.times.allKnowAllMs).toEqual([Infinity])
+  expect(deaf.times.writeAllMs).toEqual([Infinity, Infinity, Infinity])
+  expect(quantile(deaf.times.crashAllMs, 0.5)).toBe(Infinity)
+})
+
+test('a report about a live node counts as a false failure', () => {
+  const hasty = { tuning: { suspectPhi: 0.5 } }
+  // Most live nodes refute a suspicion, even over bad links: it takes a loss of 90 % for some to fail.
+  const measures = runSimulation({ ...small, options: hasty, loss: 0.9, crashes: 0 })
+  expect(measures.falseFailures).toBeGreaterThan(0)
+})
+
+test('quantiles count timeouts as the largest samples', () => {
+  expect(quantile([3, 1, 2, 4], 0)).toBe(1)
+  expect(quantile([3, 1, 2], 0.5)).toBe(2)
+  expect(quantile([3, Infinity, 2], 0.5)).toBe(3)
+  expect(quantile([3, Infinity, 2], 1)).toBe(Infinity)
+  expect(quantile([], 0.5)).toBe(0)
+})
+
+test('a split is detected, is not counted as a false failure, and heals', () => {
+  const measures = runSimulation({ ...small, splitS: 40, crashes: 1 })
+  const half = measures.times.splitHalfMs[0]!
+  const all = measures.times.splitAllMs[0]!
+  expect(half).toBeGreaterThan(2000)
+  expect(all).toBeGreaterThanOrEqual(half)
+  expect(all).toBeLessThan(40_000)
+  expect(measures.times.healAllMs[0]).toBeGreaterThanOrEqual(measures.times.healHalfMs[0]!)
+  expect(measures.times.healAllMs[0]).toBeGreaterThan(0)
+  expect(measures.falseFailures).toBe(0)
+  expect(measures.times.crashAllMs).toEqual([finite])
+})
+
+test.each([0, 0.2, 1])('a split with a share of %d has at least one node on each side', async (splitShare) => {
+  const measures = runSimulation({ ...small, splitS: 40, splitShare })
+  expect(measures.times.splitAllMs).toEqual([finite])
+  expect(measures.times.healAllMs[0]).toBeGreaterThan(0)
+  expect(measures.falseFailures).toBe(0)
+})
+
+test('there are no split times without a split, or if no node detects it', () => {
+  const { splitHalfMs, splitAllMs, healHalfMs, healAllMs } = runSimulation(small).times
+  expect([splitHalfMs, splitAllMs, healHalfMs, healAllMs]).toEqual([[], [], [], []])
+  const short = runSimulation({ ...small, splitS: 1 })
+  expect(short.times.splitHalfMs).toEqual([Infinity])
+  expect(short.times.splitAllMs).toEqual([Infinity])
+  expect(short.times.healAllMs).toEqual([0])
+  expect(short.falseFailures).toBe(0)
+})
+
+test('the description of a setup names its size, network, seed and split', () => {
+  expect(describeSetup({ ...small, splitS: 40 })).toBe(
+    '12 nodes, 2 ms latency, 2 ms jitter, 0 % loss, seed 1, split for 40 s',
+  )
+  expect(describeSetup({ ...small, splitS: 40, splitShare: 0.1 })).toMatch(
+    /seed 1, split for 40 s into 10 % and the rest$/,
+  )
+  expect(describeSetup(small)).toBe('12 nodes, 2 ms latency, 2 ms jitter, 0 % loss, seed 1')
+})

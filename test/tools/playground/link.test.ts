@@ -1,0 +1,30 @@
+import fc from 'fast-check'
+import { DamagedLinkError, formatRun, parseRun } from '../../../site/playground/run/link.js'
+import { runs } from './runs.js'
+
+test('a link repeats its run', () => {
+  fc.assert(fc.property(runs, (run) => expect(parseRun(formatRun(run))).toEqual(run)))
+})
+
+test('a link that has lost its end is refused', () => {
+  const isRefused = (link: string, length: number) =>
+    expect(() => parseRun(link.slice(0, length % link.length))).toThrow(DamagedLinkError)
+  fc.assert(fc.property(runs.map(formatRun), fc.nat(), isRefused))
+})
+
+test.each([
+  ['seed=1&nodes=11&end=9&do=&watch=ada', 'the number of nodes must be a whole number from 3 to 10'],
+  ['seed=1&nodes=3&end=1e9&do=&watch=ada', 'the end must be a whole number from 0 to 600000'],
+  ['seed=1&nodes=3&end=9&do=&watch=eve', 'it names a node that is none of ada, bob, cem'],
+  ['seed=1&nodes=3&end=9&do=5-buy-bob&watch=ada', '"bob buys a seat" is not possible'],
+  ['seed=1&nodes=3&end=9&do=5-heal&watch=ada', '"the network heals" is not possible at 0.0 s'],
+  ['seed=1&nodes=3&end=9&do=5-crash-bob,6-write-bob&watch=ada', '"bob writes a value" is not possible'],
+  [
+    'seed=1&nodes=3&end=9&do=5-write-bob,4-write-bob&watch=ada',
+    'the time of an action must be a whole number from 5 to 9',
+  ],
+  ['seed=1&nodes=3&end=9&do=5-constructor-bob&watch=ada', 'it has an unknown action'],
+  [`seed=1&nodes=3&end=9&do=${Array(501).fill('5-write-bob').join()}&watch=ada`, 'it has more than 500 actions'],
+])('a damaged link is refused with a reason: %#', (link, reason) => {
+  expect(() => parseRun(link)).toThrow(reason)
+})

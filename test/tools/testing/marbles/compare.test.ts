@@ -1,0 +1,151 @@
+import { List } from '../../../../src/lib/presence-list.js'
+import { SortedMap } from '../../../../src/lib/sorted-map.js'
+import { compare, type Moment, readDiagram } from '../../../../src/tools/testing/marbles/diagram.js'
+import { matches } from '../../../../src/tools/testing/marbles/matches.js'
+
+const next = (atMs: number, value: unknown): Moment => ({ atMs, kind: 'next', value })
+const drawn = (marbles: string, values?: Record<string, unknown>): readonly Moment[] =>
+  readDiagram(marbles, 1000, values).moments
+
+const label = 'failures of b'
+const mode = 'partial'
+const a = { peer: 'a:7000' }
+const c = { peer: 'c:7000' }
+
+describe('the failure message', () => {
+  test('shows both diagrams under each other, and the values', () => {
+    const expected = drawn('-----f------g--|', { f: a, g: c })
+    const received = [
+      next(5000, { ...a, phi: 8.5 }),
+      next(8350, { peer: 'x:7000', phi: 9 }),
+      next(12_000, { ...c, phi: 9 }),
+    ]
+    expect(compare({ label, mode, expected, received, withinMs: 999 })).toBe(
+      `
+failures of b: at 8.35s came { peer: 'x:7000', phi: 9 } where "g" was expected
+
+              5s  8.35s  12s  15s
+  expected  --f----------g----|----
+  received  --f---A------g---------
+
+  expected f = { peer: 'a:7000' }
+  expected g = { peer: 'c:7000' }
+  received f = { peer: 'a:7000', phi: 8.5 }
+  received A = { peer: 'x:7000', phi: 9 }
+  received g = { peer: 'c:7000', phi: 9 }
+`.trim(),
+    )
+  })
+
+  test('groups simultaneous events', () => {
+    const expected = drawn('(fg)', { f: a, g: c })
+    const received = [next(0, a), next(0, a), next(40, c)]
+    expect(compare({ label, mode, expected, received, withinMs: 0 })).toBe(
+      `
+failures of b: at 0s came { peer: 'a:7000' } where "g" was expected
+
+              0s    40ms
+  expected  --(fg)--------
+  received  --(ff)--g-----
+
+  expected f = { peer: 'a:7000' }
+  expected g = { peer: 'c:7000' }
+  received f = { peer: 'a:7000' }
+  received g = { peer: 'c:7000' }
+`.trim(),
+    )
+  })
+
+  test.each([
+    ['never came', '-f', [], '"f" at 1s never came'],
+    ['too early', '--f', [next(1999, a)], '"f" was expected at 2s and came at 1.999s, too early'],
+    ['too late', '--f', [next(3000, a)], '"f" was expected at 2s or up to 999ms later and came at 3s, too late'],
+    ['too many', '-f', [next(1000, a), next(1200, c)], "{ peer: 'c:7000' } came at 1.2s and nothing more was expected"],
+    [
+      'an end',
+      '-f',
+      [next(1000, a), { atMs: 2000, kind: 'complete', value: undefined } as const],
+      'the completion came at 2s',
+    ],
+    ['no end', '-f|', [next(1000, a)], 'the completion at 2s never came'],
+    [
+      'an error',
+      '-f',
+      [{ atMs: 1000, kind: 'error', value: 'boom' } as const],
+      'at 1s came the error \'boom\' where "f"',
+    ],
+  ])('%s', (_, marbles, received, message) => {
+    expect(compare({ label, mode, expected: drawn(marbles, { f: a }), received, withinMs: 999 })).toContain(message)
+  })
+
+  test('is absent if the stream matches the diagram', () => {
+    const received = [next(1500, { ...a, phi: 9 }), { atMs: 2000, kind: 'complete', value: undefined } as const]
+    expect(compare({ label, mode, expected: drawn('-f|', { f: a }), received, withinMs: 999 })).toBeUndefined()
+  })
+})
+
+describe('expected values', () => {
+  test.each([
+    ['an object with more in it', { peer: 'a' }, { peer: 'a', phi: 9 }, true],
+    ['another value in it', { peer: 'a' }, { peer: 'b' }, false],
+    ['one that is missing', { peer: 'a' }, {}, false],
+    ['deeper', { at: { host: 'a' } }, { at: { host: 'a', port: 1 } }, true],
+    ['lists agree altogether', [1, 2], [1, 2, 3], false],
+    ['a list is no object', { length: 2 }, [1, 2], false],
+    ['equal lists', [1, { a: 1 }], [1, { a: 1, b: 2 }], true],
+    ['equal maps', new Map([['a', { x: 1 }]]), new Map([['a', { x: 1, y: 2 }]]), true],
+    ['a larger map', new Map([['a', 1]]), new Map([['a', 1], ['b', 2]]), false], // prettier-ignore
+    ['equal sets', new Set(['a']), new Set(['a']), true],
+    ['a matcher of the test runner', { phi: expect.any(Number) as unknown }, { phi: 9 }, true],
+    ['a matcher that refuses', { phi: expect.any(Number) as unknown }, { phi: '9' }, false],
+    ['nothing for something', undefined, 1, false],
+  ])('%s', (_, expected, received, alike) => {
+    expect(matches(expected, received, 'partial')).toBe(alike)
+  })
+
+  test.each([
+    ['a further property', {}, { a: 1 }],
+    ['a further property that is undefined', {}, { a: undefined }],
+    ['another property that is undefined', { a: undefined }, { b: undefined }],
+    ['a further property in a list', [{}], [{ a: 1 }]],
+    ['a further property in a map', new Map([['a', {}]]), SortedMap.empty().with('a', { b: 1 })],
+    ['a map in place of an object', {}, new Map([['a', 1]])],
+    ['an error of another class', new Error('broken'), new TypeError('broken')],
+  ])('only a partial comparison accepts %s', (_, expected, received) => {
+    expect(matches(expected, received, 'partial')).toBe(true)
+    expect(matches(expected, received, 'exact')).toBe(false)
+  })
+
+  test('a letter without a value stands for itself', () => {
+    expect(compare({ label, mode, expected: drawn('x'), received: [next(0, 'x')], withinMs: 0 })).toBeUndefined()
+  })
+})
+
+describe('reading diagrams', () => {
+  test('a diagram lasts as long as it is drawn', () => {
+    expect(readDiagram('--a-- 5s ', 1000).lengthMs).toBe(10_000)
+    expect(readDiagram('--a--|', 1000).lengthMs).toBe(5000)
+    expect(readDiagram('1500ms a', 1).moments).toEqual([{ atMs: 1500, kind: 'next', value: 'a', symbol: 'a' }])
+    expect(readDiagram('2s', 1000).lengthMs).toBe(2000)
+  })
+})
+
+describe.each<[string, (content: string) => unknown]>([
+  ['URL', (content) => new URL(`http://host/${content}`)],
+  ['Buffer', (content) => Buffer.from(content)],
+  ['RegExp', (content) => new RegExp(content)],
+  ['Date', (content) => new Date(content.length)],
+  ['Set', (content) => new Set(content)],
+  ['map of entries$', (content) => SortedMap.empty().with('key', content)],
+  ['presence list', (content) => new List(new Map([['ada', content]]), (meta) => [meta])],
+])('an expected %s', (_, make) => {
+  test('matches an equal one, and none that only begins alike', () => {
+    expect([matches(make('a'), make('a'), 'exact'), matches(make('a'), make('ab'), 'partial')]).toEqual([true, false])
+  })
+})
+
+test('an expected Map matches the entries of a shared map, and a presence list', () => {
+  const expected = new Map([['ada', [1]]])
+  const received = [SortedMap.empty().with('ada', [1]), new List(expected, (metas) => metas)]
+  expect(received.map((each) => matches(expected, each, 'exact'))).toEqual([true, true])
+})

@@ -1,0 +1,302 @@
+import fc from 'fast-check'
+import * as t from 'io-ts'
+import { distinctUntilChanged, filter, map, merge, type Observable, Subject, timer } from 'rxjs'
+import { recordingFormat } from '../../../src/gossip/node/record.js'
+import { ConfigError, type Gossip, record } from '../../../src/gossip/index.js'
+import { marblesOf, replay, SimulatedCluster, withCluster } from '../../../src/tools/testing/index.js'
+import { goldenExamples } from '../../compatibility/formats/golden.js'
+
+/** Returns a function that gives the text so far. */
+const startRecording = (gossip: Gossip): (() => string) => {
+  const lines: string[] = []
+  record(gossip, { keys: 'all' }).subscribe((line) => lines.push(line))
+  return () => lines.join('')
+}
+
+describe('a replayed node emits what the recorded node emitted, in the same order and at the same times', () => {
+  const actions = {
+    set: (cluster, name) => cluster.gossip(name).set('load', cluster.random()),
+    lease: (cluster, name) => cluster.gossip(name).set('lease', null, { ttlMs: 2000 }),
+    delete: (cluster, name) => cluster.gossip(name).delete('load'),
+    setOwn: (cluster) => cluster.gossip('ada').set('load', cluster.random(), { ttlMs: 2000 }),
+    deleteOwn: (cluster) => cluster.gossip('ada').delete('load'),
+    pauseRecorder: (cluster) => {
+      cluster.pause('ada')
+      cluster.advanceBy(3000)
+      cluster.resume('ada')
+      cluster.advanceBy(1500)
+    },
+    drain: (cluster, name) => void cluster.gossip(name).drain(),
+    leave: (cluster, name) => cluster.leave(name),
+    crash: (cluster, name) => cluster.crash(name),
+    restart: (cluster, name) => cluster.restart(name),
+    startSlowly: (cluster, name) => {
+      cluster.crash(name)
+      cluster.prepare(name).delayReady('cache', new Subject())
+      cluster.run(name)
+    },
+    partition: (cluster) => cluster.network.partition(['ada'], ['bob', 'cem']),
+    heal: (cluster) => cluster.network.heal(),
+  } satisfies Record<string, (cluster: SimulatedCluster, name: string) => unknown>
+
+  const steps = fc.array(
+    fc.record({
+      action: fc.constantFrom(...(Object.keys(actions) as (keyof typeof actions)[])),
+      name: fc.constantFrom('bob', 'cem'),
+      waitMs: fc.constantFrom(0, 300, 1500, 9000),
+    }),
+    { minLength: 4, maxLength: 10 },
+  )
+
+  /** A recording has whole milliseconds, so the times are compared apart from the rest. */
+  const follow = (cluster: SimulatedCluster, gossip: Gossip) => {
+    const seen = { texts: [] as string[], times: [] as number[] }
+    const changesOf = (state$: Observable<ReadonlyMap<string, unknown>>) =>
+      state$.pipe(
+        map((state) => [...state].sort()),
+        distinctUntilChanged(Object.is, (list) => JSON.stringify(list).replace(/"since":\d+/g, '')),
+      )
+    const states$ = merge(changesOf(gossip.peers$), changesOf(gossip.values$('load')), gossip.owner$('job'))
+    merge(states$, gossip.updates$, gossip.membership$, gossip.failures$).subscribe((item) => {
+      seen.times.push(cluster.now())
+      seen.texts.push(
+        JSON.stringify(item, (key, value: number | undefined) => {
+          if (key !== 'since' && key !== 'expiresAt') return value
+          seen.times.push(value ?? 0)
+          return undefined
+        }),
+      )
+    })
+    return seen
+  }
+
+  const property = fc.property(fc.nat(), steps, steps, (seed, before, during) => {
+    const cluster = new SimulatedCluster({ seed, options: { tuning: { failedGraceMs: 10_000 } } })
+    const [ada] = cluster.startMany(['ada', 'bob', 'cem'], { options: { roles: ['worker'], zone: 'east' } })
+    const perform = ({ action, name, waitMs }: (typeof before)[number]): void => {
+      actions[cluster.names.includes(name) ? action : 'restart'](cluster, name)
+      cluster.advanceBy(waitMs)
+    }
+    before.forEach(perform)
+    const recording = startRecording(ada)
+    const live = follow(cluster, ada)
+    during.forEach(perform)
+
+    const second = new SimulatedCluster()
+    const replayed = follow(second, replay(second, recording()))
+    second.advanceBy(cluster.now() - second.now())
+    expect(replayed.texts).toEqual(live.texts)
+    expect(replayed.times.filter((ms, i) => Math.abs(ms - live.times[i]!) > 1)).toEqual([])
+  })
+
+  it('in one random history', () => fc.assert(property, { numRuns: 1 }))
+  it('in many random histories [slow]', () => fc.assert(property, { numRuns: 60 }))
+})
+
+const golden = goldenExamples(recordingFormat)
+const lines = Object.values(golden).map((step) => `${JSON.stringify(step)}\n`)
+const incident = lines.join('')
+
+describe('a replayed node', () => {
+  it('reads the golden recording, and records the same lines again', () => {
+    const cluster = new SimulatedCluster()
+    const recording = startRecording(replay(cluster, incident))
+    cluster.advanceBy(6000)
+    const withoutSelf = (text: string): string => text.replace(/"self":.*?"ms"/, '')
+    expect(withoutSelf(recording())).toBe(withoutSelf(incident))
+  })
+
+  it('has the identity of the recorded node, unless the options replace it', () => {
+    const { members } = replay(new SimulatedCluster(), incident, { options: { zone: 'west' } })
+    expect(members.get('gateway')).toMatchObject({ roles: ['web'], zone: 'west' })
+  })
+
+  it('runs in a marble test at the recorded date, with the schema of the test', () => {
+    const cluster = new SimulatedCluster({ options: { schema: { 'lease:*': t.string, load: t.string } } })
+    const gateway = replay(cluster, incident)
+    withCluster({ cluster, columnMs: 1000 }, ({ expectStream }) => {
+      expect(Date.now()).toBe(1_800_000_000_000)
+      expectStream(gateway.failures$).toMatchObject('--f---', { f: { phi: 9.5 } })
+      expectStream(gateway.updates$).toMatchObject(' i---rs', {
+        i: { isInitial: true },
+        r: { reason: 'restarted' },
+        s: {},
+      })
+    })
+  })
+
+  it('ends no value after the last line, and suspects no peer', () => {
+    const cluster = new SimulatedCluster()
+    const gateway = replay(cluster, lines[0]!)
+    withCluster({ cluster, columnMs: 10_000 }, ({ expectStream }) => {
+      expectStream(gateway.updates$).toMatchObject('s-----', { s: { kind: 'set' } })
+      expectStream(gateway.membership$).toBe('      ------')
+    })
+  })
+
+  it('keeps a value in all reads if its renewal was recorded after its expiresAt', () => {
+    const late = { kind: 'set', peer: 'worker', key: 'lease:1', value: 'renewed', version: 2 }
+    const cluster = new SimulatedCluster()
+    const gateway = replay(
+      cluster,
+      lines[0]! + JSON.stringify({ ms: 10_900, at: 1_800_000_010_900, peers: [], events: [late] }),
+    )
+    withCluster({ cluster }, ({ expectStream }) => {
+      const reads$ = timer(10_000).pipe(map(() => gateway.value('worker', 'lease:1')))
+      expectStream(reads$).toBe('10s (m|)', { m: 'mine' })
+      const values$ = gateway.values$('lease:1').pipe(map((values) => values.get('worker')))
+      expectStream(values$, '10500ms ^').toBe('10500ms m 399ms r', { m: 'mine', r: 'renewed' })
+      expectStream(gateway.updates$).toMatchObject('s 10899ms s', { s: { kind: 'set' } })
+    })
+  })
+
+  it('has its own recorded values, until the test writes their key', () => {
+    const cluster = new SimulatedCluster()
+    const ada = cluster.start('ada')
+    const keys = ['replayed', 'set', 'deleted']
+    for (const key of keys) ada.set(key, 1)
+    const recording = startRecording(ada)
+    cluster.advanceBy(2000)
+    for (const key of keys) ada.set(key, 2, { ttlMs: 1000 })
+
+    const second = new SimulatedCluster()
+    const replayed = replay(second, recording())
+    const own$ = (key: string) => replayed.values$(key).pipe(map((values) => values.get(ada.name) ?? 'x'))
+    withCluster({ cluster: second, columnMs: 1000 }, ({ timeline, expectStream }) => {
+      timeline('-(sd)', { s: () => replayed.set('set', 't', { ttlMs: 3000 }), d: () => replayed.delete('deleted') })
+      expectStream(own$('replayed')).toBe(' a-b---', { a: 1, b: 2 })
+      expectStream(own$('set')).toBe('      at--x-', { a: 1 })
+      expectStream(own$('deleted')).toBe('  ax----', { a: 1 })
+      expectStream(replayed.updates$).toBe('------')
+    })
+  })
+
+  it('has the roles, the zone and the values of a node that recorded from before its start', () => {
+    const cluster = new SimulatedCluster()
+    const ada = cluster.prepare('ada', { options: { roles: ['web'], zone: 'east' } })
+    ada.delayReady('cache', new Subject())
+    ada.set('load', 1)
+    const recording = startRecording(ada)
+    cluster.run('ada')
+
+    const second = new SimulatedCluster()
+    const replayed = replay(second, recording())
+    second.advanceBy(0)
+    expect(replayed.members.get(ada.name)).toMatchObject({ roles: ['web'], zone: 'east' })
+    expect(replayed.get('load')).toBe(1)
+  })
+
+  it('does not let a feature wait for the copy of a recorded peer', async () => {
+    const cluster = new SimulatedCluster()
+    const isCurrent$ = replay(cluster, incident).namespace('feature').isCurrent$('worker')
+    expect(await cluster.settle(isCurrent$.pipe(filter(Boolean)), 100)).toBe(true)
+  })
+
+  it('keeps the lifetime of a value if the recorded clock was behind, and was set back', () => {
+    const cluster = new SimulatedCluster()
+    const [ada, bob] = cluster.startMany(['ada', 'bob'], { clockOffsetMs: -60_000 })
+    cluster.advanceBy(3000)
+    const recording = startRecording(ada)
+    cluster.time('ada').step(-20_000)
+    bob.set('lease', 'mine', { ttlMs: 5000 })
+    cluster.advanceBy(1000)
+
+    const second = new SimulatedCluster()
+    const replayed = replay(second, recording())
+    expect(replayed.namespace('test').clock().wallMs).toBe(second.now() - 57_000)
+    second.advanceBy(4000)
+    expect(replayed.value(bob.name, 'lease')).toBe('mine')
+  })
+
+  it('needs a cluster without nodes', () => {
+    expect(() => withCluster({}, ({ cluster }) => replay(cluster, incident))).toThrow('withCluster({ cluster })')
+  })
+})
+
+describe('a recording', () => {
+  it.each([
+    ['is empty', '', 'line 1 does not begin a recording'],
+    ['is a Buffer', Buffer.from(incident) as never, "readFileSync(file, 'utf8')"],
+    ['lacks its first line', lines.slice(1).join(''), 'line 1 does not begin a recording'],
+    ['is newer', incident.replace('"format":1', '"format":2'), 'line 1 of the recording has version 2'],
+    ['has a cut line in its middle', lines.with(1, '{"ms":1\n').join(''), 'line 2 of the recording is not a JSON'],
+    [
+      'has an unknown event',
+      incident.replace('deleted', 'gone'),
+      'line 3 of the recording has an invalid field "events"',
+    ],
+    ['has an own value without a key', incident.replace('"set","key"', '"set","k"'), 'has an invalid field "own"'],
+    ['has a line twice', lines.with(2, lines[1]!).join(''), 'line 3 of the recording repeats a version of "worker"'],
+    [
+      'has no real date',
+      incident.replace(/"at":\d+/, '"at":1e300'),
+      'line 1 of the recording has an invalid field "at"',
+    ],
+    ['goes back in time', lines.with(4, lines[2]!).join(''), 'line 5 of the recording is older'],
+    [
+      'lacks a peer',
+      incident.replace('"name":"worker"', '"name":"w"'),
+      'line 1 of the recording names the peer "worker"',
+    ],
+    ['goes back in time after empty lines', lines.with(4, lines[2]!).join('\n'), 'line 9 of the recording is older'],
+    ['is followed by another', incident + incident, 'line 7 of the recording begins another recording'],
+  ])('is refused if it %s', (_, text, message) => {
+    expect(() => replay(new SimulatedCluster(), text)).toThrow(message)
+    expect(() => marblesOf(text)).toThrow(ConfigError)
+  })
+
+  it('replays up to a last line that a crash has cut off', () => {
+    expect(marblesOf(incident.slice(0, -10))).toBe(marblesOf(lines.slice(0, -1).join('')))
+  })
+
+  it('replays fully if console.log has added a line break to each line', () => {
+    expect(marblesOf(incident.replaceAll('\n', '\n\n'))).toBe(marblesOf(incident))
+  })
+
+  it('replays fully after an editor has changed its line breaks, and removed the last one', () => {
+    expect(marblesOf(incident.trim().replaceAll('\n', '\r\n'))).toBe(marblesOf(incident))
+  })
+})
+
+describe('marblesOf', () => {
+  it('draws each peer and each key, with upper case for a column that hides another kind of event', () => {
+    expect(marblesOf(incident).split('\n')).toEqual([
+      'gateway load    -s---e',
+      'worker          --f-r-',
+      'worker lease:1  s---e-',
+      'worker lease:2  -----s',
+      'worker load     -D----',
+    ])
+    expect(marblesOf(incident, { columnMs: 500 })).toContain('worker load     --sd-------')
+  })
+
+  it('draws only the selected keys, and all peers', () => {
+    expect(marblesOf(incident, { keys: ['lease:*'] })).toMatch(/^worker .*\nworker lease:1 .*\nworker lease:2 .*$/)
+    expect(() => marblesOf(incident, { keys: 'load' as never })).toThrow('a list of keys')
+  })
+
+  it('refuses columns that are too short for the recording', () => {
+    expect(() => marblesOf(incident.replace('"ms":5000', '"ms":1e12'))).toThrow('choose longer columns')
+  })
+})
+
+test('in a recording from before the join, the values of the join are initial, and membersKnown$ follows them', () => {
+  const production = new SimulatedCluster()
+  const worker = production.start('worker')
+  worker.set('old', 1)
+  let recording = ''
+  record(production.start('gateway'), { keys: 'all' }).subscribe((line) => {
+    recording += line
+  })
+  production.advanceBy(1000)
+  worker.set('new', 1)
+  production.advanceBy(1000)
+
+  const cluster = new SimulatedCluster()
+  const { updates$, membersKnown$ } = replay(cluster, recording)
+  const seen: string[] = []
+  updates$.subscribe(({ key, isInitial }) => seen.push(isInitial ? `initial ${key}` : key))
+  membersKnown$.subscribe(() => seen.push('known'))
+  cluster.advanceBy(2000)
+  expect(seen).toEqual(['initial old', 'known', 'new'])
+})

@@ -1,0 +1,75 @@
+// Runs the tests of a user under the three usual test runners.
+import { buildSync } from 'esbuild'
+import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { execaSync } from 'execa'
+
+const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-runners-'))
+
+beforeAll(() => {
+  symlinkSync(join(__dirname, '../../../../node_modules'), join(folder, 'node_modules'))
+  writeFileSync(join(folder, 'package.json'), '{ "jest": { "transform": {} } }')
+  const outfile = join(folder, 'users-tests.cjs')
+  buildSync({ entryPoints: [join(__dirname, 'users-tests.ts')], outfile, bundle: true, platform: 'node' })
+})
+afterAll(() => rmSync(folder, { recursive: true }))
+
+/** The title of each test, and its error or `undefined`. */
+type Results = (readonly [title: string, error: string | undefined])[]
+
+const fromJson = (output: string): Results => {
+  const { testResults } = JSON.parse(output) as {
+    testResults: { assertionResults: { title: string; failureMessages: string[] }[] }[]
+  }
+  return testResults.flatMap((file) => file.assertionResults).map((test) => [test.title, test.failureMessages[0]])
+}
+
+const fromTap = (output: string): Results =>
+  [...output.matchAll(/^(not )?ok \d+ - (.*)\n((?: .*\n)*)/gm)].map(([, not, title = '', text]) => [title, not && text])
+
+const runners = {
+  jest: {
+    file: 'jest.test.js',
+    code: `require('./users-tests.cjs').register({
+      test, expectEqual: (a, b) => expect(a).toEqual(b), mockTimers: () => jest.useFakeTimers(), restoreTimers: () => jest.useRealTimers() })`,
+    command: ['node_modules/jest/bin/jest.js', '--json', '--testTimeout=60000'],
+    read: fromJson,
+  },
+  vitest: {
+    file: 'vitest.test.mjs',
+    code: `import { createRequire } from 'node:module'
+      import { expect, test, vi } from 'vitest'
+      createRequire(import.meta.url)('./users-tests.cjs').register({
+        test, expectEqual: (a, b) => expect(a).toEqual(b), mockTimers: () => vi.useFakeTimers(), restoreTimers: () => vi.useRealTimers() })`,
+    command: ['node_modules/vitest/vitest.mjs', 'run', '--reporter=json', '--testTimeout=60000', '--no-cache'],
+    read: fromJson,
+  },
+  'node:test': {
+    file: 'node.test.cjs',
+    code: `const { mock, test } = require('node:test')
+      require('./users-tests.cjs').register({
+        test, expectEqual: require('node:assert').deepStrictEqual, mockTimers: () => mock.timers.enable(), restoreTimers: () => mock.timers.reset() })`,
+    command: ['--test', '--test-reporter=tap'],
+    read: fromTap,
+  },
+}
+
+test.each(Object.entries(runners))(
+  'under %s, a test can await a request, and each wrong expectation fails',
+  (_, { file, code, command, read }) => {
+    writeFileSync(join(folder, file), code)
+    const { stdout } = execaSync(process.execPath, [...command, file], {
+      cwd: folder,
+      reject: false,
+      timeout: 120_000,
+    })
+    const results = read(stdout)
+    expect(results).toHaveLength(20)
+    expect(results.filter(([title, error]) => title.startsWith('wrong') === (error === undefined))).toEqual([])
+    // A wrong test must fail by its expectation, and not because it hangs or has a bug.
+    expect(
+      results.filter(([, error = '']) => /TypeError|Exceeded timeout|Test timed out|not settled/.test(error)),
+    ).toEqual([])
+  },
+)
