@@ -1,5 +1,4 @@
-import type { Work } from '../../gossip/node/contract/lifecycle-types.js'
-import type { Gossip } from '../../gossip/node/contract/types.js'
+import type { Gossip, Work } from '../../gossip/index.js'
 
 /**
  * Calls `delayReady` if the node still accepts that: before `start`, and while it waits for other work. Otherwise it does nothing.

@@ -11,7 +11,7 @@ import {
   tap,
 } from 'rxjs'
 import { type Emit, handle } from '../../lib/pure/operators.js'
-import { entriesPerTurn } from '../../gossip/core/state/tuning.js'
+import { entriesPerTurn } from '../../gossip/for-features.js'
 
 /**
  * Spreads work on many items over time, so that the application stays responsive. Emits the first items at once, and each further

@@ -12,7 +12,7 @@ import {
   tap,
   timer,
 } from 'rxjs'
-import { hostFor } from '../../gossip/node/contract/host.js'
+import { hostFor } from '../../gossip/for-features.js'
 import { type Emit, handle, perform } from '../../lib/pure/operators.js'
 import { ConfigError, type Gossip, LifecycleError, type Namespace } from '../../gossip/index.js'
 import { randomId } from '../../lib/random.js'

@@ -1,4 +1,4 @@
-import type { SchemaIssue } from '../../gossip/node/contract/schema.js'
+import type { SchemaIssue } from '../../gossip/for-features.js'
 import type { Json } from '../../gossip/index.js'
 import { CallError, type CallErrorCode, type RemoteError } from '../../lib/call-error.js'
 

@@ -6,7 +6,7 @@
  */
 export { createEntities } from './create-entities.js'
 export { EntityError, Refusal } from './errors.js'
-export type { SchemaIssue } from '../../gossip/node/contract/schema.js'
+export type { SchemaIssue } from '../../gossip/for-features.js'
 export type { EntitiesOptions } from './checked-options.js'
 export type {
   CommandContext,

@@ -1,7 +1,6 @@
-import type { Report } from '../../gossip/node/contract/diagnostic.js'
+import type { Format, Report } from '../../gossip/for-features.js'
 import { RateLimiter } from '../../lib/pure/pacing.js'
 import type { Diagnostic, Namespace, PeerName } from '../../gossip/index.js'
-import type { Format } from '../../gossip/node/contract/format.js'
 import { show, stackOf } from '../../lib/show.js'
 import { entitiesFormat } from './cluster/registration.js'
 

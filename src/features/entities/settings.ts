@@ -1,4 +1,4 @@
-import { anyValue, isCodec, type ValueCodec, valueCodecOf } from '../../gossip/node/contract/schema.js'
+import { anyValue, isCodec, type ValueCodec, valueCodecOf } from '../../gossip/for-features.js'
 import { ConfigError, type Schema } from '../../gossip/index.js'
 import {
   aFlag,
@@ -18,7 +18,7 @@ import {
 import type { Awaitable } from '../common/awaited.js'
 import { reasonOf, show } from '../../lib/show.js'
 import { toJsonString } from './runtime/json-string.js'
-import { aStore, type Store } from '../storage/store.js'
+import { aStore, type Store } from '../storage/for-features.js'
 import type { Commands, BaseEntitiesOptions, EntityEvent, EventContext } from './types.js'
 import { type RetryPolicy, retryPolicyOf } from '../common/retry.js'
 

@@ -1,7 +1,7 @@
 // The record of a job describes its latest run. Records have a total order, so all nodes agree on which of two records is the later one.
 import * as t from 'io-ts'
-import { Format } from '../../gossip/node/contract/format.js'
-import type { MapEntry } from '../shared-map/entries.js'
+import { Format } from '../../gossip/for-features.js'
+import type { MapEntry } from '../shared-map/for-features.js'
 import type { JobStatus } from './types.js'
 
 const maxPredecessors = 5

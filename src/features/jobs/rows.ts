@@ -2,9 +2,8 @@
 import * as t from 'io-ts'
 import { defer, map, type Observable, Subject, tap } from 'rxjs'
 import type { Namespace } from '../../gossip/index.js'
-import { versionOf } from '../../gossip/node/contract/format.js'
-import type { StoreClient, StoreReply } from '../storage/store-client.js'
-import { neverDue } from '../storage/store.js'
+import { versionOf } from '../../gossip/for-features.js'
+import { neverDue, type StoreClient, type StoreReply } from '../storage/for-features.js'
 import { isRunning, jobsFormat, nameOf, recordsName, runRecord, type RunRecord } from './record.js'
 
 /** The contents of a row. */

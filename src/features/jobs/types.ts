@@ -1,6 +1,6 @@
 import type { Observable, Unsubscribable } from 'rxjs'
 import type { RetryOptions } from '../common/retry.js'
-import type { Store } from '../storage/store.js'
+import type { Store } from '../storage/for-features.js'
 
 /**
  * Jobs that run on one of the nodes that have registered them. Each run starts once, unless it has `retry`, its attempt is

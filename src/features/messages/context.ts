@@ -1,5 +1,5 @@
 import type { BehaviorSubject, SchedulerLike } from 'rxjs'
-import type { Host } from '../../gossip/node/contract/host.js'
+import type { Host } from '../../gossip/for-features.js'
 import type { Gossip, Namespace } from '../../gossip/index.js'
 import type { Directory } from './delivery/directory.js'
 import type { Losses } from './delivery/losses.js'

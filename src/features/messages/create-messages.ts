@@ -1,5 +1,5 @@
 import type { Observable } from 'rxjs'
-import { unreserved } from '../../gossip/node/values/namespace.js'
+import { unreserved } from '../../gossip/for-features.js'
 import { type Gossip, ValueError } from '../../gossip/index.js'
 import { checkNode, checkOptions, stringLike, where, wholeNumberIn } from '../../lib/arguments.js'
 import { inEmptyContext } from '../../lib/async-context.js'

@@ -13,7 +13,7 @@ import {
   tap,
   timer,
 } from 'rxjs'
-import { hostFor } from '../../gossip/node/contract/host.js'
+import { hostFor } from '../../gossip/for-features.js'
 import { type Gossip, LifecycleError } from '../../gossip/index.js'
 import { exactScheduler, processScheduler } from '../../lib/schedulers.js'
 import { messageOf } from '../../lib/show.js'

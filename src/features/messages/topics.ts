@@ -1,6 +1,6 @@
 import type { Observable, Subscription } from 'rxjs'
-import { anyValue, isCodec, type TypeOf, type ValueCodec, valueCodecOf } from '../../gossip/node/contract/schema.js'
-import { type Json, type PeerName, type Schema, UnknownKeyError, ValueError } from '../../gossip/index.js'
+import { anyValue, isCodec, type ValueCodec, valueCodecOf } from '../../gossip/for-features.js'
+import { type Json, type PeerName, type Schema, type TypeOf, UnknownKeyError, ValueError } from '../../gossip/index.js'
 import { reasonOf, show } from '../../lib/show.js'
 import { type Payload, payloadOf } from './delivery/frame.js'
 import type * as Plain from './types.js'

@@ -1,6 +1,6 @@
 import { delay, filter, firstValueFrom, merge, mergeMap, Subject, Subscription, take, takeUntil, tap } from 'rxjs'
-import { anyValue, isCodec, type TypeOf, valueCodecOf } from '../../gossip/node/contract/schema.js'
-import type { Gossip, Json, Schema } from '../../gossip/index.js'
+import { anyValue, isCodec, valueCodecOf } from '../../gossip/for-features.js'
+import type { Gossip, Json, Schema, TypeOf } from '../../gossip/index.js'
 import { checkNode, checkOptions, numberIn, where } from '../../lib/arguments.js'
 import { LifecycleError, ValueError } from '../../lib/errors.js'
 import { reasonOf, show } from '../../lib/show.js'

@@ -1,4 +1,4 @@
-import { Format } from '../../gossip/node/contract/format.js'
+import { Format } from '../../gossip/for-features.js'
 
 export const presenceFormat = new Format('presence', 1)
 

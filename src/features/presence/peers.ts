@@ -22,7 +22,7 @@ import {
   timeInterval,
   timer,
 } from 'rxjs'
-import { liveUpdatesOf$ } from '../../gossip/node/contract/host.js'
+import { liveUpdatesOf$ } from '../../gossip/for-features.js'
 import type { Gossip, Namespace, PeerName } from '../../gossip/index.js'
 import { messageOf } from '../../lib/show.js'
 import { introduce$ } from '../common/introduction.js'

@@ -1,5 +1,5 @@
 import { finalize, type Observable, takeLast, tap } from 'rxjs'
-import type { ValueCodec } from '../../gossip/node/contract/schema.js'
+import type { ValueCodec } from '../../gossip/for-features.js'
 import { jsonEqual } from '../../lib/pure/json.js'
 import type { Json, Namespace, PeerName } from '../../gossip/index.js'
 import { reasonOf, show } from '../../lib/show.js'

@@ -1,6 +1,5 @@
 import type { Observable, Unsubscribable } from 'rxjs'
-import type { Writable } from '../../gossip/node/contract/types.js'
-import type { Json, PeerName, Schema } from '../../gossip/index.js'
+import type { Json, PeerName, Schema, Writable } from '../../gossip/index.js'
 import type { PresenceList } from '../../lib/presence-list.js'
 
 /** The options of `createPresence`. Give all nodes the same. */

@@ -1,10 +1,9 @@
 import { BehaviorSubject, combineLatest, type Observable, Subscription, timer } from 'rxjs'
 import { RateLimiter } from '../../lib/pure/pacing.js'
 import type { Gossip, Namespace, Peer, PeerName } from '../../gossip/index.js'
-import { versionOf } from '../../gossip/node/contract/format.js'
+import { versionOf } from '../../gossip/for-features.js'
 import { show } from '../../lib/show.js'
-import { createFeatureMessages } from '../messages/create-messages.js'
-import type { TopicsOf, TypedMessages } from '../messages/index.js'
+import { createFeatureMessages, type TopicsOf, type TypedMessages } from '../messages/for-features.js'
 import { rateLimitFormat, registration, schema } from './protocol.js'
 
 /** A live process that has the rate limit. */

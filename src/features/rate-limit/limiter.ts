@@ -1,7 +1,7 @@
 import { pairwise, Subject } from 'rxjs'
 import { backoffMs } from '../../lib/pure/backoff.js'
 import { paced } from '../../lib/pure/operators.js'
-import { RequestError } from '../messages/index.js'
+import { RequestError } from '../messages/for-features.js'
 import type { Cluster, Member } from './cluster.js'
 import {
   type Algorithm,

@@ -13,7 +13,7 @@ import {
   tap,
   timeout,
 } from 'rxjs'
-import { hostFor } from '../../gossip/node/contract/host.js'
+import { hostFor } from '../../gossip/for-features.js'
 import type { PeerName } from '../../gossip/index.js'
 import { PauseDetector } from '../common/pause-detector.js'
 import type { Cluster } from './cluster.js'

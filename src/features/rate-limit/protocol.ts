@@ -2,7 +2,7 @@
 import { hash } from 'node:crypto'
 import * as t from 'io-ts'
 import { fnv, mixed } from '../../lib/pure/hash.js'
-import { Format } from '../../gossip/node/contract/format.js'
+import { Format } from '../../gossip/for-features.js'
 import type { Counter, HitGroup } from './counter.js'
 
 export const rateLimitFormat = new Format('rate-limit', 1)

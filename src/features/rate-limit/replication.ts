@@ -1,7 +1,7 @@
 import { filter, firstValueFrom, from, mergeMap, mergeWith, Subject, take } from 'rxjs'
 import { exhaustMapBy, paced } from '../../lib/pure/operators.js'
 import type { PeerName } from '../../gossip/index.js'
-import { RequestError } from '../messages/index.js'
+import { RequestError } from '../messages/for-features.js'
 import type { Cluster } from './cluster.js'
 import { merge } from './counter.js'
 import { type Copy, encode } from './protocol.js'

@@ -1,6 +1,6 @@
 import { defer, finalize, repeat, takeWhile } from 'rxjs'
 import type { PeerName } from '../../gossip/index.js'
-import type { RequestError } from '../messages/index.js'
+import type { RequestError } from '../messages/for-features.js'
 import type { Cluster } from './cluster.js'
 import type { Owner } from './owner.js'
 import type { Answer, Update } from './protocol.js'

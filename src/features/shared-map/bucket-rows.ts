@@ -1,11 +1,16 @@
 import { isRight } from 'fp-ts/lib/Either.js'
 import * as t from 'io-ts'
 import { concat, concatAll, defer, map, type Observable, of, switchMap, takeLast, tap, toArray } from 'rxjs'
-import { versionOf } from '../../gossip/node/contract/format.js'
+import { versionOf } from '../../gossip/for-features.js'
 import { slices$ } from '../common/slices.js'
-import type { LoadedRows } from '../storage/guarded-store.js'
-import type { StoreClient, StoreReply } from '../storage/store-client.js'
-import { neverDue, type StoreRow, type StoreWrite } from '../storage/store.js'
+import {
+  type LoadedRows,
+  neverDue,
+  type StoreClient,
+  type StoreReply,
+  type StoreRow,
+  type StoreWrite,
+} from '../storage/for-features.js'
 import type { MapContext } from './context.js'
 import { entriesCodecOf, type MapEntry, storageEpochMs, withoutExpiredValue } from './entries.js'
 import { bucketOf, buckets } from './entry-table.js'

@@ -19,7 +19,7 @@ import {
   tap,
   toArray,
 } from 'rxjs'
-import { hostFor } from '../../gossip/node/contract/host.js'
+import { hostFor } from '../../gossip/for-features.js'
 import { exhaustMapBy, filterMap, perform } from '../../lib/pure/operators.js'
 import type { PeerName } from '../../gossip/index.js'
 import { PauseDetector } from '../common/pause-detector.js'

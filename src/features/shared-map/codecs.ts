@@ -1,4 +1,4 @@
-import { anyValue, isCodec, KeyCodecs, type ValueCodec, valueCodecOf } from '../../gossip/node/contract/schema.js'
+import { anyValue, isCodec, KeyCodecs, type ValueCodec, valueCodecOf } from '../../gossip/for-features.js'
 import { copyJson } from '../../lib/pure/json.js'
 import { type Json, type Schema, UnknownKeyError, ValueError } from '../../gossip/index.js'
 import { reasonOf, show } from '../../lib/show.js'

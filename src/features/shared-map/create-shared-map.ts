@@ -1,10 +1,10 @@
-import { expiresInMs } from '../../gossip/node/values/expiry-argument.js'
-import { isCodec, type TypeOf } from '../../gossip/node/contract/schema.js'
+import { expiresInMs, isCodec } from '../../gossip/for-features.js'
 import {
   type AnyValues,
   type Gossip,
   type InputsOf,
   type Schema,
+  type TypeOf,
   ValueError,
   type ValuesOf,
 } from '../../gossip/index.js'
@@ -20,8 +20,7 @@ import {
   where,
 } from '../../lib/arguments.js'
 import { ConfigError } from '../../lib/errors.js'
-import { StoreClient } from '../storage/store-client.js'
-import { aStore } from '../storage/store.js'
+import { aStore, StoreClient } from '../storage/for-features.js'
 import { Codecs, isSchemaByKey } from './codecs.js'
 import { MapReplica } from './replica.js'
 import { replicated$ } from './replicated.js'

@@ -1,7 +1,6 @@
 import * as t from 'io-ts'
-import { defaults } from '../../gossip/node/options/config.js'
+import { defaults, type Json } from '../../gossip/index.js'
 import { isWithinDepth } from '../../lib/pure/json.js'
-import type { Json } from '../../gossip/index.js'
 
 /**
  * The latest write of a key: a last-writer-wins register. A deletion or an expired value is a tombstone. Entries are immutable, so

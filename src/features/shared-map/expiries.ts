@@ -1,5 +1,5 @@
 import { EMPTY, type Observable, Subject, switchMap, timer } from 'rxjs'
-import { entriesPerTurn } from '../../gossip/core/state/tuning.js'
+import { entriesPerTurn } from '../../gossip/for-features.js'
 import type { Namespace } from '../../gossip/index.js'
 import { SortedMap } from '../../lib/sorted-map.js'
 import type { MapEntry } from './entries.js'

@@ -1,6 +1,6 @@
 import * as t from 'io-ts'
 import type { Json } from '../../gossip/index.js'
-import { Format } from '../../gossip/node/contract/format.js'
+import { Format } from '../../gossip/for-features.js'
 
 /** The requests between replicas, their entries and their hashes. */
 export const mapFormat = new Format('shared-map', 1)

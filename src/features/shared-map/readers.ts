@@ -1,5 +1,5 @@
 import { Observable } from 'rxjs'
-import { hostFor } from '../../gossip/node/contract/host.js'
+import { hostFor } from '../../gossip/for-features.js'
 import { ConfigError } from '../../gossip/index.js'
 import type { MapContext } from './context.js'
 import { takeSlice, stringifyEntries } from './entries.js'

@@ -17,12 +17,10 @@ import {
   tap,
   timer,
 } from 'rxjs'
-import { liveUpdatesOf$ } from '../../gossip/node/contract/host.js'
-import { written$ } from '../../gossip/node/values/own-values.js'
+import { liveUpdatesOf$, versionOf, written$ } from '../../gossip/for-features.js'
 import { backoffMs } from '../../lib/pure/backoff.js'
 import { exhaustMapBy, mapToMany } from '../../lib/pure/operators.js'
 import type { PeerName } from '../../gossip/index.js'
-import { versionOf } from '../../gossip/node/contract/format.js'
 import { mixed } from '../../lib/pure/hash.js'
 import { replicaKey, mapRegistrationOf, isMapRegistration, mapFormat } from './format.js'
 import type { MapStoreContext } from './store-sync.js'

@@ -21,8 +21,7 @@ import {
   timer,
   toArray,
 } from 'rxjs'
-import { hostFor } from '../../gossip/node/contract/host.js'
-import { isLoneLocalNode } from '../../gossip/node/lone-local-node.js'
+import { hostFor, isLoneLocalNode } from '../../gossip/for-features.js'
 import { delayReadyIfStarting } from '../common/readiness.js'
 import {
   type ConfigError,
@@ -33,7 +32,7 @@ import {
   ValueError,
 } from '../../gossip/index.js'
 import { show } from '../../lib/show.js'
-import type { StoreClient } from '../storage/store-client.js'
+import type { StoreClient } from '../storage/for-features.js'
 import { CatchUp } from './catch-up.js'
 import { type MapContext, mapNamespaceOf } from './context.js'
 import { type DurableStorage, handoverSaveMs } from './durable-storage.js'

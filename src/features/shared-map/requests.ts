@@ -1,5 +1,5 @@
 import * as t from 'io-ts'
-import type { TopicsOf } from '../messages/index.js'
+import type { TopicsOf } from '../messages/for-features.js'
 import { entriesCodecOf } from './entries.js'
 import { buckets } from './entry-table.js'
 

@@ -12,8 +12,7 @@ import {
   timer,
 } from 'rxjs'
 import { ConfigError, type PeerName } from '../../gossip/index.js'
-import type { IdentityVerdict } from '../storage/identity.js'
-import { otherStoreReport, type StoreClient } from '../storage/store-client.js'
+import { type IdentityVerdict, otherStoreReport, type StoreClient } from '../storage/for-features.js'
 import type { MapContext } from './context.js'
 
 /**

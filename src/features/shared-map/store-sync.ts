@@ -22,7 +22,7 @@ import {
 } from 'rxjs'
 import { backoffMs } from '../../lib/pure/backoff.js'
 import { messageOf } from '../../lib/show.js'
-import type { StoreClient } from '../storage/store-client.js'
+import type { StoreClient } from '../storage/for-features.js'
 import { BucketRows, type SaveOutcome } from './bucket-rows.js'
 import type { MapContext } from './context.js'
 import { type DurableStorage, saveDelayMs } from './durable-storage.js'

@@ -1,7 +1,6 @@
 import type { Observable } from 'rxjs'
-import type { Writable } from '../../gossip/node/contract/types.js'
-import type { AnyValues, Expiry, Schema } from '../../gossip/index.js'
-import type { Store } from '../storage/store.js'
+import type { AnyValues, Expiry, Schema, Writable } from '../../gossip/index.js'
+import type { Store } from '../storage/for-features.js'
 
 /** The options of `createSharedMap`. */
 export interface SharedMapOptions {

@@ -25,7 +25,7 @@ import {
 import { perform } from '../../lib/pure/operators.js'
 import type { Gossip, Namespace } from '../../gossip/index.js'
 import { ConfigError } from '../../lib/errors.js'
-import { Format, versionOf } from '../../gossip/node/contract/format.js'
+import { Format, versionOf } from '../../gossip/for-features.js'
 import { randomId } from '../../lib/random.js'
 import { show } from '../../lib/show.js'
 import type { GuardedStore } from './guarded-store.js'

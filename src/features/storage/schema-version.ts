@@ -1,5 +1,5 @@
 import { ConfigError } from '../../lib/errors.js'
-import { Format } from '../../gossip/node/contract/format.js'
+import { Format } from '../../gossip/for-features.js'
 
 /** The tables of the stores for PostgreSQL and SQLite. Each database records their version in a table of its own. */
 export const tablesFormat = new Format('store-tables', 1)

@@ -2,7 +2,7 @@
 import * as t from 'io-ts'
 import { formatAddress } from '../../lib/pure/address.js'
 import type { Peer } from '../../gossip/index.js'
-import { Format } from '../../gossip/node/contract/format.js'
+import { Format } from '../../gossip/for-features.js'
 
 export const seedsFormat = new Format('store-seeds', 1)
 /** The id of the row is the name of the cluster, so clusters that share a store stay apart. */

@@ -15,13 +15,12 @@ import {
   throwError,
   timer,
 } from 'rxjs'
-import { hostFor } from '../../gossip/node/contract/host.js'
+import { hostFor, versionOf } from '../../gossip/for-features.js'
 import { formatAddress } from '../../lib/pure/address.js'
 import { filterMap } from '../../lib/pure/operators.js'
 import type { Gossip, Namespace, SeedRegistry } from '../../gossip/index.js'
 import { checkValue } from '../../lib/arguments.js'
 import { ConfigError } from '../../lib/errors.js'
-import { versionOf } from '../../gossip/node/contract/format.js'
 import { LeaseWatch, parseOrUndefined } from './lease-watch.js'
 import {
   asMember,

@@ -1,5 +1,5 @@
 import { isIPv4 } from 'node:net'
-import { externalHosts } from '../../gossip/node/peering/local-address.js'
+import { externalHosts } from '../../gossip/for-features.js'
 import { ConfigError, type GossipOptions, nssocketTransport, type Transport } from '../../gossip/index.js'
 import { formatAddress } from '../../lib/pure/address.js'
 import { isWildcard } from '../../lib/hosts.js'

@@ -1,5 +1,4 @@
-import { diagnosticKinds } from '../../gossip/node/contract/diagnostic.js'
-import { explainFailure } from '../../gossip/core/state/events.js'
+import { diagnosticKinds, explainFailure } from '../../gossip/for-features.js'
 import { BoundedMap } from '../../lib/pure/bounded-map.js'
 import type { Diagnostic, MembershipEvent, NodeStatus } from '../../gossip/index.js'
 import type { JobStatus } from '../../features/jobs/index.js'

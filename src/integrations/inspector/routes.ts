@@ -1,11 +1,17 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Registry } from 'prom-client'
 import { type Observable, of, takeUntil } from 'rxjs'
-import { feedAfter } from '../../gossip/feed/cluster-feed.js'
-import { type Expiry, type Gossip, GossipError, UnknownKeyError, ValueError } from '../../gossip/index.js'
+import { feedAfter, permits } from '../../gossip/for-features.js'
+import {
+  type Expiry,
+  type Gossip,
+  GossipError,
+  type MapFeedOptions,
+  sendEvents,
+  UnknownKeyError,
+  ValueError,
+} from '../../gossip/index.js'
 import { messageOf, show } from '../../lib/show.js'
-import { type MapFeedOptions, permits } from '../../gossip/feed/maps.js'
-import { sendEvents } from '../../gossip/feed/send-events.js'
 import { type Access, authorize, HttpError } from './access.js'
 import type { History } from './history.js'
 import { dashboardFile } from './dashboard-files.js'

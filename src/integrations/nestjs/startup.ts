@@ -2,7 +2,7 @@ import { Injectable, Logger } from '@nestjs/common'
 import { AsyncSubject, concat, defer, EMPTY, merge, type Observable, Subscription, takeUntil } from 'rxjs'
 import { ofKind } from '../../lib/pure/operators.js'
 import type { Gossip, MembershipEvent, UnknownValues, Update } from '../../gossip/index.js'
-import { DiagnosticPrinter } from '../../gossip/node/runtime/diagnostic-printer.js'
+import { DiagnosticPrinter } from '../../gossip/for-features.js'
 import { delayReadyIfStarting } from '../../features/common/readiness.js'
 import { Gate } from '../gate.js'
 

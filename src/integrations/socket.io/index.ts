@@ -7,7 +7,7 @@
 import type { Adapter } from 'socket.io-adapter'
 import { ConfigError, type Gossip, LifecycleError } from '../../gossip/index.js'
 import { aFlag, anything, checkNode, checkOptions, stringLike } from '../../lib/arguments.js'
-import { createAdapterMessages } from '../../features/messages/create-messages.js'
+import { createAdapterMessages } from '../../features/messages/for-features.js'
 import type { MessagesOptions } from '../../features/messages/index.js'
 import { createParts, GossipAdapter } from './adapter.js'
 import type { IoNamespace, IoServer } from './socket-io.js'

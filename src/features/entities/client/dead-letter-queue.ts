@@ -17,8 +17,8 @@ import {
 } from 'rxjs'
 import { backoffMs } from '../../../lib/pure/backoff.js'
 import { reasonOf, show, stackOf } from '../../../lib/show.js'
-import { remoteErrorOf } from '../../messages/calls/request-error.js'
-import { versionAfter } from '../../storage/row-version.js'
+import { remoteErrorOf } from '../../messages/for-features.js'
+import { versionAfter } from '../../storage/for-features.js'
 import {
   type DeadLetterRows,
   type LetterWrite,

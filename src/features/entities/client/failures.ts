@@ -1,6 +1,6 @@
 /** The failures that the calling node detects by itself. */
 import { show } from '../../../lib/show.js'
-import type { FailedCall } from '../../storage/store-client.js'
+import type { FailedCall } from '../../storage/for-features.js'
 import type { EntitiesContext } from '../context.js'
 import type { FailureDetails } from '../runtime/commands.js'
 

@@ -1,6 +1,6 @@
 import { auditTime, filter, mergeMap, Observable, Subject, type Subscriber } from 'rxjs'
 import { perform } from '../../../lib/pure/operators.js'
-import type { StoreRow } from '../../storage/store.js'
+import type { StoreRow } from '../../storage/for-features.js'
 import type { EntitiesContext } from '../context.js'
 import { withCurrentTimers } from '../runtime/apply-effect.js'
 import { isRetryMisdated } from '../runtime/outbox/events.js'

@@ -17,7 +17,7 @@ import {
 } from 'rxjs'
 import type { Namespace, PeerName } from '../../../gossip/index.js'
 import { clockRefreshMs, clockToleranceMs, ClusterClock } from '../../common/cluster-clock.js'
-import type { Messages } from '../../messages/index.js'
+import type { Messages } from '../../messages/for-features.js'
 
 const timeTopic = 'time'
 /** How long the peers have to answer. The first request also opens a connection, which takes several round trips. */

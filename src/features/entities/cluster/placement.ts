@@ -13,9 +13,7 @@ import {
   switchMap,
   take,
 } from 'rxjs'
-import type { Report } from '../../../gossip/node/contract/diagnostic.js'
-import { toolRole } from '../../../gossip/node/values/members.js'
-import { written$ } from '../../../gossip/node/values/own-values.js'
+import { type Report, toolRole, written$ } from '../../../gossip/for-features.js'
 import { BoundedMap } from '../../../lib/pure/bounded-map.js'
 import { highestScoring, rankedByScore } from '../../../lib/pure/hash.js'
 import { perform } from '../../../lib/pure/operators.js'

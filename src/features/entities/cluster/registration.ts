@@ -1,6 +1,6 @@
 /** The gossip value by which a process offers to host an entity type. docs/internals/protocol.md describes the format. */
 import * as t from 'io-ts'
-import { Format, versionOf } from '../../../gossip/node/contract/format.js'
+import { Format, versionOf } from '../../../gossip/for-features.js'
 import { memoizeByIdentity } from '../../common/memoize.js'
 import { Process } from './process.js'
 import { struct } from './rpcs.js'

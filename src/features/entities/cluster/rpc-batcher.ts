@@ -1,7 +1,7 @@
 import * as t from 'io-ts'
 import { bindCallback, Observable, type SchedulerLike, Subscription } from 'rxjs'
 import type { PeerName } from '../../../gossip/index.js'
-import { RequestError } from '../../messages/index.js'
+import { RequestError } from '../../messages/for-features.js'
 import { nameOf, type Process } from './process.js'
 import {
   type Answer,

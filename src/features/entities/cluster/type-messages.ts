@@ -1,9 +1,14 @@
 import { map, type Observable, Subscription } from 'rxjs'
 import { type Gossip, LifecycleError, type PeerName } from '../../../gossip/index.js'
 import { show } from '../../../lib/show.js'
-import { createFeatureMessages } from '../../messages/create-messages.js'
-import { maxEnvelopeBytes } from '../../messages/delivery/envelope.js'
-import type { Caller, Messages, RequestHandler, StreamHandler } from '../../messages/index.js'
+import {
+  type Caller,
+  createFeatureMessages,
+  maxEnvelopeBytes,
+  type Messages,
+  type RequestHandler,
+  type StreamHandler,
+} from '../../messages/for-features.js'
 import { PeerClocks } from './peer-clocks.js'
 import type { Topic } from './rpcs.js'
 

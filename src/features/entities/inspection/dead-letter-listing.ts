@@ -1,7 +1,7 @@
 /** Lists dead letters for the command line and the dashboard. */
 import { exhaustMap, type Observable, Subject } from 'rxjs'
 import type { Gossip } from '../../../gossip/index.js'
-import type { Channel, ChannelEvents } from '../../../gossip/network/channels/channel.js'
+import type { Channel, ChannelEvents } from '../../../gossip/for-features.js'
 import type { DeadLetter, DeadLetters } from '../dead-letter-types.js'
 import type { EntityError } from '../errors.js'
 import { deadLetterService, type DeadLetterSummary, type SummaryPage } from './dead-letter-summary.js'

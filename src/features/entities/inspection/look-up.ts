@@ -12,8 +12,8 @@ import {
   timeout,
 } from 'rxjs'
 import type { Gossip, PeerName } from '../../../gossip/index.js'
-import { RequestError } from '../../messages/index.js'
-import type { Channel, ChannelEvents } from '../../../gossip/network/channels/channel.js'
+import { RequestError } from '../../messages/for-features.js'
+import type { Channel, ChannelEvents } from '../../../gossip/for-features.js'
 import type { Dispatcher } from '../client/dispatcher.js'
 import type { EntitiesContext } from '../context.js'
 import type { Database } from '../rows/database.js'

@@ -1,7 +1,6 @@
 import { catchError, EMPTY, Observable } from 'rxjs'
-import { hostFor } from '../../../gossip/node/contract/host.js'
+import { type Channel, type ChannelEvents, hostFor } from '../../../gossip/for-features.js'
 import type { Gossip } from '../../../gossip/index.js'
-import type { Channel, ChannelEvents } from '../../../gossip/network/channels/channel.js'
 
 /** The longest request is an id in UTF-8. */
 const maxFrameBytes = 4096

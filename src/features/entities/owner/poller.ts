@@ -1,5 +1,5 @@
 import { count, from, map, mergeMap, type Observable, of, switchMap, tap } from 'rxjs'
-import type { DueRow } from '../../storage/store.js'
+import type { DueRow } from '../../storage/for-features.js'
 import type { AnswerTo } from '../cluster/rpc-batcher.js'
 import type { EntitiesContext } from '../context.js'
 import { pageSize } from '../rows/database.js'

@@ -1,5 +1,5 @@
 import { fnv, mixed } from '../../../lib/pure/hash.js'
-import { versionAfter } from '../../storage/row-version.js'
+import { versionAfter } from '../../storage/for-features.js'
 import type { EntitiesContext } from '../context.js'
 import { Activation, deferred } from '../runtime/activation.js'
 import { hasEffect, isSameRecord } from '../runtime/record.js'

@@ -1,9 +1,13 @@
 import type { Observable } from 'rxjs'
 import type { Gossip } from '../../../gossip/index.js'
 import { show } from '../../../lib/show.js'
-import type { LoadedRows } from '../../storage/guarded-store.js'
-import { StoreClient, type StoreReply } from '../../storage/store-client.js'
-import type { Store, StoreWrite } from '../../storage/store.js'
+import {
+  type LoadedRows,
+  type Store,
+  StoreClient,
+  type StoreReply,
+  type StoreWrite,
+} from '../../storage/for-features.js'
 import { type PolledType, type SharedPoll, sharedPollOf } from './shared-poll.js'
 
 /** The most rows or ids in one call of the store. */

@@ -1,10 +1,10 @@
 /** Encodes an entity as a row of the store. docs/internals/protocol.md describes the format. */
 import * as t from 'io-ts'
-import { Format, versionOf } from '../../../gossip/node/contract/format.js'
+import { Format, versionOf } from '../../../gossip/for-features.js'
 import { struct } from '../cluster/rpcs.js'
 import { UsedKeys } from '../runtime/idempotency.js'
 import { absent, DeliveryState, type EntityRecord, PoisonTimer, WaitingEvent } from '../runtime/record.js'
-import type { StoreRow } from '../../storage/store.js'
+import type { StoreRow } from '../../storage/for-features.js'
 import { firstEventMs } from '../runtime/outbox/events.js'
 
 export const rowFormat = new Format('entity-row', 1)

@@ -15,8 +15,7 @@ import {
   timer,
 } from 'rxjs'
 import type { Gossip, Namespace } from '../../../gossip/index.js'
-import type { StoreClient } from '../../storage/store-client.js'
-import type { DueRow, Store } from '../../storage/store.js'
+import type { DueRow, Store, StoreClient } from '../../storage/for-features.js'
 import { peerClocksOf } from '../cluster/type-messages.js'
 
 const pollMs = 1000

@@ -1,5 +1,5 @@
 /** The wire format of a command and of its result. Both are JSON strings. */
-import { SchemaError } from '../../../gossip/node/contract/schema.js'
+import { SchemaError } from '../../../gossip/for-features.js'
 import type { Json } from '../../../gossip/index.js'
 import { reasonOf, show } from '../../../lib/show.js'
 import type { RemoteError } from '../../../lib/call-error.js'

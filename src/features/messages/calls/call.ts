@@ -1,6 +1,5 @@
 import type { Observer, Subscription } from 'rxjs'
-import type { RequestResult } from '../../../gossip/node/contract/traffic.js'
-import type { PeerName } from '../../../gossip/index.js'
+import type { PeerName, RequestResult } from '../../../gossip/index.js'
 import { captureContext } from '../../../lib/async-context.js'
 import { show } from '../../../lib/show.js'
 import type { CallKind } from '../delivery/envelope.js'

@@ -1,12 +1,12 @@
 import type { Address, PeerName } from '../../../gossip/index.js'
-import type {
-  Channel,
-  ChannelEvents,
-  ChannelOptions,
-  Channels,
-  DialledChannelEvents,
-} from '../../../gossip/network/channels/channel.js'
-import { maxMultiplexedBytes } from '../../../gossip/network/channels/multiplexer.js'
+import {
+  type Channel,
+  type ChannelEvents,
+  type ChannelOptions,
+  type Channels,
+  type DialledChannelEvents,
+  maxMultiplexedBytes,
+} from '../../../gossip/for-features.js'
 import type { MessagesContext } from '../context.js'
 import { maxFrameBytes } from './frame.js'
 

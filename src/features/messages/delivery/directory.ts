@@ -1,5 +1,5 @@
 import { BehaviorSubject, type SchedulerLike, Subject, Subscription } from 'rxjs'
-import { hostFor, liveUpdatesOf$ } from '../../../gossip/node/contract/host.js'
+import { hostFor, liveUpdatesOf$, type Unreadable } from '../../../gossip/for-features.js'
 import { isSameAddress } from '../../../lib/pure/address.js'
 import { BoundedMap } from '../../../lib/pure/bounded-map.js'
 import {
@@ -10,7 +10,6 @@ import {
   type Peer,
   type PeerName,
 } from '../../../gossip/index.js'
-import type { Unreadable } from '../../../gossip/node/contract/format.js'
 import { randomId } from '../../../lib/random.js'
 import { messageOf, show } from '../../../lib/show.js'
 import {

@@ -1,5 +1,5 @@
 import * as t from 'io-ts'
-import { Format, versionOf } from '../../../gossip/node/contract/format.js'
+import { Format, versionOf } from '../../../gossip/for-features.js'
 import { memoizeByIdentity } from '../../common/memoize.js'
 import { isCount, isEndpointId } from './envelope.js'
 

@@ -1,0 +1,15 @@
+// All that other features may import from this one. It is not published.
+export { remoteErrorOf } from './calls/request-error.js'
+export { createAdapterMessages, createFeatureMessages } from './create-messages.js'
+export { maxEnvelopeBytes } from './delivery/envelope.js'
+export { endpointKey, messagesFormat, readEndpointRegistration } from './delivery/registration.js'
+export {
+  type Caller,
+  type Messages,
+  RequestError,
+  type RequestHandler,
+  type RequestOptions,
+  type StreamHandler,
+  type TopicsOf,
+  type TypedMessages,
+} from './index.js'

@@ -1,0 +1,7 @@
+// All that other features may import from this one. It is not published.
+export type { LoadedRows } from './guarded-store.js'
+export type { IdentityVerdict } from './identity.js'
+export { LeaseWatch, maxAgeStepMs } from './lease-watch.js'
+export { versionAfter } from './row-version.js'
+export { type FailedCall, otherStoreReport, StoreClient, type StoreReply } from './store-client.js'
+export { aStore, type DueRow, neverDue, type Store, type StoreRow, type StoreWrite } from './store.js'
