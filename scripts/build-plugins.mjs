@@ -50,3 +50,13 @@ export const patchNssocket = () => ({
   name: 'patch-nssocket',
   transform: (code, id) => nssocketPatches.process(code, id)?.code,
 })
+
+/** The bundler marks where each module begins and ends. `check:package` reads only the marks of other packages. */
+export const dropOwnRegionMarks = () => ({
+  name: 'drop-own-region-marks',
+  generateBundle(_, bundle) {
+    for (const chunk of Object.values(bundle)) {
+      if (chunk.type === 'chunk') chunk.code = chunk.code.replace(/^\/\/#(region src\/.*|endregion)\n/gm, '')
+    }
+  },
+})

@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url'
 import { build } from 'tsdown'
 import { dashboard } from './build-dashboard.mjs'
 import { writeNotices } from './build-notices.mjs'
-import { embedDashboard, guardPeerDependencies, patchNssocket } from './build-plugins.mjs'
+import { dropOwnRegionMarks, embedDashboard, guardPeerDependencies, patchNssocket } from './build-plugins.mjs'
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..')
 const { exports, bin, peerDependenciesMeta } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
@@ -49,7 +49,12 @@ const bundles = await build({
   checks: { legacyCjs: false, pluginTimings: false },
   inputOptions: { preserveEntrySignatures: 'strict' },
   deps: { onlyBundle: bundled },
-  plugins: [embedDashboard(dashboard.files), guardPeerDependencies(Object.keys(peerDependenciesMeta)), patchNssocket()],
+  plugins: [
+    embedDashboard(dashboard.files),
+    guardPeerDependencies(Object.keys(peerDependenciesMeta)),
+    patchNssocket(),
+    dropOwnRegionMarks(),
+  ],
   // Editors show the documentation from the declarations.
   outputOptions: {
     strict: true,

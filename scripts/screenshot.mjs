@@ -14,11 +14,12 @@ try {
   const page = await browser.newPage({ viewport: { width: 1440, height: 1800 }, locale: 'en-GB', timezoneId: 'UTC' })
   await page.goto(inspector.url)
   await page.getByText('Live', { exact: true }).waitFor()
-  // The picture ends below the charts.
-  const { y: height } = await page.locator('shared-values').boundingBox()
+  // The picture ends below the members.
+  const { y: nodesY } = await page.getByRole('heading', { name: 'Nodes', exact: true }).boundingBox()
+  const height = nodesY - 16 // the padding of that panel
   const input = await page.screenshot({ fullPage: true, clip: { x: 0, y: 0, width: 1440, height } })
   // Few colours keep the picture small, because it is part of the package.
-  writeFileSync(file, execFileSync('pngquant', ['--nofs', '--speed', '1', '64', '-'], { input }))
+  writeFileSync(file, execFileSync('pngquant', ['--nofs', '--speed', '1', '32', '-'], { input }))
 } finally {
   await Promise.all([browser.close(), inspector.close()])
 }
