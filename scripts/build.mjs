@@ -83,6 +83,7 @@ await build({
   target: 'es2022',
   checks: { pluginTimings: false },
   deps: { onlyBundle: [] },
+  plugins: [dropOwnRegionMarks()],
   logLevel: 'warn',
 })
 
