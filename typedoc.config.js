@@ -29,6 +29,17 @@ const putMainTypesFirst = ({ converter }) =>
     }
   })
 
+const rankAmongMainTypes = (main) => [/^create/, /Options$/, /./].findIndex((pattern) => pattern.test(main.name))
+
+/** TypeDoc would order that group by the paths of the sources. */
+const orderMainTypes = ({ converter }) =>
+  converter.on(Converter.EVENT_END, ({ project }) => {
+    for (const { groups = [] } of project.children) {
+      const group = groups.find(({ title }) => title === firstGroup)
+      group?.children.sort((a, b) => rankAmongMainTypes(a) - rankAmongMainTypes(b))
+    }
+  })
+
 /** TypeScript expands `GossipOptions` to its private parts: `AllOptions`, and a condition that requires the schema. */
 const expandedGossipOptions = /`AllOptions`(?:(\\<`S`\\>) & \(\[`Schema`\]\S* \*extends\* [^)]*\))?/g
 
@@ -72,7 +83,7 @@ const repairLinks = ({ renderer }) =>
     const read = (file) => readFileSync(join(outputDirectory, file), 'utf8')
     const anchors = new Map(readdirSync(outputDirectory).map((file) => [file, anchorsOfExports(read(file))]))
     for (const file of anchors.keys()) {
-      const repaired = read(file).replace(/\[`(\w+)`\]\(([\w.-]*)#[\w-]+\)/g, (link, type, target) => {
+      const repaired = read(file).replace(/\[`?(\w+)`?\]\(([\w.-]*)#[\w-]+\)/g, (link, type, target) => {
         const anchor = anchors.get(target || file).get(type)
         return anchor === undefined ? link : `[\`${type}\`](${target}#${anchor})`
       })
@@ -89,7 +100,7 @@ export default {
   out: 'docs/api',
   name: 'API reference',
   readme: 'none',
-  plugin: ['typedoc-plugin-markdown', nameModulesAsImported, putMainTypesFirst, tidyPages, repairLinks],
+  plugin: ['typedoc-plugin-markdown', nameModulesAsImported, putMainTypesFirst, orderMainTypes, tidyPages, repairLinks],
   jsDocCompatibility: { defaultTag: false }, // a default may be a sentence
   excludeInternal: true,
   excludeExternals: true,

@@ -14,6 +14,6 @@ export default {
   runtime: '<rootDir>/test/suites/shared-runtime.js',
   testSequencer: '<rootDir>/test/suites/long-files-first.js',
   // In CI, these tests get only the CPU time that all other steps leave.
-  testTimeout: 1_800_000,
+  testTimeout: 3_600_000,
   slowTestThreshold: 0, // prints the time of each file
 }
