@@ -36,7 +36,8 @@ test('one process of the jobs guide sends the report, and the other repeats it a
   expect(bob.output).toContain(printed('attempt 1', runIds[0]))
 
   const interruptedId = runIds.at(-1)
-  await ada.prints(printed('job-repeated', interruptedId))
+  // The warning goes to stderr, so the two lines may arrive in either order.
+  for (const line of printed('job-repeated', interruptedId).trim().split('\n')) await ada.prints(line)
   expect(ada.output).not.toContain('sent ')
   expect(await ada.end('SIGINT')).toEqual({ exitCode: 0 })
   await ada.prints(printed('sent report@2027-01-05T09:30:10', interruptedId))

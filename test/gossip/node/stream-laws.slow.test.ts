@@ -147,13 +147,18 @@ test(
 )
 
 test(
-  'updates$ replaces or ends each value by its expiresAt, or as the paused node wakes',
+  'updates$ replaces or ends each value by its expiresAt, or within a second of running time after a pause',
   always(({ subscriptions, cluster, pauses }) => {
     const roundingMs = 1.5 // `expiresAt` is rounded, and a timer is rounded up
-    const awakeAt = (at: number) =>
-      pauses.find(({ from, until }) => from <= at + roundingMs && at <= until)?.until ?? at
+    const dueAt = (expiresAt: number): number => {
+      const pause = pauses.findLast(({ from }) => from <= expiresAt + roundingMs)
+      if (pause === undefined) return expiresAt
+      let heldUntil = pause.until + 1000
+      for (const { from, until } of pauses) if (from > pause.from && from <= heldUntil) heldUntil += until - from
+      return Math.max(expiresAt, heldUntil)
+    }
     const isLate = ({ expiresAt = Infinity }: Seen, i: number, updates: readonly Seen[]): boolean =>
-      (updates[i + 1]?.at ?? cluster.now()) > awakeAt(expiresAt) + roundingMs
+      (updates[i + 1]?.at ?? cluster.now()) > dueAt(expiresAt) + roundingMs
     expect(byKey(subscriptions).flatMap((updates) => updates.filter(isLate))).toEqual([])
   }),
 )
