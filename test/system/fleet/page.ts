@@ -8,5 +8,6 @@ import { reports$ } from './reports.js'
 
 const providers = [provideZonelessChangeDetection(), provideGossip({ url: '/feed' })]
 const { injector } = await createApplication({ providers })
+// eslint-disable-next-line @typescript-eslint/no-unsafe-class-instance-assignment -- Angular's injectors only implement that class
 const cluster = runInInjectionContext(injector, () => injectCluster<FleetValues>())
 reports$(cluster).subscribe((report) => console.log(`page ${report}`))

@@ -75,7 +75,8 @@ export class PeerClocks {
       // `finalize` would run only after the round has completed.
       const end = () => this.#asked.delete(peer)
       const timeout$ = timer(timeoutMs, this.namespace.scheduler)
-      return this.#ask$(peer).pipe(takeUntil(timeout$), tap({ complete: end, unsubscribe: end }))
+      const asking$ = this.#ask$(peer).pipe(takeUntil(timeout$))
+      return asking$.pipe(tap({ complete: end, unsubscribe: end }))
     }
     const complete = (): void => {
       if (this.#asked.size === 0) this.#endComparison()

@@ -56,6 +56,7 @@ class GatewayController {
 })
 class AppModule {}
 
+// eslint-disable-next-line @typescript-eslint/no-unsafe-class-instance-assignment -- Nest declares its options as a class
 const app = await NestFactory.create(AppModule, { logger: ['error'] })
 await app.listen(0, '127.0.0.1')
 process.send?.(await app.getUrl())

@@ -126,7 +126,7 @@ export class Handlers {
   @MessagePattern('statements')
   @UseInterceptors(transaction)
   async statements(): Promise<Observable<never>> {
-    return this.never().pipe(finalize(this.#statementsEnded.open))
+    return this.never().pipe(finalize(() => this.#statementsEnded.open()))
   }
 
   @MessagePattern('mail')

@@ -51,8 +51,9 @@ export class Workers {
     const { cluster } = this
     const time = cluster.time(process.host)
     const lease = this.checker.taken(process)
+    const isHeld = (): boolean => lease.state === 'held'
     const renewals$ = timer(0, renewMs, time).pipe(
-      takeWhile(() => lease.state === 'held'),
+      takeWhile(isHeld),
       take(this.#dice.between(1, this.#dice.one([3, 30, 300, 300]))),
       tap(() => {
         lease.writtenMs = cluster.now()
@@ -60,7 +61,7 @@ export class Workers {
       }),
     )
     const end$ = timer(this.#dice.between(0, renewMs), time).pipe(
-      takeWhile(() => lease.state === 'held'),
+      takeWhile(isHeld),
       tap(() => {
         if (this.#dice.chance(0.8)) this.#finish(lease)
         else lease.state = 'abandoned'

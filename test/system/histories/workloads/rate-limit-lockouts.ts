@@ -112,7 +112,10 @@ export class ResetChecker {
     const { user, caller, firstHitMs, resolvedMs, countedAloneBy = caller } = reset
     const { history } = this
     const { totalHits = 0 } = (await this.#stores.get(history.dice.one(history.running))!.get(user)) ?? {}
-    if (totalHits === 1) return history.count('exact resets')
+    if (totalHits === 1) {
+      history.count('exact resets')
+      return
+    }
     const fault = faults.find(
       ({ fromMs, untilMs }) => fromMs <= resolvedMs + transitMs(history) && firstHitMs <= untilMs + delayedHitsMs,
     )
