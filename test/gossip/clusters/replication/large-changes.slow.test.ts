@@ -66,7 +66,7 @@ describe('no turn of the event loop emits more than a thousand updates', () => {
     expect(a.updates.filter(({ kind }) => kind === 'expired')).toHaveLength(keys.length)
   })
 
-  test('when many values expire at once, whatever else the turn brings, and reads hide all of them at once', async () => {
+  test('when many values expire at once, whatever else the turn brings, and reads agree with the updates', async () => {
     const cluster = new RecordedCluster()
     const a = cluster.add('a')
     a.tell(delta({ entries: keys.map((key, i) => set(i + 1, key, 1, 100)) }))
@@ -78,7 +78,10 @@ describe('no turn of the event loop emits more than a thousand updates', () => {
       if (version % 500 === 0) sizes.add(a.gossip.entries('p').size)
     })
     await cluster.advanceByAsync(200)
-    expect([turns, [...sizes]]).toEqual([[1000, 1000, 1000, 500], [0]])
+    expect([turns, [...sizes]]).toEqual([
+      [1000, 1000, 1000, 500],
+      [2500, 1500, 500, 0],
+    ])
   })
 })
 
