@@ -144,7 +144,7 @@ export const renewalPauseMs = 40
 export const renewalBurstMs = 1000
 
 /** The longest wait of a renewal on all hops together, and on one. A writer that stalls during the wait has that much less time. */
-export const maxRenewalWaitMs = { total: 950, hop: 600 } as const
+export const maxRenewalWaitMs = { total: 950, hop: 650 } as const
 
 /** A renewal leaves at the latest this long before the old value ends, so it arrives before the readers ask for it. */
 export const renewalReserveMs = renewalMarginMs + 100
