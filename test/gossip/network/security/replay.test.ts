@@ -81,7 +81,9 @@ describe.each([
 ])('an attacker who leads the connections for a peer to a separate node of that cluster %s', (_, keys, isReached) => {
   test.each(['runs', 'has crashed', 'has failed'])('while the peer %s [slow]', (state) => {
     const { cluster } = new Scene(keys)
-    const separate = cluster.start('z', { seeds: [] })
+    // Even without keys, the nodes ignore another name at the address of a crashed peer.
+    const name = nameOf(state === 'runs' ? 'z' : 'b')
+    const separate = cluster.start('z', { seeds: [], options: { name } })
     if (state === 'runs')
       cluster.restart('b') // so that the others need new connections
     else cluster.crash('b')
