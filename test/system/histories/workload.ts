@@ -50,7 +50,7 @@ export const together = (workloads: readonly Workload[]): Workload => {
       const runs = workloads.map(({ begin }) => begin(history))
       return {
         start: (process) => {
-          const applications = runs.map(({ start }) => start(process))
+          const applications = runs.map((run) => run.start(process))
           const actsNow = (i: number): boolean => history.dice.chance(1 / workloads[i]!.actEveryMs / actsPerMs)
           return {
             ready: Promise.all(applications.map(({ ready }) => ready)),
@@ -59,7 +59,7 @@ export const together = (workloads: readonly Workload[]): Workload => {
         },
         // A check may advance the time, so all of them must begin before any continues.
         check: async () => {
-          await Promise.all(runs.map(async ({ check }) => check()))
+          await Promise.all(runs.map(async (run) => run.check()))
         },
       }
     },
