@@ -10,7 +10,10 @@ export const parseFlags = (argv: readonly string[], program = new Command('npm r
     .addOption(new Option('--fault <kinds...>', 'only the seeds with these faults; default: all').choices(faultKinds))
     .option('--seeds <number>', 'how many histories of each workload', positive, 200)
     .option('--from <number>', 'the first seed', positive, 1)
-    .option('--together', 'run the workloads in the same processes, not one after the other')
+    .option(
+      '--together',
+      'run the workloads in the same processes; skips their afterDeploy (restart loops, isolation, resets), beginPeak and seedsOf',
+    )
     .option('--verbose', 'print each history, with all that its processes did')
     .parse(argv, { from: 'user' })
     .opts<{

@@ -39,7 +39,10 @@ export interface Application {
   readonly act: () => void
 }
 
-/** Runs several workloads in the same processes. That costs less than running each alone, and shows whether they disturb each other. */
+/**
+ * Runs several workloads in the same processes. That costs less than running each alone, and shows whether they disturb each other.
+ * It skips `afterDeploy`, `beginPeak` and `seedsOf`, because no checker excuses the faults of another workload.
+ */
 export const together = (workloads: readonly Workload[]): Workload => {
   const actsPerMs = workloads.reduce((sum, { actEveryMs }) => sum + 1 / actEveryMs, 0)
   return {
