@@ -1,11 +1,20 @@
 /** The lower bounds of rate limits: a client below its limit gets through, and so does one whose key was reset. */
 import { createRateLimitStore, type RateLimitOptions, type RateLimitStore } from 'grapevine-rx/rate-limit'
 import { type kinds, type Limit, type Limiter, limiters } from '../../../features/rate-limit/limited-cluster.js'
-import { transitMs } from '../disturbance.js'
+import { isCut, transitMs } from '../disturbance.js'
 import type { Fault, History, Process } from '../history.js'
 
 /** This long after the end of a fault, a delayed hit or counter may still arrive. */
 const delayedHitsMs = 10_000
+/** A node reports `rate-limit-local` at most once in this time. */
+const reportIntervalMs = 10_000
+
+/** Whether a report of `rate-limit-local` by its own process covers a request. */
+export const hasWarned = ({ diagnostics }: Process, store: string, sentMs: number, answeredMs: number): boolean =>
+  diagnostics.some(
+    ({ kind, key, atMs }) =>
+      kind === 'rate-limit-local' && key === store && sentMs <= atMs + reportIntervalMs && atMs <= answeredMs,
+  )
 
 interface Request {
   readonly sentMs: number
@@ -58,6 +67,8 @@ interface Lockout {
   readonly firstHitMs: number
   /** The process that has counted the hits, unless it has got the answer of another one. */
   readonly countedAloneBy: Process | undefined
+  /** Without a report of `rate-limit-local`, that process was the owner. */
+  readonly wasReported: boolean
 }
 
 interface Reset extends Lockout {
@@ -95,7 +106,8 @@ export class ResetChecker {
       history.trace(process, `has locked out ${next.user} since ${next.firstHitMs} ms`)
       const waitedMs = history.nowMs - next.firstHitMs
       const isAlone = waitedMs === 0 || waitedMs > this.options.timeoutMs / 2
-      this.#lockedOut.push({ ...next, countedAloneBy: isAlone ? process : undefined })
+      const wasReported = hasWarned(process, 'logins', next.firstHitMs, history.nowMs)
+      this.#lockedOut.push({ ...next, countedAloneBy: isAlone ? process : undefined, wasReported })
       return
     }
     await store.resetKey(locked.user)
@@ -109,7 +121,7 @@ export class ResetChecker {
   }
 
   async #checkReset(reset: Reset, faults: readonly Fault[]): Promise<void> {
-    const { user, caller, firstHitMs, resolvedMs, countedAloneBy = caller } = reset
+    const { user, firstHitMs, resolvedMs } = reset
     const { history } = this
     const { totalHits = 0 } = (await this.#stores.get(history.dice.one(history.running))!.get(user)) ?? {}
     if (totalHits === 1) {
@@ -126,9 +138,19 @@ export class ResetChecker {
       )
       if (fault !== undefined || mayLoseBoth) history.count('hits after a reset that a fault has lost')
       else history.violate('a hit after a reset counts', user)
-    } else if (fault !== undefined && caller.endMs <= fault.untilMs + delayedHitsMs)
-      history.count('resets that have ended with their process')
-    else if (fault !== undefined && countedAloneBy !== caller) history.count('resets that have overtaken delayed hits')
-    else history.violate('a reset takes effect', `${user} has ${totalHits} hits`)
+      return
+    }
+    const excuse = fault && this.#excuseFor(reset, fault)
+    if (excuse === undefined) history.violate('a reset takes effect', `${user} has ${totalHits} hits`)
+    else history.count(excuse)
+  }
+
+  /** Why the guide allows earlier hits to outlast a reset during this fault, if it does. */
+  #excuseFor({ caller, countedAloneBy = caller, wasReported }: Reset, fault: Fault): string | undefined {
+    if (caller.endMs <= fault.untilMs + delayedHitsMs) return 'resets that have ended with their process'
+    if (countedAloneBy === caller) return undefined
+    if (wasReported) return 'resets that have overtaken delayed hits'
+    const splitsCluster = fault.kind === 'partition' || isCut(this.history.plan)
+    return splitsCluster ? 'resets that a partition has undone' : undefined
   }
 }

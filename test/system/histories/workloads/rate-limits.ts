@@ -8,14 +8,12 @@ import { isCut, transitMs } from '../disturbance.js'
 import type { Fault, History, Process } from '../history.js'
 import { isClockFault, isCpuFault } from '../plan.js'
 import type { Run, Workload } from '../workload.js'
-import { RefusalChecker, ResetChecker } from './rate-limit-lockouts.js'
+import { hasWarned, RefusalChecker, ResetChecker } from './rate-limit-lockouts.js'
 
 const limit = 12
 /** The whole history lies in one window, even if a clock is wrong by a day. */
 const windowMs = 365 * 86_400_000
 const newClientEveryMs = 1000
-/** A node reports `rate-limit-local` at most once in this time. */
-const reportIntervalMs = 10_000
 const detectWithinMs = 10_000
 const mergeWithinMs = 20_000
 
@@ -141,16 +139,21 @@ class RateLimitRun implements Run {
   #usesUpLimit(burst: Burst, bursts: readonly Burst[]): boolean {
     const { wasIsolated, size, allowed, sentMs, answeredMs } = burst
     if (size < limit || this.#hasTimedOut(burst)) return false
-    // The throttler does not count refused requests. The isolated side may continue from zero, and hits that time out may be lost.
-    const followsTimeout = bursts.some(
-      (other) => other.process === burst.process && other.answeredMs <= answeredMs && this.#hasTimedOut(other),
-    )
-    if ((wasIsolated || followsTimeout) && this.#kind === 'throttler' && allowed < limit) return false
+    // The throttler does not count refused requests. The isolated side may continue from zero.
+    const hasUncountedRequests = this.#kind === 'throttler' && allowed < limit
+    if (hasUncountedRequests && (wasIsolated || this.#mayCountLostHits(burst, bursts))) return false
     const { fault, plan } = this.history
     if (fault === undefined || sentMs > fault.untilMs + mergeWithinMs) return true
     // Both replicas of a counter may have been cut off, and then replaced by the deploy.
     if (plan.fault.kind === 'partition' && fault.victims.length > 1) return false
     return answeredMs + transitMs(this.history) < fault.fromMs
+  }
+
+  /** While the owner is isolated, a process counts by itself. That count includes its hits that have timed out, which may be lost. */
+  #mayCountLostHits({ process, sentMs, answeredMs }: Burst, bursts: readonly Burst[]): boolean {
+    if (this.#isolation === undefined || answeredMs < this.#isolation.fromMs) return false
+    const earlier = bursts.filter((other) => other.process === process && other.answeredMs <= answeredMs)
+    return hasWarned(process, 'api', sentMs, answeredMs) && earlier.some((other) => this.#hasTimedOut(other))
   }
 
   /** The first requests may use the allowance of the process. */
@@ -223,7 +226,7 @@ class RateLimitRun implements Run {
     const endMs = untilMs === fromMs ? detectedMs : untilMs + mergeWithinMs
     if (answeredMs + transitMs(history) < fromMs || sentMs > endMs) return undefined
     const isSettled = kind === 'partition' && sentMs > detectedMs && answeredMs < untilMs
-    if (!isSettled && this.#hasWarned(burst)) {
+    if (!isSettled && hasWarned(process, 'api', sentMs, answeredMs)) {
       if (this.#hasTimedOut(burst)) return `the lost hits of ${process.id}`
       // A process decides by itself either at once, or when no time is left for another attempt.
       if (answeredMs === sentMs || answeredMs - sentMs > this.#timeoutMs / 2) return `${process.id} alone`
@@ -239,14 +242,6 @@ class RateLimitRun implements Run {
   #hasTimedOut({ sentMs, answeredMs }: Burst): boolean {
     // After an overload, times are fractional, so the difference may miss the timeout by a rounding error.
     return Math.ceil(answeredMs - sentMs) >= this.#timeoutMs
-  }
-
-  /** Whether a report of `rate-limit-local` by its own process covers a burst. */
-  #hasWarned({ process, sentMs, answeredMs }: Burst): boolean {
-    return process.diagnostics.some(
-      ({ kind, key, atMs }) =>
-        kind === 'rate-limit-local' && key === 'api' && sentMs <= atMs + reportIntervalMs && atMs <= answeredMs,
-    )
   }
 }
 

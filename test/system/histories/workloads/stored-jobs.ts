@@ -3,6 +3,7 @@ import { createJobs, JobError, type JobRun, type Jobs } from 'grapevine-rx/jobs'
 import { simulationEpochMs } from 'grapevine-rx/testing'
 import { finalize, type Observable, tap, timer } from 'rxjs'
 import { DatabaseFaults } from '../database-faults.js'
+import { transitMs } from '../disturbance.js'
 import type { History, Process } from '../history.js'
 import { isCpuFault } from '../plan.js'
 import type { Platform } from '../platform.js'
@@ -154,13 +155,13 @@ class StoredJobsRun implements Run {
     for (const earlier of this.#attempts.filter((other) => other.run.name === run.name)) {
       const violate = (rule: string): void => history.violate(rule, `${describe(earlier)} and ${describe(attempt)}`)
       const { runner } = earlier
-      if (earlier.endMs === Infinity && !this.#wasStalled(runner))
+      if (earlier.endMs === Infinity && !this.#wasStalled(earlier))
         violate('an attempt aborts before the next one starts')
       if (earlier.run.id !== run.id) continue
       history.count('repeated runs')
       if (earlier.run.attempt >= run.attempt) violate('each attempt starts once')
       if (run.name === 'payout') violate('with maxAttempts 1, no work is repeated')
-      if (!runner.wasKilled && !this.#wasStalled(runner) && this.#faults.kind !== 'failing')
+      if (!runner.wasKilled && !this.#wasStalled(earlier) && this.#faults.kind !== 'failing')
         violate('only a crash, a pause or an outage repeats a run')
       const isNextAttempt = run.attempt === earlier.run.attempt + 1
       if (isNextAttempt && startMs > runner.endMs + failoverWithinMs && this.#wasWatched(earlier))
@@ -174,11 +175,11 @@ class StoredJobsRun implements Run {
     return this.history.running.some(({ readyMs, leaveMs }) => readyMs < runner.endMs && leaveMs === Infinity)
   }
 
-  #wasStalled(process: Process): boolean {
+  /** A pause or an overload excuses only the attempts that were claimed before its end. */
+  #wasStalled({ runner, startMs }: Attempt): boolean {
     const { fault } = this.history
-    return (
-      fault !== undefined && (isCpuFault(fault.kind) || (fault.kind === 'pause' && fault.victims.includes(process)))
-    )
+    if (fault === undefined || startMs > fault.untilMs + transitMs(this.history)) return false
+    return isCpuFault(fault.kind) || (fault.kind === 'pause' && fault.victims.includes(runner))
   }
 
   #checkSchedule(name: string): void {
