@@ -5,9 +5,9 @@ import type { Messages, MessageSchema, TopicsOf, TypedMessages } from '../../fea
 import type { Presence } from '../../features/presence/index.js'
 
 /** A class, because Nest finds the token of a parameter by its type. */
-const tokenFor = (name: string): abstract new () => never => {
+const tokenFor = (name: string, module = 'GossipModule'): abstract new () => never => {
   const token = function () {
-    throw new Error(`import GossipModule to inject ${name}, and do not list it in "providers"`)
+    throw new Error(`import ${module} to inject ${name}, and do not list it in "providers"`)
   }
   return Object.defineProperty(token, 'name', { value: name }) as unknown as abstract new () => never
 }
@@ -54,4 +54,4 @@ export const PresenceService: abstract new () => Presence = tokenFor('PresenceSe
  */
 export type JobsService = Jobs
 /** The injection token of the jobs, which `JobsModule` provides. */
-export const JobsService: abstract new () => Jobs = tokenFor('JobsService')
+export const JobsService: abstract new () => Jobs = tokenFor('JobsService', 'JobsModule')

@@ -176,6 +176,7 @@ describe.each(testsAllVersions ? [11, 12] : [12])('NestJS %i', (major) => {
       expect.stringMatching(/^ConfigError: option "shutdown.delayMs"/),
       expect.stringMatching(/^ConfigError: .*every day/),
       'ConfigError: Report.send has @ScheduledJob: import JobsModule.forRoot()',
+      'Error: import JobsModule to inject JobsService, and do not list it in "providers"',
     ])
   })
 
