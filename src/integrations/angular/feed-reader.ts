@@ -1,4 +1,4 @@
-import { asyncScheduler, BehaviorSubject, type TimestampProvider } from 'rxjs'
+import { BehaviorSubject } from 'rxjs'
 import type { ClusterFeedMessage } from '../../gossip/feed/message.js'
 import { applyMessage, type Decode, emptyState, type FeedState } from './feed-state.js'
 
@@ -9,14 +9,11 @@ export class FeedReader {
   /** The state after a message that the next one continues. The page never shows it. */
   #unfinished: FeedState | undefined
 
-  constructor(
-    private readonly clock: TimestampProvider = asyncScheduler,
-    private readonly decode?: Decode,
-  ) {}
+  constructor(private readonly decode?: Decode) {}
 
-  receive(message: ClusterFeedMessage): void {
+  receive(message: ClusterFeedMessage, nowMs: number): void {
     const unfinished = message.kind === 'all' ? undefined : this.#unfinished
-    const state = applyMessage(this.#shown.value, message, this.clock.now(), unfinished, this.decode)
+    const state = applyMessage(this.#shown.value, message, nowMs, unfinished, this.decode)
     this.#unfinished = message.hasMore === true ? state : undefined
     if (this.#unfinished === undefined) this.#shown.next(state)
   }

@@ -1,5 +1,5 @@
 import { GraphQLError } from 'graphql'
-import type { Unsubscribable } from 'rxjs'
+import type { Observable, Unsubscribable } from 'rxjs'
 
 /** Ends a subscription that may have missed events. Its `extensions.code` is `MISSED_EVENTS`. Clients see it, so it names no peer. */
 export class MissedEventsError extends GraphQLError {
@@ -15,9 +15,6 @@ export interface ReceivedEvent {
   /** The size of its JSON. */
   readonly bytes: number
 }
-
-/** Begins to deliver events, and at most one error, which ends them. */
-export type Connect = (next: (event: ReceivedEvent) => void, fail: (error: GraphQLError) => void) => Unsubscribable
 
 /** A server stops calling `next()` when its client stops reading. */
 const maxQueuedBytes = 16 * 1024 * 1024
@@ -38,15 +35,15 @@ export class EventIterator implements AsyncIterableIterator<unknown> {
   /** Set when no further payload follows. It has an error that the client has not been told of. */
   #end: { error?: GraphQLError } | undefined
 
-  constructor(private readonly connect: Connect) {}
+  constructor(private readonly events$: Observable<ReceivedEvent>) {}
 
   next(): Promise<IteratorResult<unknown>> {
     const result = new Promise<IteratorResult<unknown>>((resolve, reject) => this.#readers.push({ resolve, reject }))
     if (this.#end === undefined) {
-      this.#subscription ??= this.connect(
-        (event) => this.#add(event),
-        (error) => this.#fail(error),
-      )
+      this.#subscription ??= this.events$.subscribe({
+        next: (event) => this.#add(event),
+        error: (error: unknown) => this.#fail(error as GraphQLError),
+      })
     }
     this.#serveReaders()
     return result
@@ -70,7 +67,6 @@ export class EventIterator implements AsyncIterableIterator<unknown> {
   }
 
   #add(event: ReceivedEvent): void {
-    if (this.#end !== undefined) return
     if (this.#queuedBytes >= maxQueuedBytes) {
       this.#queue.length = 0
       return this.#fail(new MissedEventsError())
@@ -81,7 +77,6 @@ export class EventIterator implements AsyncIterableIterator<unknown> {
   }
 
   #fail(error: GraphQLError): void {
-    if (this.#end !== undefined) return
     this.#subscription?.unsubscribe()
     const payload = failingEvent(error, () => {
       this.#end = {}

@@ -1,7 +1,7 @@
 import { types } from 'node:util'
 
 /** Converts a value while a payload is read, like the second argument of `JSON.parse`. */
-export type Reviver = (this: unknown, key: string, value: unknown) => unknown
+type Reviver = (this: unknown, key: string, value: unknown) => unknown
 
 /** The prefix of an encoded `Date`. A string that begins with it is escaped with a second one. */
 const mark = '\0'

@@ -1,7 +1,7 @@
 import { GraphQLError } from 'graphql'
 import { PubSubEngine } from 'graphql-subscriptions'
 import * as t from 'io-ts'
-import { merge, Subject, type Subscription } from 'rxjs'
+import { concat, filter, merge, mergeMap, Subject, type Subscription, throwError } from 'rxjs'
 import { KeyedSubject } from '../../lib/pure/keyed-subject.js'
 import { type Gossip, type Namespace, type PeerName, ValueError } from '../../gossip/index.js'
 import { aFunction, checkNode, checkOptions, stringLike } from '../../lib/arguments.js'
@@ -50,10 +50,8 @@ export class GossipPubSub<E extends object = Record<string, unknown>> extends Pu
   readonly #namespace: Namespace
   readonly #messages: TypedMessages<{ event: unknown }>
   readonly #events = new KeyedSubject<ReceivedEvent>()
-  /** Emits when the iterators of one trigger must end because of an unreadable event. */
-  readonly #lossesByTrigger = new KeyedSubject<undefined>()
-  /** Emits when all iterators must end because of missed events, and completes at the close. */
-  readonly #losses = new Subject<void>()
+  /** Emits when iterators must end because of missed events: those of one trigger, or else all. Completes at the close. */
+  readonly #losses = new Subject<{ readonly trigger?: string }>()
   readonly #subscriptions = new Map<number, Subscription>()
   #lastId = 0
 
@@ -121,13 +119,12 @@ export class GossipPubSub<E extends object = Record<string, unknown>> extends Pu
   override asyncIterableIterator<T>(triggers: string | readonly string[]): LibraryIterator<T> {
     const names = [triggers].flat()
     const events$ = merge(...names.map((trigger) => this.#events.of$(trigger)))
-    const iterator = new EventIterator((next, fail) => {
-      const subscription = events$.subscribe(next)
-      const end = { next: () => fail(new MissedEventsError()), complete: () => fail(closedError()) }
-      subscription.add(this.#losses.subscribe(end))
-      for (const trigger of names) subscription.add(this.#lossesByTrigger.of$(trigger).subscribe(end))
-      return subscription
-    })
+    const losses$ = this.#losses.pipe(filter(({ trigger }) => trigger === undefined || names.includes(trigger)))
+    const end$ = concat(
+      losses$.pipe(mergeMap(() => throwError(() => new MissedEventsError()))),
+      throwError(closedError),
+    )
+    const iterator = new EventIterator(merge(events$, end$))
     return iterator as unknown as LibraryIterator<T> // the library's type has private members
   }
 
@@ -149,18 +146,15 @@ export class GossipPubSub<E extends object = Record<string, unknown>> extends Pu
       const payload = decodePayload(event.json, this.#options.reviver)
       this.#events.next(event.trigger, { payload, bytes: Buffer.byteLength(event.json ?? 'null') })
     } catch (cause) {
-      this.#namespace.report({
-        kind: 'handler-failed',
-        peer,
-        message: `cannot read a GraphQL event: ${stackOf(cause)}`,
-      })
-      if (this.#options.failsOn !== 'never') this.#lossesByTrigger.next(event.trigger, undefined)
+      const message = `cannot read a GraphQL event: ${stackOf(cause)}`
+      this.#namespace.report({ kind: 'handler-failed', peer, message })
+      if (this.#options.failsOn !== 'never') this.#losses.next({ trigger: event.trigger })
     }
   }
 
   #miss(kind: 'loss' | 'possible-loss'): void {
     const { failsOn = 'loss' } = this.#options
-    if (failsOn === 'possible-loss' || failsOn === kind) this.#losses.next()
+    if (failsOn === 'possible-loss' || failsOn === kind) this.#losses.next({})
   }
 }
 

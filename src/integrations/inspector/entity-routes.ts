@@ -1,7 +1,7 @@
 /** The routes for entities and their dead letters. Types and ids are query parameters, because a path cannot contain `..`. */
 import type { ServerResponse } from 'node:http'
 import { pageSize, summaryPages } from '../../features/entities/inspection/dead-letter-listing.js'
-import { registryOf } from '../../features/entities/inspection/registry.js'
+import { type OpenType, registryOf } from '../../features/entities/inspection/registry.js'
 import { type Gossip, GossipError } from '../../gossip/index.js'
 import { show } from '../../lib/show.js'
 import { HttpError } from './access.js'
@@ -10,7 +10,7 @@ import { sendJson, urlOf } from './http.js'
 type EntityHandler = (inspected: { readonly gossip: Gossip }, response: ServerResponse, key: string) => Promise<void>
 
 export const entity: EntityHandler = async ({ gossip }, response) => {
-  const { lookUp } = ofRequestedType(registryOf(gossip).openTypes, response)
+  const { lookUp } = requestedType(gossip, response)
   const id = urlOf(response.req).searchParams.get('id') ?? ''
   await lookUp
     .report$(id)
@@ -20,7 +20,7 @@ export const entity: EntityHandler = async ({ gossip }, response) => {
 
 /** Sends only the first page, because a database may hold any number of dead letters. */
 export const deadLetterList: EntityHandler = async ({ gossip }, response) => {
-  const { deadLetters } = ofRequestedType(registryOf(gossip).openTypes, response)
+  const { deadLetters } = requestedType(gossip, response)
   for await (const page of summaryPages(deadLetters.list(pageSize + 1))) {
     sendJson(response, 'error' in page ? 503 : 200, page)
     return
@@ -28,7 +28,7 @@ export const deadLetterList: EntityHandler = async ({ gossip }, response) => {
 }
 
 export const deadLetter: EntityHandler = async ({ gossip }, response, key) => {
-  const { deadLetters } = ofRequestedType(registryOf(gossip).openTypes, response)
+  const { deadLetters } = requestedType(gossip, response)
   if (response.req.method === 'DELETE') return confirm(deadLetters.discard(key), response, key)
   const letter = await deadLetters.find(key).catch(failWith(503))
   if (letter === undefined) throw new HttpError(404, `there is no dead letter ${show(key)}`)
@@ -36,7 +36,7 @@ export const deadLetter: EntityHandler = async ({ gossip }, response, key) => {
 }
 
 export const retryDeadLetter: EntityHandler = ({ gossip }, response, key) => {
-  const { deadLetters } = ofRequestedType(registryOf(gossip).openTypes, response)
+  const { deadLetters } = requestedType(gossip, response)
   return confirm(deadLetters.retry(key), response, key)
 }
 
@@ -46,11 +46,12 @@ const confirm = async (change: Promise<boolean>, response: ServerResponse, key: 
   response.writeHead(204).end()
 }
 
-const ofRequestedType = <T>(byType: ReadonlyMap<string, T>, { req }: ServerResponse): T => {
+const requestedType = (gossip: Gossip, { req }: ServerResponse): OpenType => {
+  const { openTypes } = registryOf(gossip)
   const type = urlOf(req).searchParams.get('type') ?? ''
-  const found = byType.get(type)
+  const found = openTypes.get(type)
   if (found !== undefined) return found
-  const known = [...byType.keys()].map(show).join(', ') || 'none'
+  const known = [...openTypes.keys()].map(show).join(', ') || 'none'
   throw new HttpError(404, `this node has no entities of the type ${show(type)}; it has ${known}`)
 }
 

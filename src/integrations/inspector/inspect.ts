@@ -66,8 +66,6 @@ export interface Inspector {
   [Symbol.asyncDispose](): Promise<void>
 }
 
-const defaultHost = '127.0.0.1'
-
 /** Responses that are under way when the inspector closes get this long. The answer to `POST /leave` is one of them. */
 const closeMs = 2000
 
@@ -96,8 +94,13 @@ const connectionLimits = { maxInboundConnections: 256, maxUnprovenConnections: 6
  */
 export async function inspect(gossip: Gossip, options: InspectorOptions = {}): Promise<Inspector> {
   checkNode('inspect', gossip)
-  checkInspectorOptions(options)
-  const { port = 0, host = defaultHost, token, registry = new Registry(), maps, jobs, record } = options
+  checkOptionNames('inspect', options, ['port', 'host', 'token', 'registry', 'maps', 'jobs', 'record'])
+  const { port = 0, host = '127.0.0.1', token, registry = new Registry(), maps, jobs, record } = options
+  checkAccess(host, token)
+  checkMaps(maps)
+  if (jobs !== undefined && !isObservable(jobs.statuses$)) {
+    throw new ConfigError('option "jobs" must be the result of createJobs')
+  }
   const closing = new Subject<void>()
   const recording = record === undefined ? undefined : new RecentRecording(gossip, record)
   const history = new History(gossip, { maps, jobs, recording })
@@ -127,16 +130,6 @@ export async function inspect(gossip: Gossip, options: InspectorOptions = {}): P
   } catch (cause) {
     await close()
     throw cause
-  }
-}
-
-const checkInspectorOptions = (options: InspectorOptions): void => {
-  checkOptionNames('inspect', options, ['port', 'host', 'token', 'registry', 'maps', 'jobs', 'record'])
-  const { host = defaultHost, token, maps, jobs } = options
-  checkAccess(host, token)
-  checkMaps(maps)
-  if (jobs !== undefined && !isObservable(jobs.statuses$)) {
-    throw new ConfigError('option "jobs" must be the result of createJobs')
   }
 }
 

@@ -1,19 +1,4 @@
-import {
-  catchError,
-  defer,
-  EMPTY,
-  filter,
-  merge,
-  type Observable,
-  repeat,
-  scan,
-  skip,
-  Subject,
-  type Subscription,
-  take,
-  tap,
-  timer,
-} from 'rxjs'
+import { catchError, defer, EMPTY, merge, type Observable, repeat, Subject, type Subscription, take, timer } from 'rxjs'
 import { type Gossip, record, type RecordOptions } from '../../gossip/index.js'
 import { aFunction, anything, checkOptions } from '../../lib/arguments.js'
 import { stackOf } from '../../lib/show.js'
@@ -40,10 +25,7 @@ export class RecentRecording {
         return EMPTY
       }),
     )
-    const full$ = defer(() => this.#begin$(lines$)).pipe(
-      scan((bytes, line) => bytes + Buffer.byteLength(line), 0),
-      filter((bytes) => bytes >= periodBytes),
-    )
+    const full$ = defer(() => this.#begin$(lines$))
     this.#periods = merge(full$, timer(periodMs, namespace.scheduler)).pipe(take(1), repeat()).subscribe()
   }
 
@@ -57,18 +39,18 @@ export class RecentRecording {
     for (const { subscription } of this.#recordings.splice(0)) subscription.unsubscribe()
   }
 
-  /** Replaces the older recording by a new one. Emits the lines that follow its state. */
-  #begin$(lines$: Observable<string>): Observable<string> {
+  /** Replaces the older recording by a new one. Emits when its changes fill a period. */
+  #begin$(lines$: Observable<string>): Observable<void> {
     if (this.#recordings.length === 2) this.#recordings.shift()?.subscription.unsubscribe()
     const lines: string[] = []
-    const changes = new Subject<string>()
-    const subscription = lines$
-      .pipe(
-        tap((line) => lines.push(line)),
-        skip(1),
-      )
-      .subscribe(changes)
+    const full = new Subject<void>()
+    let changedBytes = 0
+    const subscription = lines$.subscribe((line) => {
+      if (lines.length > 0) changedBytes += Buffer.byteLength(line) // the first line has the state
+      lines.push(line)
+      if (changedBytes >= periodBytes) full.next()
+    })
     this.#recordings.push({ lines, subscription })
-    return changes
+    return full
   }
 }

@@ -44,7 +44,30 @@ export interface Inspected {
 /** `parts` are the groups of the route's path. */
 type Handler = (inspected: Inspected, response: ServerResponse, ...parts: string[]) => void | Promise<void>
 
-const page: Handler = (_, response, file) => sendDashboard(response, file || 'index.html')
+const types: Readonly<Record<string, string>> = {
+  'index.html': 'text/html; charset=utf-8',
+  'main.js': 'text/javascript; charset=utf-8',
+  'style.css': 'text/css; charset=utf-8',
+}
+
+/** The page loads nothing from elsewhere, runs no other script, and no other site can embed it. */
+const policy =
+  "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; " +
+  "base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+
+/** Sends a file of the dashboard. All browsers accept gzip. */
+const page: Handler = async (_, response, path) => {
+  const name = path || 'index.html'
+  const file = await dashboardFile(name)
+  response.writeHead(200, {
+    'content-type': types[name],
+    'content-encoding': 'gzip',
+    'content-security-policy': policy,
+    'x-content-type-options': 'nosniff',
+    'referrer-policy': 'no-referrer',
+  })
+  response.end(file)
+}
 
 const health: Handler = ({ gossip: { status } }, response, probe) =>
   sendJson(response, probe === 'live' || status === 'ready' ? 200 : 503, { status })
@@ -177,28 +200,4 @@ const jsonOf = async (body: AsyncIterable<Buffer>): Promise<unknown> => {
   } catch {
     throw new HttpError(400, 'the body must be the value as JSON, for example 0.5 or "text"')
   }
-}
-
-const types: Readonly<Record<string, string>> = {
-  'index.html': 'text/html; charset=utf-8',
-  'main.js': 'text/javascript; charset=utf-8',
-  'style.css': 'text/css; charset=utf-8',
-}
-
-/** The page loads nothing from elsewhere, runs no other script, and no other site can embed it. */
-const policy =
-  "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; " +
-  "base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
-
-/** Sends a file of the dashboard. All browsers accept gzip. */
-export const sendDashboard = async (response: ServerResponse, name: string): Promise<void> => {
-  const file = await dashboardFile(name)
-  response.writeHead(200, {
-    'content-type': types[name],
-    'content-encoding': 'gzip',
-    'content-security-policy': policy,
-    'x-content-type-options': 'nosniff',
-    'referrer-policy': 'no-referrer',
-  })
-  response.end(file)
 }

@@ -4,7 +4,7 @@ import { ofKind } from '../../lib/pure/operators.js'
 import type { Gossip, MembershipEvent, UnknownValues, Update } from '../../gossip/index.js'
 import { DiagnosticPrinter } from '../../gossip/for-features.js'
 import { delayReadyIfStarting } from '../../features/common/readiness.js'
-import { Gate } from '../gate.js'
+import { Gate } from '../../lib/gate.js'
 
 export type ClusterEvent = Update<UnknownValues> | MembershipEvent
 

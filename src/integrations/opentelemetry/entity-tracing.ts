@@ -12,7 +12,7 @@ import {
 import { Observable, tap } from 'rxjs'
 import type { EntityTracing } from '../../features/entities/index.js'
 import { inContextOfSubscriber } from '../../lib/async-context.js'
-import { errorTypeOf, system } from './tracing.js'
+import { describe, errorTypeOf, system } from './tracing.js'
 
 /**
  * The option `tracing` of entities. Each `dispatch` gets a span in the trace of its caller. Each attempt of a handler
@@ -43,16 +43,10 @@ export function entityTracing(tracer: Tracer = trace.getTracer(system)): EntityT
 
     handler$: ({ type, id, kind, key, attempt, traceparent }, attempt$) => {
       const inSpan$ = new Observable((subscriber) => {
-        const attributes = {
-          'messaging.system': system,
-          'messaging.operation.name': 'process',
-          'messaging.destination.name': `${type}/${kind}`,
-          'messaging.message.id': key,
-          'grapevine.entity.id': id,
-          'grapevine.attempt': attempt,
-        }
-        const options = { kind: SpanKind.CONSUMER, attributes, links: linksTo(traceparent) }
-        const span = tracer.startSpan(`process ${type}/${kind}`, options, ROOT_CONTEXT)
+        const { name, attributes } = describe(SpanKind.CONSUMER, `${type}/${kind}`)
+        const ofEvent = { 'messaging.message.id': key, 'grapevine.entity.id': id, 'grapevine.attempt': attempt }
+        const options = { kind: SpanKind.CONSUMER, attributes: { ...attributes, ...ofEvent } }
+        const span = tracer.startSpan(name, { ...options, links: linksTo(traceparent) }, ROOT_CONTEXT)
         const traced$ = attempt$.pipe(
           tap({ error: (error: unknown) => markFailed(span, error), finalize: () => span.end() }),
         )

@@ -12,6 +12,7 @@ import {
 } from '@opentelemetry/api'
 import { defer, isObservable, type MonoTypeOperatorFunction, Observable, tap } from 'rxjs'
 import { isThenable } from '../../lib/arguments.js'
+import { handle } from '../../lib/pure/operators.js'
 import { messageOf } from '../../lib/show.js'
 import type { Caller, Messages, ReceivedMessage, SendOptions } from '../../features/messages/index.js'
 
@@ -95,14 +96,10 @@ class Spans {
   }
 
   consume$<T>(topic: string, messages$: Observable<ReceivedMessage<T>>): Observable<ReceivedMessage<T>> {
-    return new Observable((subscriber) =>
-      messages$.subscribe({
-        next: (message) => {
-          const traced = this.#start(SpanKind.CONSUMER, topic, message.peer, parentOf(message))
-          run(traced, () => subscriber.next(message))
-        },
-        error: (error: unknown) => subscriber.error(error),
-        complete: () => subscriber.complete(),
+    return messages$.pipe(
+      handle((message, emit) => {
+        const traced = this.#start(SpanKind.CONSUMER, topic, message.peer, parentOf(message))
+        run(traced, () => emit(message))
       }),
     )
   }
@@ -124,7 +121,7 @@ interface Traced {
 /** Names and attributes follow the semantic conventions for RPC and for messaging. */
 const operations: Partial<Record<SpanKind, string>> = { [SpanKind.PRODUCER]: 'send', [SpanKind.CONSUMER]: 'process' }
 
-const describe = (kind: SpanKind, topic: string): { name: string; attributes: Attributes } => {
+export const describe = (kind: SpanKind, topic: string): { name: string; attributes: Attributes } => {
   const operation = operations[kind]
   if (operation === undefined) return { name: topic, attributes: { 'rpc.system': system, 'rpc.method': topic } }
   return {
@@ -164,6 +161,11 @@ const fail = (span: Span, error: unknown): void => {
   span.setStatus({ code: SpanStatusCode.ERROR, message: messageOf(error) }).end()
 }
 
+const rethrow = (span: Span, error: unknown): never => {
+  fail(span, error)
+  throw error
+}
+
 const ending = <T>(span: Span): MonoTypeOperatorFunction<T> =>
   tap({ error: (error: unknown) => fail(span, error), finalize: () => end(span) })
 
@@ -172,8 +174,7 @@ const run = <R>(traced: Traced, action: () => R): R => {
   try {
     return follow(traced, context.with(traced.context, action)) as R
   } catch (error) {
-    fail(traced.span, error)
-    throw error
+    return rethrow(traced.span, error)
   }
 }
 
@@ -182,10 +183,7 @@ const follow = (traced: Traced, result: unknown): unknown => {
   if (isThenable(result)) {
     return Promise.resolve(result).then(
       (value) => follow(traced, value),
-      (error: unknown) => {
-        fail(span, error)
-        throw error
-      },
+      (error: unknown) => rethrow(span, error),
     )
   }
   if (isObservable(result)) {
@@ -206,8 +204,7 @@ const iterate = (traced: Traced, values: AsyncIterable<unknown>): AsyncIterable<
       if (step.done === true) end(traced.span)
       return step
     } catch (error) {
-      fail(traced.span, error)
-      throw error
+      return rethrow(traced.span, error)
     }
   }
   const stop = iterator.return?.bind(iterator)

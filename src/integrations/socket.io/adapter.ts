@@ -3,6 +3,7 @@ import { Acknowledgements } from './acknowledgements.js'
 import { reportJsonConversion } from './custom-parser.js'
 import {
   type AckCallback,
+  type Broadcast,
   type SocketCommand,
   type CountCallback,
   type LocalSockets,
@@ -15,29 +16,11 @@ import { Recovery } from './recovery.js'
 import { RoomRoutes } from './routes.js'
 import type { Servers } from './servers.js'
 import { type RecoverySession, RecoverySessions } from './sessions.js'
-import {
-  type EventData,
-  interrupt,
-  type IoNamespace,
-  type IoSocket,
-  isHash,
-  type Packet,
-  shorten,
-} from './socket-io.js'
+import { interrupt, type IoNamespace, type IoSocket, isHash, type Packet, shorten } from './socket-io.js'
 import { Transfers } from './transfers.js'
 
 /** The components that all namespaces of one Socket.IO server share. Each part uses only those before it. */
-export interface AdapterParts {
-  readonly servers: Servers
-  readonly routes: RoomRoutes
-  readonly sessions: RecoverySessions
-  readonly namespaces: Namespaces
-  readonly recovery: Recovery
-  readonly operations: Operations
-  readonly acknowledgements: Acknowledgements
-}
-
-export const createParts = (servers: Servers, routeByRoom: boolean): AdapterParts => {
+export const createParts = (servers: Servers, routeByRoom: boolean) => {
   const routes = new RoomRoutes(servers, routeByRoom)
   const sessions = new RecoverySessions(servers, routes)
   const namespaces = new Namespaces()
@@ -67,7 +50,7 @@ export class GossipAdapter extends Adapter implements LocalSockets {
 
   constructor(
     namespace: IoNamespace,
-    private readonly parts: AdapterParts,
+    private readonly parts: ReturnType<typeof createParts>,
   ) {
     super(namespace)
     this.#name = shorten(namespace.name)
@@ -132,14 +115,11 @@ export class GossipAdapter extends Adapter implements LocalSockets {
   override broadcast(packet: Packet, options: BroadcastOptions): void {
     // With recovery, `socket.emit` comes here, too. The callback for its acknowledgement is on that socket alone.
     if (packet.id !== undefined) return super.broadcast(packet, options)
-    this.#checkCustomParser(packet, options)
-    this.parts.operations.emit(this.#selectionOf(options), packet.data, options.flags ?? {})
+    this.parts.operations.emit(this.#checkedEvent(packet, options))
   }
 
   override broadcastWithAck(packet: Packet, options: BroadcastOptions, count: CountCallback, ack: AckCallback): void {
-    this.#checkCustomParser(packet, options)
-    const event = { selection: this.#selectionOf(options), data: packet.data, flags: options.flags ?? {} }
-    this.parts.acknowledgements.emit(event, count, ack)
+    this.parts.acknowledgements.emit(this.#checkedEvent(packet, options), count, ack)
   }
 
   override fetchSockets(options: BroadcastOptions): Promise<unknown[]> {
@@ -164,7 +144,7 @@ export class GossipAdapter extends Adapter implements LocalSockets {
 
   // Operations on the local sockets
 
-  deliver(selection: Selection, data: EventData, flags: BroadcastFlags, offset: string | undefined): void {
+  deliver({ selection, data, flags }: Broadcast, offset: string | undefined): void {
     // The base class would encode the packet even if nobody gets it.
     const isHere = (name: Room): boolean => this.rooms.has(this.#roomOf(name))
     if (selection.rooms.length > 0 && !selection.rooms.some(isHere)) return
@@ -172,7 +152,7 @@ export class GossipAdapter extends Adapter implements LocalSockets {
     super.broadcast({ type: eventType, data: hasOffset ? [...data, offset] : data }, this.#optionsOf(selection, flags))
   }
 
-  ask(selection: Selection, data: EventData, flags: BroadcastFlags, ack: AckCallback): PendingAcks {
+  ask({ selection, data, flags }: Broadcast, ack: AckCallback): PendingAcks {
     const packet: Packet = { type: eventType, data } // the base class adds the id
     let clients = 0
     const noteCount: CountCallback = (count) => {
@@ -246,7 +226,7 @@ export class GossipAdapter extends Adapter implements LocalSockets {
   /** Until its first event, the client presents the offset of its former session. */
   #createSession({ pid, id, handshake }: IoSocket): RecoverySession {
     const { offset } = handshake.auth
-    const session = this.parts.sessions.add({ pid, sid: id, namespace: this.#name, rooms: [] })
+    const session = this.parts.sessions.add({ pid, sid: id, namespace: this.#name })
     if (typeof offset === 'string' && offset.length <= maxIdLength) session.offset = offset
     return session
   }
@@ -261,9 +241,11 @@ export class GossipAdapter extends Adapter implements LocalSockets {
     queueMicrotask(() => this.parts.servers.guard(() => interrupt(socket)))
   }
 
-  #checkCustomParser({ data }: Packet, { flags }: BroadcastOptions): void {
-    if (this.nsp.server._opts.parser !== undefined && flags?.local !== true)
+  #checkedEvent({ data }: Packet, options: BroadcastOptions): Broadcast {
+    const flags = options.flags ?? {}
+    if (this.nsp.server._opts.parser !== undefined && flags.local !== true)
       reportJsonConversion(this.parts.servers.gossipNamespace, data)
+    return { selection: this.#selectionOf(options), data, flags }
   }
 
   #detach(id: string): RecoverySession | undefined {

@@ -8,6 +8,13 @@ export interface Selection {
   readonly except: readonly Room[]
 }
 
+/** An event for clients. */
+export interface Broadcast {
+  readonly selection: Selection
+  readonly data: EventData
+  readonly flags: BroadcastFlags
+}
+
 /** What `socketsJoin`, `socketsLeave` and `disconnectSockets` do to the selected sockets. */
 export type SocketCommand =
   | { readonly kind: 'join' | 'leave'; readonly rooms: Room[] }
@@ -29,8 +36,8 @@ export interface PendingAcks {
 export interface LocalSockets {
   readonly nsp: IoNamespace
   /** With an `offset`, the clients can recover from this event on. */
-  deliver(selection: Selection, data: EventData, flags: BroadcastFlags, offset: string | undefined): void
-  ask(selection: Selection, data: EventData, flags: BroadcastFlags, ack: AckCallback): PendingAcks
+  deliver(event: Broadcast, offset: string | undefined): void
+  ask(event: Broadcast, ack: AckCallback): PendingAcks
   execute(selection: Selection, command: SocketCommand): void
   find(selection: Selection): Promise<IoSocket[]>
 }

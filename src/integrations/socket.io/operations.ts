@@ -1,19 +1,11 @@
 import { firstValueFrom, type Observable } from 'rxjs'
 import type { BroadcastFlags, Room } from 'socket.io-adapter'
 import type { PeerName } from '../../gossip/index.js'
-import type { SocketCommand, Namespaces, Selection } from './namespaces.js'
+import type { Broadcast, SocketCommand, Namespaces, Selection } from './namespaces.js'
 import type { RoomRoutes } from './routes.js'
 import { type ServerRpc, codeOf, isGone, type Servers, socketIoFormat } from './servers.js'
 import type { RecoverySessions } from './sessions.js'
 import { asJson, type EventData, defaultTimeoutMs, type IoSocket, isSmallEnough } from './socket-io.js'
-
-/** An event for clients. */
-interface ClientEvent {
-  readonly id: string
-  readonly selection: Selection
-  readonly data: EventData
-  readonly flags: BroadcastFlags
-}
 
 /** Nearly all messages are events. They are short, because writing and parsing JSON is the largest cost of the adapter. */
 type PackedEvent = readonly [
@@ -25,13 +17,9 @@ type PackedEvent = readonly [
   flags?: BroadcastFlags,
 ]
 
-const pack = ({ id, selection: { namespace, rooms, except }, data, flags }: ClientEvent): PackedEvent => {
+const pack = (id: string, { selection: { namespace, rooms, except }, data, flags }: Broadcast): PackedEvent => {
   const isPlain = except.length === 0 && flags.volatile === undefined && flags.compress === undefined
   return isPlain ? [id, namespace, data, rooms] : [id, namespace, data, rooms, except, flags]
-}
-
-const unpack = ([id, namespace, data, rooms, except = [], flags = {}]: PackedEvent): ClientEvent => {
-  return { id, selection: { namespace, rooms, except }, data, flags }
 }
 
 /** An event of `serverSideEmit`. */
@@ -63,9 +51,7 @@ export class Operations {
     private readonly sessions: RecoverySessions,
   ) {
     const { messages } = servers
-    messages
-      .of$<PackedEvent>('event')
-      .subscribe(({ peer, value }) => this.#read(peer, () => this.#receiveEvent(unpack(value))))
+    messages.of$<PackedEvent>('event').subscribe(({ peer, value }) => this.#read(peer, () => this.#receiveEvent(value)))
     messages
       .of$<ControlMessage>('control')
       .subscribe(({ peer, value }) => this.#read(peer, () => this.#receiveControlMessage(peer, value)))
@@ -82,13 +68,13 @@ export class Operations {
   }
 
   /** An event that cannot travel reaches no client, so that no session lacks an event that another one has. */
-  emit(selection: Selection, data: EventData, flags: BroadcastFlags): void {
-    const isLocal = flags.local === true
-    const event: ClientEvent = { id: this.servers.positions.nextId(isLocal), selection, data, flags }
-    if (isLocal) return this.#emitLocally(event)
+  emit(event: Broadcast): void {
+    const isLocal = event.flags.local === true
+    const id = this.servers.positions.nextId(isLocal)
+    if (isLocal) return this.#emitLocally(id, event)
     this.servers.start.whenOpen(() => {
-      const isSent = this.#send(selection, 'event', pack(event))
-      if (isSent) this.#deliver(event)
+      const isSent = this.#send(event.selection, 'event', pack(id, event))
+      if (isSent) this.#deliver(id, event)
     })
   }
 
@@ -124,8 +110,9 @@ export class Operations {
   }
 
   /** With recovery, a session may take the event to another server later. */
-  #emitLocally(event: ClientEvent): void {
-    if (!this.sessions.isEnabled || this.servers.canSend(event, 'a local Socket.IO event')) this.#deliver(event)
+  #emitLocally(id: string, event: Broadcast): void {
+    if (!this.sessions.isEnabled || this.servers.canSend({ id, ...event }, 'a local Socket.IO event'))
+      this.#deliver(id, event)
   }
 
   /** An unreadable message may have been an event, so it ends all sessions. */
@@ -134,9 +121,9 @@ export class Operations {
     else this.sessions.removeAll()
   }
 
-  #receiveEvent(event: ClientEvent): void {
-    this.servers.positions.advance(event.id)
-    this.#deliver(event)
+  #receiveEvent([id, namespace, data, rooms, except = [], flags = {}]: PackedEvent): void {
+    this.servers.positions.advance(id)
+    this.#deliver(id, { selection: { namespace, rooms, except }, data, flags })
   }
 
   #receiveControlMessage(peer: PeerName, message: ControlMessage): void {
@@ -163,11 +150,12 @@ export class Operations {
    * Recovery does not repeat volatile events. But a client takes any string at the end of an event for its offset, so such a volatile
    * event needs a real one.
    */
-  #deliver({ id, selection, data, flags }: ClientEvent): void {
+  #deliver(id: string, event: Broadcast): void {
+    const { selection, data, flags } = event
     const isVolatile = flags.volatile !== undefined
     const offset = !isVolatile || typeof data.at(-1) === 'string' ? id : undefined
     if (offset !== undefined) this.sessions.buffer(selection, id, isVolatile ? 'volatile' : data, flags.local === true)
-    for (const local of this.namespaces.get(selection.namespace)) local.deliver(selection, data, flags, offset)
+    for (const local of this.namespaces.get(selection.namespace)) local.deliver(event, offset)
   }
 
   /** A disconnected client misses the command. It must not return to a room from which it was removed, or without a new one. */

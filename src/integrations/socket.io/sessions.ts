@@ -81,12 +81,7 @@ export class RecoverySessions {
   }
 
   /** Adds a session without events, which does not expire yet. */
-  add({
-    pid,
-    sid,
-    namespace,
-    rooms,
-  }: Pick<RecoverySession, 'pid' | 'sid' | 'namespace'> & { rooms: readonly Room[] }): RecoverySession {
+  add({ pid, sid, namespace }: Pick<RecoverySession, 'pid' | 'sid' | 'namespace'>, rooms: readonly Room[] = []) {
     const session: RecoverySession = {
       pid,
       sid,

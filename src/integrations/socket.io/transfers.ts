@@ -20,14 +20,14 @@ export const offerOf = ({ pid, sid, namespace, version, rooms }: RecoverySession
   return { pid, sid, namespace, version, rooms: [...rooms] }
 }
 
+/** The fields of a session that travel unchanged. */
+type SessionFields = Pick<RecoverySession, 'pid' | 'data' | 'offset' | 'lifetimeMs'>
+
 /** The stream of step 2. An event is sent once, however many sessions have it, and they refer to it by its index. */
 type TransferChunk =
   | { readonly kind: 'positions'; readonly vector: VersionVector }
   | ({ readonly kind: 'event' } & Pick<BufferedEvent, 'id' | 'data'>)
-  | ({ readonly kind: 'session'; readonly remainingMs: number; readonly events: readonly number[] } & Pick<
-      RecoverySession,
-      'pid' | 'data' | 'offset' | 'lifetimeMs'
-    >)
+  | ({ readonly kind: 'session'; readonly remainingMs: number; readonly events: readonly number[] } & SessionFields)
 
 /** Longer than a sync can take, with its wait for a silent server. */
 export const transferTimeoutMs = maxSyncWaitMs + 15_000
@@ -71,7 +71,7 @@ export class Transfers {
 
   /** Step 1. */
   #beginTransfer(peer: PeerName, offers: readonly SessionOffer[]): Promise<boolean> {
-    const arriving = offers.map((offer) => this.sessions.add(offer))
+    const arriving = offers.map((offer) => this.sessions.add(offer, offer.rooms))
     const transfer = this.#receive(peer, offers).then((received) => {
       for (const session of arriving) this.#finishTransfer(session, received)
       return received !== 'incomplete'
@@ -126,15 +126,8 @@ export class Transfers {
         yield { kind: 'event', id: event.id, data: asJson(event.data) as BufferedEvent['data'] }
       }
       const own = events.map(({ id }) => indexes.get(id) as number)
-      yield {
-        kind: 'session',
-        pid,
-        data: asJson(data),
-        offset,
-        lifetimeMs,
-        remainingMs: expiresMs - servers.nowMs,
-        events: own,
-      }
+      const remainingMs = expiresMs - servers.nowMs
+      yield { kind: 'session', pid, data: asJson(data), offset, lifetimeMs, remainingMs, events: own }
     }
     this.#sent.next()
   }
@@ -153,10 +146,7 @@ class TransferReader {
   /** The positions of the old server. `undefined` until they have arrived. */
   end: VersionVector | undefined
   /** By their private ids. */
-  readonly sessions = new Map<
-    string,
-    Pick<RecoverySession, 'data' | 'offset' | 'lifetimeMs' | 'expiresMs' | 'events'>
-  >()
+  readonly sessions = new Map<string, SessionFields & Pick<RecoverySession, 'expiresMs' | 'events'>>()
   readonly #events: BufferedEvent[] = []
 
   read(chunk: TransferChunk, nowMs: number): void {
@@ -165,7 +155,7 @@ class TransferReader {
     else {
       const { pid, data, offset, lifetimeMs, remainingMs } = chunk
       const events = chunk.events.map((index) => this.#events[index] as BufferedEvent)
-      this.sessions.set(pid, { data, offset, lifetimeMs, expiresMs: nowMs + remainingMs, events })
+      this.sessions.set(pid, { pid, data, offset, lifetimeMs, expiresMs: nowMs + remainingMs, events })
     }
   }
 }

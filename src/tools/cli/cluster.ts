@@ -1,17 +1,5 @@
 import type { Command } from 'commander'
-import {
-  debounceTime,
-  filter,
-  firstValueFrom,
-  merge,
-  type Observable,
-  of,
-  startWith,
-  switchMap,
-  takeUntil,
-  tap,
-  timer,
-} from 'rxjs'
+import { filter, firstValueFrom, merge, type Observable, of, startWith, switchMap, takeUntil, tap, timer } from 'rxjs'
 import type { Diagnostic } from '../../gossip/index.js'
 import { collect, type CliEnvironment, readSecret, UsageError, whenAborted } from './command.js'
 import { Observer } from './observer.js'
@@ -20,6 +8,7 @@ export interface ClusterFlags {
   readonly cluster: string
   readonly seed?: readonly string[]
   readonly key?: string
+  readonly json?: boolean
 }
 
 /** Adds a command with the flags that find a cluster. */
@@ -47,6 +36,12 @@ export const nodeOptions = ({ cluster, seed = [], key }: ClusterFlags) => {
 /** How long a command waits for a reply. An exchange takes a few milliseconds; a lost message costs a second. */
 export const replyTimeoutMs = 3500
 
+const silencesOf$ = (events$: Observable<unknown>): Observable<unknown> =>
+  events$.pipe(
+    startWith(undefined),
+    switchMap(() => timer(replyTimeoutMs)),
+  )
+
 /**
  * Calls `project` with an observer that already knows the members. Prints the lines that it returns, until they end
  * or the signal aborts, and then stops the observer.
@@ -72,10 +67,7 @@ export const observe = async (
     filter(({ kind }) => kind === 'seeds' || isOneAddress),
   )
   // The search of a long range goes on for as long as it finds further closed ports.
-  const silence$ = merge(observer.replies$, observer.closedPorts$).pipe(
-    startWith(undefined),
-    switchMap(() => timer(replyTimeoutMs)),
-  )
+  const silence$ = silencesOf$(merge(observer.replies$, observer.closedPorts$))
   try {
     const joined = gossip.start().then(() => gossip.joined())
     await firstValueFrom(merge(joined, allSeedsFailed$, silence$, whenAborted(signal)), { defaultValue: undefined })
@@ -94,8 +86,8 @@ export const observe = async (
 /** For a command that follows the cluster. Without this warning, a lost connection would look like a cluster in which nothing changes. */
 export const warnOfSilence = ({ gossip, replies$ }: Observer, { stderr }: CliEnvironment): void => {
   const stopped$ = gossip.status$.pipe(filter((status) => status === 'stopped'))
-  replies$
-    .pipe(startWith(undefined), debounceTime(replyTimeoutMs), takeUntil(stopped$))
+  silencesOf$(replies$)
+    .pipe(takeUntil(stopped$))
     .subscribe(() => void stderr.write('no node answers; still trying\n'))
 }
 

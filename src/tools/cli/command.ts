@@ -55,13 +55,8 @@ const rejectOverflow = (_key: string, value: unknown): unknown => {
   return value
 }
 
-export interface Assignment {
-  readonly key: string
-  readonly value: Json
-}
-
 /** Reads `KEY=VALUE`. A value that is not JSON is a string. So is one whose number overflows, such as the commit hash `12e4567`. */
-export const parseAssignment = (text: string): Assignment => {
+export const parseAssignment = (text: string): { key: string; value: Json } => {
   const end = text.indexOf('=')
   if (end < 1) throw new UsageError(`expected KEY=VALUE, not "${text}"`)
   const key = text.slice(0, end)

@@ -18,7 +18,6 @@ import {
   type Json,
   nssocketTransport,
   type Peer,
-  type Transport,
 } from '../../gossip/index.js'
 import { versionOf } from '../../gossip/node/contract/format.js'
 import type { Channels } from '../../gossip/network/channels/channel.js'
@@ -67,15 +66,10 @@ export class Observer {
 
   /** @param why The first digest asks about this peer, so that the question needs no exchange of its own. */
   constructor(options: Pick<GossipOptions, 'cluster' | 'seeds' | 'encryptionKeys'>, why: string | undefined) {
-    const tcp = this.#tcp
-    const transport: Transport = {
-      listen: (sessions, bind) => tcp.listen(sessions, bind),
-      close: (flushMs) => tcp.close(flushMs),
-      send: (to, message, route) =>
-        tcp.send(to, message.type === 'digest' && this.sourceName === '' ? { ...message, why } : message, route),
-      problems$: tcp.problems$,
-      received$: tcp.received$,
-    }
+    const { listen, close, send, problems$, received$ } = this.#tcp
+    const sendWithWhy: typeof send = (to, message, route) =>
+      send(to, message.type === 'digest' && this.sourceName === '' ? { ...message, why } : message, route)
+    const transport = { listen, close, send: sendWithWhy, problems$, received$ }
     this.replies$.subscribe(({ sender, from, why }) => {
       if (this.explanation === undefined) this.sourceName = sender.name
       if (this.sourceName === sender.name) this.#sourceAddress = parseAddress(from)

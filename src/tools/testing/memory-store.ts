@@ -56,7 +56,8 @@ class Table {
     if (this.#sortedIds.length < this.#rows.size) this.#sortedIds = [...this.#rows.keys()].sort()
     const ids = this.#sortedIds
     const page: string[] = []
-    for (let i = indexAfter(ids, afterId); i < ids.length && page.length < limit; i++) {
+    const start = ids.findLastIndex((id) => id <= afterId) + 1
+    for (let i = start; i < ids.length && page.length < limit; i++) {
       const id = ids[i] as string
       if (this.#rows.get(id)?.state !== null) page.push(id)
     }
@@ -76,15 +77,4 @@ class Table {
     const queue = this.#queues.get(row.eventKind) ?? new Map<string, DueRow>()
     this.#queues.set(row.eventKind, queue.set(row.id, row))
   }
-}
-
-const indexAfter = (sorted: readonly string[], id: string): number => {
-  let low = 0
-  let high = sorted.length
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if ((sorted[middle] as string) <= id) low = middle + 1
-    else high = middle
-  }
-  return low
 }

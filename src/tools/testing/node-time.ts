@@ -20,7 +20,7 @@ export class NodeTime implements SchedulerLike {
   /** The work that has become due during a pause. */
   readonly #late: (() => void)[] = []
   readonly #timers: TimerFunctions<Subscription> = {
-    start: (run, delayMs) => this.scheduler.schedule(() => this.whenRunning(run), this.toSimulated(delayMs)),
+    start: (run, delayMs) => this.scheduler.schedule(() => this.whenRunning(run), delayMs / this.#rate),
     cancel: (timer) => timer.unsubscribe(),
   }
 
@@ -88,11 +88,6 @@ export class NodeTime implements SchedulerLike {
 
   schedule<T>(work: ScheduledWork<T>, delay = 0, state?: T): Subscription {
     return new TimerAction(this.#timers, work).schedule(state, delay)
-  }
-
-  /** @internal Converts a delay on this clock to simulation time. */
-  toSimulated(delayMs: number): number {
-    return delayMs / this.#rate
   }
 }
 

@@ -37,14 +37,7 @@ interface KnownNode<S extends object> {
 }
 
 const settleWithinMs = 120_000
-const nodeOptionNames = Object.keys({
-  seeds: 0,
-  machine: 0,
-  clockOffsetMs: 0,
-  options: 0,
-  settings: 0,
-  createNode: 0,
-} satisfies Record<keyof NodeOptions, 0>)
+const nodeOptionNames = ['seeds', 'machine', 'clockOffsetMs', 'options', 'settings', 'createNode']
 
 /** The port of a simulated node, unless its options set another. Its host is its name. */
 export const simulatedPort = 7000
@@ -77,16 +70,9 @@ export class SimulatedCluster<S extends object = Schema> {
 
   constructor(private readonly setup: SimulatedClusterOptions<S> = {}) {
     this.random = seededRandom(setup.seed ?? 1)
-    const { link = {}, encode = false, inputCostMs = 0 } = setup
-    this.core = new SimulatedCore(this.scheduler, inputCostMs)
+    this.core = new SimulatedCore(this.scheduler, setup.inputCostMs)
     const hostOf = (name: string): string => this.#addressOf(name).host
-    this.network = new SimulatedNetwork({
-      scheduler: this.scheduler,
-      random: this.#derivedRandom(),
-      link,
-      encode,
-      hostOf,
-    })
+    this.network = new SimulatedNetwork({ ...setup, scheduler: this.scheduler, random: this.#derivedRandom(), hostOf })
   }
 
   /** The names of all running, paused and prepared nodes. */

@@ -4,6 +4,7 @@ import type { Message } from '../../gossip/core/state/messages/message.js'
 import { nssocketDefaults } from '../../gossip/network/transport/tcp/options.js'
 import { emptyLine, KeepAlive } from '../../gossip/network/transport/tcp/timeouts.js'
 import type { Session, SessionConnection, Sessions } from '../../gossip/network/transport/transport.js'
+import { Gate } from '../../lib/gate.js'
 import type { Frame, SimulatedSocket, SocketEvents } from './simulated-socket.js'
 
 interface GossipHandler extends Pick<SessionConnection, 'dialled' | 'received'> {
@@ -15,8 +16,7 @@ interface GossipHandler extends Pick<SessionConnection, 'dialled' | 'received'> 
 
 /** Gossip over one end of a simulated connection, with the timeouts of the TCP transport. */
 export class SimulatedGossip implements SocketEvents {
-  /** The work that waits for the connection; `undefined` once that is established. */
-  #waiting: (() => void)[] | undefined = []
+  readonly #established = new Gate()
   #hasEnded = false
   #awaitsAnswer = false
   #dueMs = Infinity
@@ -41,10 +41,8 @@ export class SimulatedGossip implements SocketEvents {
   }
 
   connected(): this {
-    const waiting = this.#waiting ?? []
-    this.#waiting = undefined
     this.#postponeTimeout()
-    for (const work of waiting) work()
+    this.#established.open()
     return this
   }
 
@@ -52,13 +50,15 @@ export class SimulatedGossip implements SocketEvents {
     if (this.#hasEnded) return
     const { owner, local, remote } = this.socket
     const bytes = owner.links.count(message, local, remote)
-    this.#whenConnected(() => (owner.links.encodes ? this.#session.send(message) : this.#writeFrame(message, bytes)))
+    this.#established.whenOpen(() =>
+      owner.links.encodes ? this.#session.send(message) : this.#writeFrame(message, bytes),
+    )
   }
 
   readonly isOpen = (): boolean => !this.#hasEnded
 
   get isDrained(): boolean {
-    return this.#waiting === undefined && this.#session.waitingBytes === 0
+    return this.#established.isOpen && this.#session.waitingBytes === 0
   }
 
   /** Receives nothing more. The kernel still sends what has been written. */
@@ -69,7 +69,7 @@ export class SimulatedGossip implements SocketEvents {
 
   /** The transport closes. The messages that wait for the connection or for its handshake still leave. */
   stop(): void {
-    this.#whenConnected(() => this.#session.end())
+    this.#established.whenOpen(() => this.#session.end())
   }
 
   /** Closes after the queued messages. Answers are still read for `lingerMs`. */
@@ -96,11 +96,6 @@ export class SimulatedGossip implements SocketEvents {
     this.#hasEnded = true
     this.#timer?.unsubscribe()
     this.handler.ended(lost)
-  }
-
-  #whenConnected(work: () => void): void {
-    if (this.#waiting === undefined) work()
-    else this.#waiting.push(work)
   }
 
   #writeFrame(frame: Frame, bytes: number): void {

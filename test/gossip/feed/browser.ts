@@ -1,18 +1,18 @@
 import { clusterFeed, type ClusterFeedMessage, type Gossip } from 'grapevine-rx'
-import { type SchedulerLike, Subscription } from 'rxjs'
+import { asyncScheduler, type SchedulerLike, Subscription } from 'rxjs'
 import { FeedReader } from '../../../src/integrations/angular/feed-reader.js'
 import type { Decode } from '../../../src/integrations/angular/feed-state.js'
 import { updatesOf$ } from '../../../src/integrations/angular/feed-updates.js'
 
 /** The browser's side of a feed of all keys, without Angular. It is connected at first. */
-export const browserOf = (server: Gossip, scheduler?: SchedulerLike, decode?: Decode) => {
-  const reader = new FeedReader(scheduler, decode)
+export const browserOf = (server: Gossip, scheduler: SchedulerLike = asyncScheduler, decode?: Decode) => {
+  const reader = new FeedReader(decode)
   let connection = Subscription.EMPTY
   const disconnect = (): void => connection.unsubscribe()
   const connectTo = (node: Gossip): void => {
     disconnect()
     connection = clusterFeed(node, { keys: 'all' }).subscribe((message) =>
-      reader.receive(JSON.parse(JSON.stringify(message)) as ClusterFeedMessage),
+      reader.receive(JSON.parse(JSON.stringify(message)) as ClusterFeedMessage, scheduler.now()),
     )
   }
   const reconnect = (): void => connectTo(server)

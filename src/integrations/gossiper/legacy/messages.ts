@@ -6,31 +6,6 @@ import { isWithinDepth } from '../../../lib/pure/json.js'
 import { wireLimits } from '../../../gossip/network/wire/bytes.js'
 import { guard, integer } from '../../../gossip/network/wire/combinators.js'
 
-/** One entry of a peer's map. Versions rise with each write of the peer, and with each of its heartbeats, which are entries, too. */
-export interface Entry {
-  readonly key: string
-  readonly value: Json
-  readonly version: number
-  /** Unix ms; `undefined` for never. */
-  readonly expiresAt: number | undefined
-}
-
-/** An entry as the old package writes it. */
-export type Update = [peer: string, key: string, value: Json, version: number, expiresAt: number | null]
-
-export const updateOf = (peer: string, { key, value, version, expiresAt }: Entry): Update => [
-  peer,
-  key,
-  value,
-  version,
-  expiresAt ?? null,
-]
-
-export const readUpdate = ([peer, key, value, version, expiresAt]: Update): { peer: string; entry: Entry } => ({
-  peer,
-  entry: { key, value, version, expiresAt: expiresAt ?? undefined },
-})
-
 /** The `type` of each of the three messages of an exchange. */
 export const types = { request: 0, answer: 1, completion: 2 } as const
 
@@ -47,6 +22,7 @@ const version = integer('a version', 0, maxVersion)
 const { maxDepth } = wireLimits
 /** A much deeper value could not be relayed. */
 const value = guard<Json>(`JSON of at most ${maxDepth} levels`, (input) => isWithinDepth(input, maxDepth))
+/** An entry as the old package writes it: peer, key, value, version and expiry. */
 const update = t.tuple([t.string, t.string, value, version, t.union([t.number, t.null])])
 const updates = t.readonlyArray(update)
 
@@ -61,6 +37,7 @@ const answer = t.type({ type: t.literal(types.answer), request_digest: t.record(
 const completion = t.type({ type: t.literal(types.completion), updates })
 const line = t.tuple([t.literal('msg'), t.union([request, answer, completion])])
 
+export type Update = t.TypeOf<typeof update>
 export type Request = t.TypeOf<typeof request>
 export type Answer = t.TypeOf<typeof answer>
 /** A message of npm `grapevine` 1.x. */

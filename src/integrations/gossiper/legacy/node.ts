@@ -1,17 +1,16 @@
 import type { Json } from '../../../gossip/index.js'
 import { isDialable, parseAddress } from '../../../lib/pure/address.js'
 import type { Peers } from '../peers.js'
-import {
-  type Answer,
-  type Entry,
-  heartbeatKey,
-  type Message,
-  readUpdate,
-  type Request,
-  types,
-  type Update,
-  updateOf,
-} from './messages.js'
+import { type Answer, heartbeatKey, type Message, type Request, types, type Update } from './messages.js'
+
+/** One entry of a peer's map. Versions rise with each write of the peer, and with each of its heartbeats, which are entries, too. */
+interface Entry {
+  readonly key: string
+  readonly value: Json
+  readonly version: number
+  /** Unix ms; `undefined` for never. */
+  readonly expiresAt: number | undefined
+}
 
 /**
  * Old nodes count versions and heartbeats from 0, new ones from the time of their start in Unix ms. So versions rise from one
@@ -104,7 +103,8 @@ export class LegacyNode {
   /** Applies a message, and returns the reply if there is one. */
   reply(message: Message, nowMs: number): Message | undefined {
     if (message.type === types.request) return this.#answer(message)
-    for (const { peer, entry } of message.updates.map(readUpdate)) {
+    for (const [peer, key, value, version, expiresAt] of message.updates) {
+      const entry = { key, value, version, expiresAt: expiresAt ?? undefined }
       if (!isExpired(entry, nowMs)) this.#learn(peer, entry)
     }
     if (message.type === types.completion) return undefined
@@ -206,7 +206,7 @@ class LegacyPeer {
   after(version: number): Update[] {
     return [...this.entries.values()]
       .filter((entry) => entry.version > version)
-      .map((entry) => updateOf(this.name, entry))
+      .map((entry) => [this.name, entry.key, entry.value, entry.version, entry.expiresAt ?? null])
   }
 
   /** Removes the expired entries, and returns their keys. */

@@ -12,18 +12,6 @@ interface AdminFlags {
   readonly ttlMs?: number
 }
 
-interface AdminRequest {
-  readonly method: 'PUT' | 'DELETE' | 'POST'
-  /** Relative to the URL of the inspector. */
-  readonly path: string
-  readonly body?: Json
-}
-
-interface AdminResult {
-  /** After a write to a shared map: how many peers hold it. */
-  readonly peers?: number
-}
-
 const adminCommand = (program: Command, nameAndArguments: string): Command =>
   program
     .command(nameAndArguments)
@@ -44,24 +32,23 @@ export const set: AddCommand = (program, environment) =>
     .addHelpText('after', '\nExample:\n  grapevine-rx set beta=false --map flags --admin http://10.0.0.1:7840')
     .action((assignment: string, flags: AdminFlags) => {
       const { key, value } = parseAssignment(assignment)
-      return write(flags, environment, { method: 'PUT', path: pathOf(flags, key), body: value })
+      return write(flags, environment, key, value)
     })
 
 export const remove: AddCommand = (program, environment) =>
   writeCommand(program, 'delete <key>')
     .summary('delete a value of a node or of a shared map, through an inspector')
     .description('Lets a node delete a value. It is no error if there is none.')
-    .action((key: string, flags: AdminFlags) =>
-      write(flags, environment, { method: 'DELETE', path: pathOf(flags, key) }),
-    )
+    .action((key: string, flags: AdminFlags) => write(flags, environment, key))
 
 const pathOf = ({ map, ttlMs }: AdminFlags, key: string): string => {
   const path = (map === undefined ? ['values', key] : ['maps', map, key]).map(encodeURIComponent).join('/')
   return ttlMs === undefined ? path : `${path}?ttlMs=${ttlMs}`
 }
 
-const write = async (flags: AdminFlags, { stdout, stderr }: CliEnvironment, request: AdminRequest): Promise<void> => {
-  const { peers } = await call(flags, request)
+/** Without a value, it deletes the key. */
+const write = async (flags: AdminFlags, { stdout, stderr }: CliEnvironment, key: string, value?: Json) => {
+  const peers = await call(flags, value === undefined ? 'DELETE' : 'PUT', pathOf(flags, key), value)
   if (peers === 0) stderr.write('warning: only this node holds the write, because no live peer has the map\n')
   else if (peers !== undefined) stdout.write(`the node and ${peers} peer${peers === 1 ? '' : 's'} hold the write\n`)
 }
@@ -71,11 +58,14 @@ export const leave: AddCommand = (program) =>
     .summary('let a node leave, through its inspector')
     .description('Lets a node leave its cluster. To join again, its process must restart.')
     .action(async (flags: AdminFlags) => {
-      await call(flags, { method: 'POST', path: 'leave' })
+      await call(flags, 'POST', 'leave')
     })
 
-/** Sends a request to the inspector. Each failure is an error whose message the user can act on. */
-const call = async ({ admin, token }: AdminFlags, { method, path, body }: AdminRequest): Promise<AdminResult> => {
+/**
+ * Sends a request to the inspector. After a write to a shared map, it resolves to the number of peers that hold it. Each failure is an
+ * error whose message the user can act on.
+ */
+const call = async ({ admin, token }: AdminFlags, method: string, path: string, body?: Json) => {
   if (!/^https?:\/\//.test(admin) || !URL.canParse(admin)) {
     throw new UsageError('--admin needs the URL of an inspector, such as http://10.0.0.1:7840')
   }
@@ -94,9 +84,9 @@ const call = async ({ admin, token }: AdminFlags, { method, path, body }: AdminR
     const doubt = mayHaveArrived ? '; the node may have carried out the command' : ''
     throw new Error(`no inspector answers at ${admin} (${cause?.code ?? name})${doubt}`)
   })
-  if (response.status === 204) return {}
+  if (response.status === 204) return undefined
   const answer = (await response.json().catch(() => null)) as { error?: unknown; peers?: unknown } | null
-  if (response.ok && typeof answer?.peers === 'number') return { peers: answer.peers }
+  if (response.ok && typeof answer?.peers === 'number') return answer.peers
   if (response.status === 401) throw new Error(`${admin} does not accept the token`)
   if (typeof answer?.error !== 'string') throw new Error(`${admin} is no inspector (HTTP status ${response.status})`)
   throw new Error(`${admin} ${response.status < 500 ? 'refuses' : 'reports'}: ${answer.error}`)

@@ -16,7 +16,6 @@ interface AgentFlags extends ClusterFlags {
   readonly advertise?: string
   readonly set?: readonly string[]
   readonly stdin?: boolean
-  readonly json?: boolean
 }
 
 export const agent: AddCommand = (program, { stdin, stdout, stderr, signal }) =>

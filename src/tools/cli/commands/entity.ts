@@ -19,7 +19,7 @@ export const entity: AddCommand = (program, environment) =>
     )
     .option('--json', 'print JSON')
     .addHelpText('after', '\nExample:\n  grapevine-rx entity game 17 -c orders -s 10.0.0.1:7820')
-    .action((type: string, id: string, flags: ClusterFlags & { readonly json?: boolean }) => {
+    .action((type: string, id: string, flags: ClusterFlags) => {
       checkId(id, 'the look-up')
       return observe(flags, environment, (observer) =>
         requireAnswer$(observer, type, observer.entity$(type, id)).pipe(
@@ -37,7 +37,7 @@ export const deadLetters: AddCommand = (program, environment) =>
     )
     .option('--json', 'print JSON')
     .addHelpText('after', '\nExample:\n  grapevine-rx dead-letters order -c orders -s 10.0.0.1:7820')
-    .action((type: string, flags: ClusterFlags & { readonly json?: boolean }) =>
+    .action((type: string, flags: ClusterFlags) =>
       observe(flags, environment, (observer) =>
         requireAnswer$(observer, type, observer.deadLetters$(type)).pipe(
           map((letters) => letters.toSorted((a, b) => a.atMs - b.atMs)),

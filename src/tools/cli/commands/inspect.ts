@@ -6,7 +6,7 @@ import { clusterCommand, type ClusterFlags, observe } from '../cluster.js'
 import type { AddCommand } from '../command.js'
 import { jsonText, keyText } from '../text.js'
 
-type InspectFlags = ClusterFlags & { readonly json?: boolean; readonly role?: string }
+type InspectFlags = ClusterFlags & { readonly role?: string }
 
 export const get: AddCommand = (program, environment) =>
   clusterCommand(program, 'get <member> [key]')

@@ -11,7 +11,7 @@ import { clusterCommand, type ClusterFlags, observe, warnOfSilence } from '../cl
 import { type AddCommand, collect, parseAssignment } from '../command.js'
 import { jsonText, keyText, lineOf, type TextTable, tableOf, valueText } from '../text.js'
 
-type MembersFlags = ClusterFlags & FilterFlags & { readonly json?: boolean }
+type MembersFlags = ClusterFlags & FilterFlags
 
 export const members: AddCommand = (program, environment) =>
   withFilters(clusterCommand(program, 'members'))

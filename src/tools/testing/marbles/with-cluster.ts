@@ -187,30 +187,21 @@ export class ClusterStage<S extends object = Schema> {
   readonly expectStream = (stream$: Observable<unknown>, options: ExpectOptions | string = {}): StreamExpectation => {
     if (typeof options === 'string') return this.expectStream(stream$, { subscription: options })
     const { withinMs = this.columnMs * withinColumn, label = `stream ${this.checks.length + 1}` } = options
-    const received = this.#collect(stream$, options.subscription)
+    const events = this.#collect(stream$, options.subscription)
     let drawn: (Diagram & { readonly mode: MatchMode }) | undefined
-    this.checks.push(() =>
-      drawn === undefined
-        ? `${label}: nothing is drawn for it: call toBe('...') on what expectStream returns`
-        : compare({
-            label,
-            expected: drawn.moments,
-            received: this.#untilEnd(received, drawn),
-            withinMs,
-            mode: drawn.mode,
-          }),
-    )
+    this.checks.push(() => {
+      if (drawn === undefined) return `${label}: nothing is drawn for it: call toBe('...') on what expectStream returns`
+      const { moments: expected, mode } = drawn
+      // The last instant of a test begins a column that no diagram has. Only an expected event that is late counts there.
+      const received = events.filter(({ atMs }, index) => atMs < this.lengthMs || index < expected.length)
+      return compare({ label, expected, received, withinMs, mode })
+    })
     const draw = (mode: MatchMode) => (marbles: string, values?: Readonly<Record<string, unknown>>) => {
       drawn = { ...readDiagram(marbles, this.columnMs, values), mode }
       // The last event may be late, too.
       this.lengthMs = Math.max(this.lengthMs, drawn.lengthMs, (drawn.moments.at(-1)?.atMs ?? 0) + withinMs)
     }
     return { toBe: draw('exact'), toMatchObject: draw('partial') }
-  }
-
-  /** The last instant of a test begins a column that no diagram has. Only an expected event that is late counts there. */
-  #untilEnd(received: readonly Moment[], { moments }: Diagram): Moment[] {
-    return received.filter(({ atMs }, index) => atMs < this.lengthMs || index < moments.length)
   }
 
   /** Returns a list that grows with each event of the stream. */

@@ -1,3 +1,5 @@
+import { isRight } from 'fp-ts/lib/Either.js'
+import { parse } from 'fp-ts/lib/Json.js'
 import * as t from 'io-ts'
 import { type RecordedStep, recordingFormat } from '../../../gossip/node/record.js'
 import { checkValue, where, wholeNumberIn } from '../../../lib/arguments.js'
@@ -61,7 +63,7 @@ type Step = t.TypeOf<typeof Step>
 export const readRecording = (text: string): Recording => {
   checkValue('a recording', text, where(`a string, as from readFileSync(file, 'utf8')`, t.string.is))
   const texts = text.split('\n')
-  const lines = texts.map(parseLine)
+  const lines = texts.map(parse).map((json) => (isRight(json) ? json.right : undefined))
   if (lines.at(-1) === undefined) lines.pop()
   const version = versionOf(lines[0])
   if (version === undefined) throw new ConfigError('line 1 does not begin a recording; pass all lines of record()')
@@ -77,14 +79,6 @@ export const readRecording = (text: string): Recording => {
   return [...stepsByLine.values()] as unknown as Recording // the codec has checked what a replay reads
 }
 
-const parseLine = (line: string): unknown => {
-  try {
-    return JSON.parse(line)
-  } catch {
-    return undefined
-  }
-}
-
 const damaged = (index: number, problem: string): ConfigError =>
   new ConfigError(`line ${index + 1} of the recording ${problem}; repair it, or keep only the lines before it`)
 
@@ -92,7 +86,7 @@ const decodeStep = (json: unknown, index: number): Step => {
   if (!t.UnknownRecord.is(json)) throw damaged(index, 'is not a JSON object')
   if (index > 0 && 'format' in json) throw damaged(index, 'begins another recording')
   const step = Step.decode(json)
-  if ('right' in step) return step.right
+  if (isRight(step)) return step.right
   throw damaged(index, `has an invalid field ${show(step.left[0]?.context[1]?.key)}`)
 }
 

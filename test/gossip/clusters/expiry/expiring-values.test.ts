@@ -41,7 +41,11 @@ describe('a value that expires', () => {
 
   it('ends although the timer for its deadline fires early', () => {
     const { cluster, a } = reader()
-    jest.spyOn(cluster.time('a'), 'toSimulated').mockImplementation((ms) => Math.max(0.01, 0.95 * ms))
+    const time = cluster.time('a')
+    const schedule = time.schedule.bind(time)
+    jest
+      .spyOn(time, 'schedule')
+      .mockImplementation((work, ms = 0, state) => schedule(work, Math.max(0.01, 0.95 * ms), state))
     a.tell(delta({ entries: [set(1, 'k', 1, 50)] }))
     expect(cluster.until(() => a.updates.length === 2, 52, 1)).toBeGreaterThanOrEqual(50)
   })

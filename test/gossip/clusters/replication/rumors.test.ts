@@ -56,7 +56,10 @@ describe('a node that writes', () => {
   test('loses no push if its timers fire early', () => {
     const { cluster, gossip, b } = writer()
     const time = cluster.time('a')
-    jest.spyOn(time, 'toSimulated').mockImplementation((ms) => Math.max(0.01, 0.95 * ms))
+    const schedule = time.schedule.bind(time)
+    jest
+      .spyOn(time, 'schedule')
+      .mockImplementation((work, ms = 0, state) => schedule(work, Math.max(0.01, 0.95 * ms), state))
     for (const load of [1, 2]) {
       gossip.set('load', load)
       cluster.advanceBy(1)
