@@ -1,14 +1,4 @@
-import {
-  defer,
-  filter,
-  ignoreElements,
-  merge,
-  mergeMap,
-  type Observable,
-  type SchedulerLike,
-  takeWhile,
-  tap,
-} from 'rxjs'
+import { defer, ignoreElements, merge, mergeMap, type Observable, type SchedulerLike, takeWhile, tap } from 'rxjs'
 import type { Delay } from '../failure-detection/local-health.js'
 import { ofKind, perform, whenDue } from '../../../lib/pure/operators.js'
 import { pickSome } from '../../../lib/pure/random.js'
@@ -131,9 +121,8 @@ class RenewalChecker {
   #confirm$(writer: Replica): Observable<unknown> {
     const askedMs = this.state.now.monotonicMs
     return this.#reply$(writer, [writer]).pipe(
-      filter(({ message }) => message.sender.name === writer.name),
-      tap(() => {
-        writer.confirmedMs = Math.max(writer.confirmedMs, askedMs)
+      tap(({ message }) => {
+        if (message.sender.name === writer.name) writer.confirmedMs = Math.max(writer.confirmedMs, askedMs)
       }),
     )
   }

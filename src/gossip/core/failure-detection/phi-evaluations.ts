@@ -1,16 +1,5 @@
-import {
-  connect,
-  exhaustMap,
-  expand,
-  map,
-  merge,
-  mergeMap,
-  type Observable,
-  type SchedulerLike,
-  takeWhile,
-  tap,
-  timer,
-} from 'rxjs'
+import { connect, map, merge, mergeMap, type Observable, type SchedulerLike, tap } from 'rxjs'
+import { paced } from '../../../lib/pure/operators.js'
 import type { State } from '../state/node-state.js'
 import { phiOf } from '../state/peers/phi-of-peer.js'
 import type { Replica } from '../state/peers/replica.js'
@@ -38,17 +27,15 @@ export const phiEvaluations = (
     const doubted = new Set<Replica>()
     const isInDoubt = (peer: Replica): boolean =>
       peers.isLive(peer) && (peer.failedProbes ?? peer.suspicion) !== undefined
-    const dropCleared = (): void => {
+    /** Drops the peers that are cleared, and returns whether any is left. */
+    const dropCleared = (): boolean => {
       for (const peer of doubted) if (!isInDoubt(peer)) doubted.delete(peer)
+      return doubted.size > 0
     }
-    const ticks$ = timer(settings.evaluationIntervalMs, scheduler).pipe(
-      expand(() => timer(settings.evaluationIntervalMs, scheduler)),
-      tap(dropCleared),
-      takeWhile(() => doubted.size > 0),
-    )
+    const delayMs = settings.evaluationIntervalMs
     return peers$.pipe(
       tap((peer) => doubted.add(peer)),
-      exhaustMap(() => ticks$),
+      paced({ delayMs, pauseMs: () => delayMs, hasWork: dropCleared }, scheduler),
       mergeMap(() => [...doubted]),
     )
   }

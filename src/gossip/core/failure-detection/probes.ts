@@ -139,12 +139,7 @@ export const doubts = (
   state: EvidenceState,
 ): Observable<Replica> =>
   merge(
-    outcomes$.pipe(
-      handle((outcome, emit: Emit<Replica>) => {
-        const doubted = record(state, outcome)
-        if (doubted !== undefined) emit(doubted)
-      }),
-    ),
+    outcomes$.pipe(handle((outcome, emit: Emit<Replica>) => record(state, outcome, emit))),
     merged$.pipe(
       mapToMany(({ changes }) => changes),
       filterMap(({ kind, peer }) => (kind === 'reported-failed' ? peer : undefined)),
@@ -162,25 +157,25 @@ export const resultOf = (outcome: Outcome): 'ack' | 'unanswered' | 'unreachable'
   return (kind === 'late' || kind === 'refused') && after === undefined ? 'unanswered' : undefined
 }
 
-/** Returns the peer if the outcome is new evidence against it. */
-const record = (state: EvidenceState, outcome: Outcome): Replica | undefined => {
+/** Emits the peer if the outcome is new evidence against it. */
+const record = (state: EvidenceState, outcome: Outcome, emit: Emit<Replica>): void => {
   const { peers, lossRate, now } = state
   const { peer, purpose } = outcome.request
   const result = resultOf(outcome)
-  if (peer === undefined || result === undefined || peers.get(peer.name) !== peer) return undefined
+  if (peer === undefined || result === undefined || peers.get(peer.name) !== peer) return
   peer.isPortClosed = outcome.kind === 'unreachable' ? outcome.isClosed === true : result === 'unreachable'
   const isSample = peer.status === 'alive' && purpose !== 'probe' && outcome.after === undefined
   if (isSample && result !== 'unreachable') lossRate.record(result === 'unanswered')
   if (result === 'ack') recordAck(state, peer, outcome as ExchangeReply)
-  if (result === 'ack' || peer.status !== 'alive' || !counts(state, peer)) return undefined
+  if (result === 'ack' || peer.status !== 'alive' || !counts(state, peer)) return
   const failedProbes = failedProbesOf(state, peer)
   if (result === 'unreachable') {
     // One failed attempt to connect ends all exchanges that wait for it, and is only one piece of evidence.
-    if (failedProbes.unreachableMs === now.awakeMs) return undefined
+    if (failedProbes.unreachableMs === now.awakeMs) return
     failedProbes.unreachableMs = now.awakeMs
   }
   failedProbes[result] += 1
-  return peer
+  emit(peer)
 }
 
 /** The ack of a probe ends the silence of a peer even if its heartbeat did not rise. It may have a longer heartbeat interval. */

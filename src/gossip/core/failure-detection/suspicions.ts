@@ -48,7 +48,7 @@ export const suspectedByOthers = (heard$: Observable<HeardSuspicion>, state: Sta
     handle(({ report }, emit) => {
       const peer = state.peers.get(report.name)
       if (peer === undefined || report.heartbeat < peer.heartbeat) return
-      const isNews = recordSuspicion(state, peer, report)
+      const isNews = peer.suspect(report)
       if (isNews) emit(peer)
     }),
   )
@@ -66,7 +66,7 @@ export const suspectedHere = (
   return merge(unreached$, confirmations$).pipe(
     handle(({ peer, unreachableFrom }, emit) => {
       const isUnreachable = (peer.failedProbes?.unreachable ?? 0) > 0
-      const isNews = recordSuspicion(state, peer, {
+      const isNews = peer.suspect({
         heartbeat: peer.suspicion?.heartbeat ?? unreachedHeartbeat(state, peer),
         unansweredBy: isUnreachable ? [] : [state.own.name],
         unreachableFrom: isUnreachable ? [state.own.name, ...unreachableFrom] : unreachableFrom,
@@ -74,16 +74,6 @@ export const suspectedHere = (
       if (isNews) emit(peer)
     }),
   )
-}
-
-/** Returns whether the report says anything new. */
-const recordSuspicion = (
-  { now }: State,
-  peer: Replica,
-  report: Omit<SuspicionReport, 'name' | 'generation'>,
-): boolean => {
-  peer.suspicion ??= new Suspicion()
-  return peer.suspicion.merge(report, now)
 }
 
 /** Spreads each new report, and repeats a suspicion while it is open. If this node has missed the refutation, a receiver replies with it. */

@@ -43,12 +43,7 @@ export const gate = (
   state: GateState,
 ): Observable<Admitted> => {
   const keeper = new Gatekeeper(state)
-  const admitted$ = messages$.pipe(
-    handle((incoming, emit: Emit<Admitted>) => {
-      const admitted = keeper.admit(incoming)
-      if (admitted !== undefined) emit(admitted)
-    }),
-  )
+  const admitted$ = messages$.pipe(handle((incoming, emit: Emit<Admitted>) => keeper.admit(incoming, emit)))
   return merge(admitted$, undecodable$.pipe(perform(({ error, origin }) => keeper.refuseInvalid(error, origin))))
 }
 
@@ -60,29 +55,23 @@ class Gatekeeper {
 
   constructor(private readonly state: GateState) {}
 
-  /** Returns the message if it passes. Otherwise this method has answered or dropped it. */
-  admit({ message, origin }: Incoming): Admitted | undefined {
+  /** Emits the message if it passes. Otherwise this method has answered or dropped it. */
+  admit({ message, origin }: Incoming, emit: Emit<Admitted>): void {
     const { own, settings, journal } = this.state
     const { sender } = message
     if (message.type === 'refusal') {
       this.#reportRefusal(message, origin)
-      return { kind: 'refusal', message, origin }
+      return emit({ kind: 'refusal', message, origin })
     }
-    if (message.cluster !== settings.cluster) {
-      this.#refuseCluster(message, origin)
-      return undefined
-    }
-    if (message.type !== 'digest') return { kind: 'message', message, origin }
-    if (settings.isObserver) return undefined
+    if (message.cluster !== settings.cluster) return this.#refuseCluster(message, origin)
+    if (message.type !== 'digest') return emit({ kind: 'message', message, origin })
+    if (settings.isObserver) return
     const isOwnProcess = sender.name === own.name && sender.generation === own.generation
-    if (isOwnProcess && isSameAddress(sender.address, own.address)) return { kind: 'echo', message, origin }
-    if (message.from !== undefined) {
-      journal.emit(replyTo(origin, answerObserver(this.state, message)))
-      return undefined
-    }
-    if (!refusesName(this.state, sender)) return { kind: 'message', message, origin }
+    if (isOwnProcess && isSameAddress(sender.address, own.address)) return emit({ kind: 'echo', message, origin })
+    if (message.from !== undefined) return journal.emit(replyTo(origin, answerObserver(this.state, message)))
+    if (!refusesName(this.state, sender)) return emit({ kind: 'message', message, origin })
     this.#refuseName(message, origin)
-    return { kind: 'rival', message, origin }
+    emit({ kind: 'rival', message, origin })
   }
 
   /** Reports an invalid message, and tells its sender why if that helps. Upgrades cause unknown types, so those are no problem. */

@@ -35,7 +35,7 @@ import {
   timer,
 } from 'rxjs'
 import { type Address, formatAddress, isSameAddress } from '../../../lib/pure/address.js'
-import { filterMap, handle, mapToMany, ofKind } from '../../../lib/pure/operators.js'
+import { type Emit, filterMap, handle, mapToMany, ofKind } from '../../../lib/pure/operators.js'
 import type { Merged } from '../replication/incoming-deltas.js'
 import type { Exchange, Outcome, Request } from '../rounds/exchange.js'
 import { digestOf } from '../state/digests/digest.js'
@@ -74,8 +74,7 @@ export const checkOwnName = (state: State<'own' | 'claim'>, { aboutOwnName }: Me
       const isIncumbent = 'address' in heard && !isHere && heard.status === 'alive' && !claim.isEstablished
       if (isIncumbent) claim.incumbent ??= { name: heard.name, address: heard.address, generation: heard.generation }
     } else if (heard.generation === own.generation ? exceedsOwnState(state, heard) : isHere || isVacated) {
-      const yielded = raiseAbove(state, heard.generation)
-      if (yielded !== undefined) journal.emit(yielded)
+      raiseAbove(state, heard.generation, (yielded) => journal.emit(yielded))
       return // one message causes at most one raise
     }
   }
@@ -194,10 +193,7 @@ export const laterProcesses = (
     return merge(isAlive$, merge(observations$, probes$).pipe(ignoreElements())).pipe(
       take(1),
       filter(() => generation > own.generation),
-      handle((isAlive, emit) => {
-        const yielded = isAlive ? yieldName(state, address) : raiseAbove(state, generation)
-        if (yielded !== undefined) emit(yielded)
-      }),
+      handle((isAlive, emit) => (isAlive ? emit(yieldName(state, address)) : raiseAbove(state, generation, emit))),
     )
   }
   // A watch ends with a raise above its generation, so only a still later one needs another watch.
@@ -220,19 +216,20 @@ const exceedsOwnState = ({ own }: State<'own'>, heard: DigestRow | Delta): boole
 }
 
 /** Continues as a later generation. A node that has done so too often yields instead. */
-const raiseAbove = (state: State<'own' | 'claim'>, generation: number): Yielded | undefined => {
+const raiseAbove = (state: State<'own' | 'claim'>, generation: number, emit: Emit<Yielded>): void => {
   const { own, claim, now, random, journal } = state
   const raisesMs = claim.raisesMs.filter((atMs) => now.monotonicMs - atMs < 60_000)
   // A false claim about this process is a peer's mistake: no other process has this generation.
-  if (raisesMs.length >= maxRaisesPerMinute)
-    return generation > own.generation ? yieldName(state, own.address) : undefined
+  if (raisesMs.length >= maxRaisesPerMinute) {
+    if (generation > own.generation) emit(yieldName(state, own.address))
+    return
+  }
   claim.raisesMs = [...raisesMs, now.monotonicMs]
   own.reissue(generationAfter(generation, now.wallMs, random))
   const message =
     `another process named ${own.name} looks newer than this one, which takes a later generation: an earlier process whose clock was ahead, ` +
     'or another node that advertises the same address; if it is frequent, look at the clock and at the option "advertise"'
   journal.report({ kind: 'generation-raised', message, peer: own.name, address: formatAddress(own.address) })
-  return undefined
 }
 
 /** Reports that another process keeps the name. `rival`: where that process is, if known. */

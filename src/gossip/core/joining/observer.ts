@@ -1,19 +1,7 @@
-import {
-  defer,
-  EMPTY,
-  expand,
-  filter,
-  ignoreElements,
-  map,
-  merge,
-  mergeMap,
-  type Observable,
-  Subject,
-  takeUntil,
-  tap,
-} from 'rxjs'
+import { defer, EMPTY, expand, ignoreElements, merge, mergeMap, type Observable, Subject, takeUntil, tap } from 'rxjs'
 import type { Address } from '../../../lib/pure/address.js'
 import { formatDuration } from '../../../lib/pure/clock.js'
+import { type Emit, handle } from '../../../lib/pure/operators.js'
 import { pickSome } from '../../../lib/pure/random.js'
 import { mergeDelta, type MergeState } from '../replication/merge.js'
 import type { Exchange, ExchangeReply, Request } from '../rounds/exchange.js'
@@ -58,11 +46,11 @@ export const observe = (
       ignoreElements(),
     )
     const joined$ = reader.pages$.pipe(
-      filter(({ next }) => next === undefined && state.peers.merging.size === 0 && !state.joining.hasJoined),
-      tap(() => {
+      handle(({ next }, emit: Emit<{ readonly kind: 'joined' }>) => {
+        if (next !== undefined || state.peers.merging.size > 0 || state.joining.hasJoined) return
         state.joining.hasJoined = true
+        emit({ kind: 'joined' })
       }),
-      map(() => ({ kind: 'joined' }) as const),
     )
     return merge(joined$, reading$)
   })
@@ -163,7 +151,7 @@ const mergePage = (state: MergeState, { sender, rows, deltas, next = '' }: Reply
 
 const copyPeer = (state: MergeState, delta: Delta, source: PeerName): void => {
   const { name, generation, status, ageMs } = delta
-  state.peers.forgotten.readmit(name) // an earlier source may have started too late to know the peer
+  state.peers.forgotten.delete(name) // an earlier source may have started too late to know the peer
   mergeDelta(state, delta, source)
   const replica = state.peers.get(name)
   if (replica?.generation !== generation) return

@@ -199,7 +199,7 @@ export const throttling = (
   return pullAnswers$.pipe(
     map(() => congestionOfAll(state)),
     tap((congestion) => {
-      if (congestion !== undefined) state.writes.limitTo(congestion.writesPerSecond)
+      if (congestion !== undefined) state.writes.limitPerSecond = congestion.writesPerSecond
     }),
     switchMap((congestion) => {
       const end$ = congestion === undefined ? of(0) : timer(congestion.remainingMs, scheduler)

@@ -141,9 +141,9 @@ const bridgeTargets = (state: State<'peers'>, { deltas }: RumorMessage): PeerSta
 
 /** Returns a function that gives the targets of the next rumor. With new targets for each, a busy node would dial the whole cluster. */
 export const rumorTargets = (state: State<'peers'>): (() => PeerState[]) => {
-  const { peers, now, settings } = state
+  const { now, settings } = state
   const fanout = settings.rumorFanout === 0 ? minFanout : settings.rumorFanout
-  const sample = new PeerSample(state, peers, pushesWithoutRepetition * fanout)
+  const sample = new PeerSample(state, pushesWithoutRepetition * fanout)
   let replacedMs = now.monotonicMs
   return () => {
     if (now.monotonicMs - replacedMs >= roundsPerTarget * settings.roundIntervalMs) {

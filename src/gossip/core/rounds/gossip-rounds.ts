@@ -130,7 +130,7 @@ class ActiveView {
   readonly #exchangedMs = new Map<PeerName, number>()
 
   constructor(private readonly state: State<'own' | 'peers'>) {
-    this.partners = new PeerSample(state, state.peers, Math.max(state.settings.partners, state.settings.fanout))
+    this.partners = new PeerSample(state, Math.max(state.settings.partners, state.settings.fanout))
   }
 
   nextContacts(): Replica[] {

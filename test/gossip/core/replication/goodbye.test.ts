@@ -36,7 +36,7 @@ describe('a node that leaves', () => {
       const leaves = '    -----l   '
       const sent = '      -----(ay)'
       const state = node(time)
-      state.writes.limitTo(1)
+      state.writes.limitPerSecond = 1
       write(state, 20, 100)
       const merged$ = incomingDeltas(time.hot(initiators).pipe(map((name) => digest(name))), state)
       const sent$ = goodbyes(time.hot(leaves), merged$, state).pipe(inWords)

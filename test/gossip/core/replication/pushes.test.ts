@@ -154,7 +154,7 @@ describe('the answer to a pull', () => {
 test('after congestion, a node publishes 1,000 waiting writes in each turn', () =>
   inVirtualTime((time) => {
     const { state, sent$ } = writer(time, { writes: '', pulls: '-0' })
-    state.writes.limitTo(1)
+    state.writes.limitPerSecond = 1
     for (let i = 0; i < 2500; i++) state.writes.write({ key: `k${i}`, value: 1, deadlineMs: Infinity, bytes: 20_000 })
     sent$.subscribe()
     const waiting$ = timer(0, 1, time.scheduler).pipe(

@@ -53,7 +53,7 @@ test('an honest exchange breaks no rule', () => {
 /** Removes a peer as a faulty node would: old gossip can bring it back. */
 const dropWithoutRecord = ({ peers }: GossipNode, name: string): void => {
   peers.forget(peers.get(name)!)
-  peers.forgotten.readmit(name)
+  peers.forgotten.delete(name)
 }
 
 describe('the checker of counters', () => {

@@ -37,7 +37,7 @@ export const compare = (
   for (const row of rows) {
     const peer = peers.stateOf(row.name)
     if (peer === undefined || !peers.isGossiped(peer)) {
-      if (row.generation !== 0 && peers.isRequested(row.name)) requests.push(requestRow(row.name))
+      if (row.generation !== 0 && peers.requested.has(row.name)) requests.push(requestRow(row.name))
       // A node that wakes from a long pause would otherwise see the last deletions of that peer as expiries.
       const lastWrites = peer?.generation === row.generation ? missingDelta(peer, row) : undefined
       if (lastWrites !== undefined && !declined.includes(row.name)) missing.push(lastWrites)

@@ -24,7 +24,8 @@ export class WriteThrottle {
   readonly #queues = new Map<string | undefined, WriteQueue>()
   /** The application's writes up to a time. Each counts less the older it is. */
   #wanted = { count: 0, atMs: -Infinity }
-  #limitPerSecond = Infinity
+  /** How many writes a second the fastest peer takes. Writes wait unless it is `Infinity`. */
+  limitPerSecond = Infinity
   #emitted = noPressure
 
   constructor(
@@ -35,7 +36,7 @@ export class WriteThrottle {
   get pressure(): Pressure {
     const wantedPerSecond = (this.#recentWrites / this.#averageMs) * 1000
     return {
-      limitPerSecond: this.#limitPerSecond,
+      limitPerSecond: this.limitPerSecond,
       wantedPerSecond: wantedPerSecond < minPerSecond ? 0 : wantedPerSecond,
       waitingKeys: [...this.#queues.values()].reduce((sum, { size }) => sum + size, 0),
     }
@@ -54,7 +55,7 @@ export class WriteThrottle {
     const isChange = own.wouldChange(write, nowMs)
     if (isChange) this.#wanted = { count: this.#recentWrites + 1, atMs: nowMs }
     const wasWaiting = this.#queues.size > 0
-    if (this.#limitPerSecond === Infinity && !wasWaiting) {
+    if (this.limitPerSecond === Infinity && !wasWaiting) {
       if (isChange) this.publish(write)
       return
     }
@@ -67,19 +68,14 @@ export class WriteThrottle {
     this.#emitIfQueueStartsOrEnds()
     if (wasWaiting || !isChange) return
     const message =
-      `this node writes more than any peer takes (about ${Math.round(this.#limitPerSecond)} writes a second): ` +
+      `this node writes more than any peer takes (about ${Math.round(this.limitPerSecond)} writes a second): ` +
       'the latest write of each key waits; write less, or give the peers more bandwidth or CPU'
     journal.report({ kind: 'write-pressure', message })
   }
 
-  /** Lets writes wait, because the fastest peer takes only so many a second. */
-  limitTo(limitPerSecond: number): void {
-    this.#limitPerSecond = limitPerSecond
-  }
-
   /** Ends the limit, and publishes at most so many of the waiting writes. Returns whether any still wait. */
   release(maxWrites = Infinity): boolean {
-    this.#limitPerSecond = Infinity
+    this.limitPerSecond = Infinity
     for (let count = 0; count < maxWrites && this.#queues.size > 0; count++) this.#publishNext()
     this.#emitIfQueueStartsOrEnds()
     return this.#queues.size > 0

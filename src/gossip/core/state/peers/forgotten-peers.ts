@@ -20,36 +20,26 @@ export type EndedGeneration = Pick<
   'name' | 'address' | 'generation' | 'heartbeat' | 'status' | 'statusSinceMs'
 >
 
-/** The peers that this node has forgotten. Only a higher heartbeat or generation brings one back, and old gossip does not. */
-export class ForgottenPeers {
-  /** In the order in which the peers were forgotten. */
-  readonly #records = new Map<PeerName, EndedGeneration>()
-
-  constructor(private readonly settings: Pick<Settings, 'maxPeers' | 'failedGraceMs'>) {}
-
-  get(name: PeerName): EndedGeneration | undefined {
-    return this.#records.get(name)
+/** The peers that this node has forgotten, the oldest first. Only a higher heartbeat or generation brings one back, and old gossip does not. */
+export class ForgottenPeers extends Map<PeerName, EndedGeneration> {
+  constructor(private readonly settings: Pick<Settings, 'maxPeers' | 'failedGraceMs'>) {
+    super()
   }
 
   remember({ name, address, generation, heartbeat, status, statusSinceMs }: EndedGeneration, nowMs: number): void {
     const { maxPeers, failedGraceMs } = this.settings
-    const records = this.#records
-    records.set(name, { name, address, generation, heartbeat, status, statusSinceMs })
-    for (const oldest of records.values()) {
+    this.set(name, { name, address, generation, heartbeat, status, statusSinceMs })
+    for (const oldest of this.values()) {
       const isOld = nowMs - oldest.statusSinceMs >= 2 * failedGraceMs
-      if (records.size <= (isOld ? Math.min(maxPeers, minForgottenPeers) : maxPeers)) break
-      records.delete(oldest.name)
+      if (this.size <= (isOld ? Math.min(maxPeers, minForgottenPeers) : maxPeers)) break
+      this.delete(oldest.name)
     }
-  }
-
-  readmit(name: PeerName): void {
-    this.#records.delete(name)
   }
 
   /** Returns the record of a peer, unless the given generation and heartbeat are newer. */
   lastKnown(gossiped: Pick<PeerState, 'name' | 'generation' | 'heartbeat'>): EndedGeneration | undefined {
     const { name, generation, heartbeat } = gossiped
-    const record = this.#records.get(name)
+    const record = this.get(name)
     if (record === undefined) return undefined
     const isNewer = generation === record.generation ? heartbeat > record.heartbeat : generation > record.generation
     return isNewer ? undefined : record

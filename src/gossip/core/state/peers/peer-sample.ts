@@ -1,7 +1,6 @@
 import { randomBelow } from '../../../../lib/pure/random.js'
-import type { Environment } from '../environment.js'
 import type { PeerName } from '../messages/message.js'
-import type { PeerTable } from './peer-table.js'
+import type { State } from '../node-state.js'
 import type { Replica } from './replica.js'
 
 /**
@@ -14,20 +13,16 @@ export class PeerSample {
   #updatedMs = -Infinity
 
   constructor(
-    private readonly environment: Pick<Environment, 'random' | 'now'>,
-    private readonly peers: PeerTable,
+    private readonly state: State<'peers'>,
     readonly size: number,
   ) {}
 
-  /** The peers in the sample, in the order of their turns. */
-  get members(): Replica[] {
-    if (this.peers.regroupedMs >= this.#updatedMs) this.#update()
-    return this.#order.slice(0, this.size).flatMap((name) => this.peers.get(name) ?? [])
-  }
-
   /** The next `count` peers. Their next turn comes after that of the other members. */
   take(count: number): Replica[] {
-    const next = this.members.slice(0, count)
+    const { peers } = this.state
+    if (peers.regroupedMs >= this.#updatedMs) this.#update()
+    const members = this.#order.slice(0, this.size).flatMap((name) => peers.get(name) ?? [])
+    const next = members.slice(0, count)
     this.#order.splice(this.size - next.length, 0, ...this.#order.splice(0, next.length))
     return next
   }
@@ -39,10 +34,10 @@ export class PeerSample {
   }
 
   #update(): void {
-    const { random, now } = this.environment
-    const order = this.#order.filter((name) => this.peers.get(name)?.status === 'alive')
+    const { peers, random, now } = this.state
+    const order = this.#order.filter((name) => peers.get(name)?.status === 'alive')
     const known = new Set(order)
-    for (const { name } of this.peers.live)
+    for (const { name } of peers.live)
       if (!known.has(name)) order.splice(randomBelow(random, order.length + 1), 0, name)
     this.#order = order
     this.#updatedMs = now.monotonicMs

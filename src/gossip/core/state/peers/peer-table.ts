@@ -27,6 +27,8 @@ export class PeerTable {
   readonly left = new PeerGroup()
   /** The peers whose resync is complete, and is being merged into the visible copy. */
   readonly merging = new Set<Replica>()
+  /** The peers that this node knows by name only. */
+  readonly requested = new Set<PeerName>()
   readonly forgotten: ForgottenPeers
   /** An upper bound of the encoded bytes of all peers. `trackChange` keeps it up to date. */
   bytes = 0
@@ -37,7 +39,6 @@ export class PeerTable {
   /** The name at which the range of the last partial digest has ended. */
   rangeEnd: PeerName = ''
   readonly #replicas = new Map<PeerName, Replica>()
-  readonly #requested = new Set<PeerName>()
   /** Until this time, any node may still gossip a peer that this node forgot early to free capacity. */
   #evictedUntilMs = -Infinity
   /** The rings of all live members, and of those in this node's zone. */
@@ -123,7 +124,7 @@ export class PeerTable {
 
   /** Adds a peer without entries, as a delta introduces it. It replaces an earlier generation. */
   add(delta: Delta): Replica {
-    this.forgotten.readmit(delta.name)
+    this.forgotten.delete(delta.name)
     const replica = new Replica(delta, this.environment, this.deadlines)
     replica.lastFailure = this.get(delta.name)?.lastFailure
     this.#remove(delta.name)
@@ -131,7 +132,7 @@ export class PeerTable {
     this.#replicas.set(replica.name, replica)
     this.live.add(replica)
     this.#rings = {}
-    this.#requested.delete(replica.name)
+    this.requested.delete(replica.name)
     return replica
   }
 
@@ -192,17 +193,13 @@ export class PeerTable {
   }
 
   request(name: PeerName): void {
-    if (this.#requested.size < maxRequested) this.#requested.add(name)
-  }
-
-  isRequested(name: PeerName): boolean {
-    return this.#requested.has(name)
+    if (this.requested.size < maxRequested) this.requested.add(name)
   }
 
   /** Removes and returns the names to request. If there is no reply, another digest will contain them again. */
   takeRequested(): PeerName[] {
-    const names = [...this.#requested]
-    this.#requested.clear()
+    const names = [...this.requested]
+    this.requested.clear()
     return names
   }
 

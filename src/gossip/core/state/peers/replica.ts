@@ -1,5 +1,5 @@
 import type { FailedProbes } from '../evidence/probe-loss.js'
-import type { Suspicion } from '../evidence/suspicion.js'
+import { Suspicion } from '../evidence/suspicion.js'
 import type { Delta, Status, SuspicionReport } from '../messages/message.js'
 import { type EntryChange, changeBetween, type Entry, expired, neededByMs } from '../maps/entry.js'
 import type { Failure } from '../events.js'
@@ -114,6 +114,12 @@ export class Replica implements PeerState {
     if (this.suspicion === undefined) return undefined
     const { heartbeat, unansweredBy, unreachableFrom } = this.suspicion
     return { name: this.name, generation: this.generation, heartbeat, unansweredBy, unreachableFrom }
+  }
+
+  /** Records a report against the peer. Returns whether it says anything new. */
+  suspect(report: Omit<SuspicionReport, 'name' | 'generation'>): boolean {
+    this.suspicion ??= new Suspicion()
+    return this.suspicion.merge(report, this.environment.now)
   }
 
   clearDoubts(): void {

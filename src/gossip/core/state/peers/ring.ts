@@ -26,12 +26,12 @@ export class Ring<Peer extends { readonly name: PeerName }> {
   readonly #ranks = new Map<PeerName, number>()
 
   constructor(ownName: PeerName, peers: Iterable<Peer>) {
-    const own = positionOf(ownName)
-    const sorted = Array.from(peers, (peer) => ({ peer, position: positionOf(peer.name) })).sort((a, b) =>
-      compare(a.position, b.position),
+    const positions = [{ name: ownName }, ...peers].map((member) => ({ member, hash: mixed(fnv(member.name)) }))
+    positions.sort((a, b) => a.hash - b.hash || (a.member.name < b.member.name ? -1 : 1))
+    const ownIndex = positions.findIndex(({ member }) => member.name === ownName)
+    this.#peers = [...positions.slice(ownIndex + 1), ...positions.slice(0, ownIndex)].map(
+      ({ member }) => member as Peer,
     )
-    const ownIndex = sorted.findLastIndex(({ position }) => compare(position, own) < 0) + 1
-    this.#peers = [...sorted.slice(ownIndex), ...sorted.slice(0, ownIndex)].map(({ peer }) => peer)
     this.#ranks.set(ownName, 0)
     this.#peers.forEach(({ name }, index) => this.#ranks.set(name, this.#peers.length - index))
   }
@@ -60,12 +60,3 @@ export class Ring<Peer extends { readonly name: PeerName }> {
     return children
   }
 }
-
-interface Position {
-  readonly hash: number
-  readonly name: PeerName
-}
-
-const positionOf = (name: PeerName): Position => ({ hash: mixed(fnv(name)), name })
-
-const compare = (a: Position, b: Position): number => a.hash - b.hash || (a.name < b.name ? -1 : 1)

@@ -7,7 +7,7 @@ const make = () => {
   const { own, writes: flow, journal } = stateOn(clock)
   const offer = (key: string) => flow.write({ key, value: 2, deadlineMs: Infinity, bytes: 10 })
   offer('first')
-  flow.limitTo(1)
+  flow.limitPerSecond = 1
   return { clock, journal, own, flow, offer }
 }
 

@@ -52,7 +52,7 @@ describe('the memory of forgotten peers', () => {
   it('drops a peer that returns', () => {
     const forgotten = memoryOf(2)
     forgotten.remember(life('__proto__'), 0)
-    forgotten.readmit('__proto__')
+    forgotten.delete('__proto__')
     expect(covering(forgotten, '__proto__')).toBeUndefined()
   })
 })
