@@ -44,7 +44,7 @@ export type {
   SeedRegistry,
   Tuning,
 } from './node/options/options.js'
-export type { InputsOf, GossipSchema, Schema, ValuesOf } from './node/contract/schema.js'
+export type { InputsOf, GossipSchema, Schema, ValuesOf } from '../lib/schema.js'
 export { defaults } from './node/options/config.js'
 export {
   BindError,
@@ -83,7 +83,7 @@ export type { Transport } from './network/transport/transport.js'
 
 // Parts of the signatures of this entry point.
 export type { Admit, AllOptions, EncryptionKeys } from './node/options/options.js'
-export type { StandardSchema, TypeOf, TypesOf } from './node/contract/schema.js'
+export type { StandardSchema, TypeOf, TypesOf } from '../lib/schema.js'
 export type { MessageCount, RequestResult } from './node/contract/traffic.js'
 export type { Clock, Instant } from '../lib/pure/clock.js'
 export type { Random } from '../lib/pure/random.js'

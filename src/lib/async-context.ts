@@ -3,7 +3,7 @@
  * application, so a callback would otherwise see the store of whichever request started a timer or a connection.
  */
 import { AsyncResource } from 'node:async_hooks'
-import { type MonoTypeOperatorFunction, Observable, type Observer } from 'rxjs'
+import { type MonoTypeOperatorFunction, Observable } from 'rxjs'
 
 const resourceType = 'grapevine-rx'
 
@@ -32,18 +32,15 @@ export const inEmptyContext = <T>(action: () => T): T =>
 /** The context of this call, in which `runInAsyncScope` runs later work. */
 export const captureContext = (): AsyncResource => new AsyncResource(resourceType)
 
-/** An observer that always runs in the context of this call. */
-export const boundToContext = <T>(observer: Observer<T>): Observer<T> => {
-  const context = captureContext()
-  return {
-    next: (value) => context.runInAsyncScope(() => observer.next(value)),
-    error: (error: unknown) => context.runInAsyncScope(() => observer.error(error)),
-    complete: () => context.runInAsyncScope(() => observer.complete()),
-  }
-}
-
 /** Runs the later operators and the subscriber in the context in which they subscribed. */
 export const inContextOfSubscriber =
   <T>(): MonoTypeOperatorFunction<T> =>
   (source$) =>
-    new Observable((subscriber) => source$.subscribe(boundToContext(subscriber)))
+    new Observable((subscriber) => {
+      const context = captureContext()
+      return source$.subscribe({
+        next: (value) => context.runInAsyncScope(() => subscriber.next(value)),
+        error: (error: unknown) => context.runInAsyncScope(() => subscriber.error(error)),
+        complete: () => context.runInAsyncScope(() => subscriber.complete()),
+      })
+    })

@@ -1,6 +1,6 @@
 import type { Observable } from 'rxjs'
 import type { AllOptions, GossipOptions } from '../../src/gossip/node/options/options.js'
-import type { Schema, ValuesOf } from '../../src/gossip/node/contract/schema.js'
+import type { Schema, ValuesOf } from '../../src/lib/schema.js'
 import { createGossip } from '../../src/gossip/node/gossip.js'
 import type { GossipEnvironment } from '../../src/gossip/node/runtime/environment.js'
 import type { Gossip } from '../../src/gossip/node/contract/types.js'

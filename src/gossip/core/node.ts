@@ -34,10 +34,13 @@ export interface WatchedNode {
  * same inputs always give the same effects.
  */
 export class GossipNode implements WatchedNode {
+  readonly name: PeerName
+  readonly isObserver: boolean
   readonly own: OwnPeer
   readonly peers: PeerTable
   /** The application's writes, published or waiting. */
   readonly writes: WriteThrottle
+  readonly roundTrips: NodeState['roundTrips']
   readonly #state: NodeState
   readonly #scheduler: NodeScheduler
   readonly #inputs = new KeyedSubject<Input>()
@@ -57,9 +60,12 @@ export class GossipNode implements WatchedNode {
     this.#scheduler = scheduler
     this.#state = state
     if (!settings.isObserver) joinIfAlone(state)
+    this.name = identity.name
+    this.isObserver = settings.isObserver
     this.own = state.own
     this.peers = state.peers
     this.writes = state.writes
+    this.roundTrips = state.roundTrips
 
     const inputs = ((kind) => this.#inputs.of$(kind)) as Inputs
     const protocol = settings.isObserver ? observerProtocol : memberProtocol
@@ -91,16 +97,8 @@ export class GossipNode implements WatchedNode {
     return this.#state.claim.hasYielded ? Infinity : Math.min(this.#scheduler.dueMs, nextExpiryMs(this.#state))
   }
 
-  get name(): PeerName {
-    return this.own.name
-  }
-
   get address(): Address {
     return this.own.address
-  }
-
-  get isObserver(): boolean {
-    return this.#state.settings.isObserver
   }
 
   /** Whether this node has found the cluster and holds its state, or has bootstrapped one. */
@@ -116,16 +114,6 @@ export class GossipNode implements WatchedNode {
   /** Whether this node waits for the answer of a process that may have its name. */
   get isNameContested(): boolean {
     return this.#state.claim.incumbent !== undefined
-  }
-
-  /** How long a reply of a peer may take, by the measured round-trip times. */
-  get replyTimeoutMs(): number {
-    return this.#state.roundTrips.timeoutMs
-  }
-
-  /** How long the recent exchanges with busy or distant peers took. */
-  get roundTripMs(): number {
-    return this.#state.roundTrips.longMs
   }
 
   get stats(): Stats {

@@ -108,17 +108,13 @@ interface PageChanges {
 
 /** One message while it is filled. */
 class FeedPage {
-  readonly #message: { -readonly [List in keyof ClusterFeedMessage]: ClusterFeedMessage[List] }
+  readonly message: { -readonly [List in keyof ClusterFeedMessage]: ClusterFeedMessage[List] }
   readonly #changes = new Map<FeedMap, PageChanges>()
   #keyCount = 0
   #bytes = 0
 
   constructor(head: ClusterFeedMessage) {
-    this.#message = { ...head }
-  }
-
-  get message(): ClusterFeedMessage {
-    return this.#message
+    this.message = { ...head }
   }
 
   get isFull(): boolean {
@@ -128,7 +124,7 @@ class FeedPage {
   addMap(map: FeedMap, isWhole: boolean): PageChanges {
     const changes = { name: map.name, isWhole, set: [], deleted: [], ...(map.detailsOf && { details: [] }) }
     this.#changes.set(map, changes)
-    this.#message[map.list] = [...(this.#message[map.list] ?? []), changes]
+    this.message[map.list] = [...(this.message[map.list] ?? []), changes]
     return changes
   }
 

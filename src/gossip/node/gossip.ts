@@ -3,7 +3,6 @@ import { filter, interval, map, merge, type Observable, share, takeUntil } from 
 import { type Address, formatAddress } from '../../lib/pure/address.js'
 import type { Json } from '../../lib/pure/json.js'
 import { type Emit, handle } from '../../lib/pure/operators.js'
-import type { GossipNode } from '../core/node.js'
 import type { Failure, JsonUpdate } from '../core/state/events.js'
 import type { PeerName } from '../core/state/messages/message.js'
 import { noPressure } from '../core/state/own/write-throttle.js'
@@ -12,7 +11,7 @@ import { type Stats, statsBeforeStart } from '../core/stats.js'
 import { tickMs } from '../../lib/pure/clock.js'
 import type { Overrides } from '../../lib/arguments.js'
 import { ConfigError, LifecycleError } from '../../lib/errors.js'
-import { NodeChannels } from './peering/channels.js'
+import type { NodeChannels } from './peering/channels.js'
 import { completeEnvironment, type GossipEnvironment, misplacedPart } from './runtime/environment.js'
 import type { Host } from './contract/host.js'
 import { Lifecycle } from './lifecycle.js'
@@ -20,7 +19,7 @@ import { memberLists, ownership } from './values/members.js'
 import { keySpace, namespaces, prefixOf } from './values/namespace.js'
 import type { GossipOptions } from './options/options.js'
 import { parseOptions } from './options/parse.js'
-import type { InputsOf, GossipSchema, ValuesOf } from './contract/schema.js'
+import type { InputsOf, GossipSchema, ValuesOf } from '../../lib/schema.js'
 import { changes } from './runtime/streams.js'
 import type { Traffic } from './contract/traffic.js'
 import { isReserved } from './runtime/typed-values.js'
@@ -62,6 +61,13 @@ export function createGossip<V extends object>(
 
 /** The object that `createGossip` returns. `Gossip` documents its members. */
 export class GossipInstance<V extends object> extends Lifecycle implements Gossip<V> {
+  readonly status$ = this.parts.tracker.status$
+  readonly statusDetails$ = this.parts.tracker.details$
+  readonly joined: Gossip['joined'] = () => this.parts.tracker.joined()
+  readonly ready: Gossip['ready'] = () => this.parts.tracker.ready()
+  readonly delayReady: Gossip['delayReady'] = (name, work) => this.parts.tracker.delayReady(name, work)
+  readonly delayLeave: Gossip['delayLeave'] = (name, work, options) => this.parts.draining.add(name, work, options)
+
   readonly #keys = keySpace<V>('', this.parts)
   readonly set = this.#keys.set
   readonly delete = this.#keys.delete
@@ -72,7 +78,7 @@ export class GossipInstance<V extends object> extends Lifecycle implements Gossi
   readonly values$ = this.#keys.values$
   readonly updates$ = this.#keys.updates$
   readonly liveUpdates$ = this.#keys.liveUpdates$
-  readonly namespace = namespaces(this.parts, this.config)
+  readonly namespace = namespaces(this.parts)
 
   readonly #ownership = ownership(this.parts)
   readonly owner = this.#ownership.owner
@@ -107,12 +113,8 @@ export class GossipInstance<V extends object> extends Lifecycle implements Gossi
 
   get traffic(): Traffic {
     const { sent, received, requests } = this.trafficCounter
-    return {
-      sent: { ...sent },
-      received: { ...received },
-      requests: { ...requests },
-      relayedPeers: this.channels?.relayedPeers ?? [],
-    }
+    const relayedPeers = this.channels?.routes.relayedPeers ?? []
+    return { sent: { ...sent }, received: { ...received }, requests: { ...requests }, relayedPeers }
   }
 
   get stats(): Stats {
@@ -148,11 +150,6 @@ export class GossipInstance<V extends object> extends Lifecycle implements Gossi
 
   protected get gossip(): Gossip {
     return this
-  }
-
-  protected createChannels(node: GossipNode, bound: Address): NodeChannels {
-    const { driver, trafficCounter, encryption } = this
-    return new NodeChannels({ gossip: this, node, driver, bound, keyring: encryption.keyring, trafficCounter })
   }
 
   #createHost(): Host {

@@ -22,8 +22,7 @@ import { boundPorts } from '../network/transport/tcp/tcp-port.js'
 import type { Sessions, Transport } from '../network/transport/transport.js'
 import { jsonSizes } from '../network/wire/peer-state.js'
 import { type AddressChoice, chooseAddress$, needsAddressChoice } from './peering/address-choice.js'
-import type { NodeChannels } from './peering/channels.js'
-import { DiagnosticPrinter, stderrLog } from './runtime/diagnostic-printer.js'
+import { NodeChannels } from './peering/channels.js'
 import {
   addressMoves$,
   advertisedAddress,
@@ -34,25 +33,17 @@ import {
   refuseLoopbackOnNetwork,
   refuseTooSmallMessages,
 } from './peering/local-address.js'
-import { Draining, invalidTimeout, isTimeout } from './runtime/draining.js'
+import { invalidTimeout, isTimeout } from './runtime/draining.js'
 import { Driver } from './runtime/driver.js'
 import { Encryption } from './peering/encryption.js'
 import type { GossipEnvironment } from './runtime/environment.js'
-import type {
-  DrainOptions,
-  GossipLifecycle,
-  LeaveOptions,
-  NodeStatus,
-  StatusDetails,
-} from './contract/lifecycle-types.js'
-import type { NodeParts } from './values/node-parts.js'
+import type { DrainOptions, LeaveOptions, NodeStatus, StatusDetails } from './contract/lifecycle-types.js'
+import { createParts, type NodeParts } from './values/node-parts.js'
 import type { Config } from './options/config.js'
-import { OwnValues } from './values/own-values.js'
 import { followSeeds } from './peering/seed-lookup.js'
-import { isAtLeast, StatusTracker } from './runtime/status.js'
-import { Streams } from './runtime/streams.js'
+import { isAtLeast, type StatusTracker } from './runtime/status.js'
+import type { Streams } from './runtime/streams.js'
 import { TrafficCounter } from './contract/traffic.js'
-import { TypedValues } from './runtime/typed-values.js'
 import type { Gossip } from './contract/types.js'
 
 /** How long `stop` waits for a goodbye and other messages that are still being sent. */
@@ -79,8 +70,8 @@ export type CreateNode = (...parts: ConstructorParameters<typeof GossipNode>) =>
 
 const createGossipNode: CreateNode = (...parts) => new GossipNode(...parts)
 
-/** The part of `GossipInstance` that puts a node together, starts it and stops it. */
-export abstract class Lifecycle implements GossipLifecycle {
+/** The part of `GossipInstance` that starts and stops a node. */
+export abstract class Lifecycle {
   readonly #queue = new SharedTaskQueue((cause) => this.#abort(cause))
   readonly trafficCounter = new TrafficCounter()
   protected readonly parts: NodeParts
@@ -88,13 +79,6 @@ export abstract class Lifecycle implements GossipLifecycle {
   protected readonly streams: Streams
   protected readonly encryption: Encryption
   readonly #tracker: StatusTracker
-  readonly #draining: Draining
-  readonly status$: GossipLifecycle['status$']
-  readonly statusDetails$: GossipLifecycle['statusDetails$']
-  readonly joined: GossipLifecycle['joined'] = () => this.#tracker.joined()
-  readonly ready: GossipLifecycle['ready'] = () => this.#tracker.ready()
-  readonly delayReady: GossipLifecycle['delayReady'] = (name, work) => this.#tracker.delayReady(name, work)
-  readonly delayLeave: GossipLifecycle['delayLeave'] = (name, work, options) => this.#draining.add(name, work, options)
   #channels: NodeChannels | undefined
   #started: Promise<void> | undefined
   /** Why the node stops, unless the application asked for it. */
@@ -109,19 +93,11 @@ export abstract class Lifecycle implements GossipLifecycle {
     readonly environment: GossipEnvironment,
     { isSimulated = false } = {},
   ) {
-    const values = new TypedValues(config)
-    const printer = new DiagnosticPrinter(environment.clock, stderrLog(isSimulated))
-    const streams = new Streams(this.#queue, values, printer, () => this.node?.own)
-    const driver = new Driver(config, environment, this.#queue, (effects) => this.#stepped(effects))
-    const tracker = new StatusTracker(driver, streams)
-    this.streams = streams
-    this.driver = driver
-    this.#tracker = tracker
-    this.#draining = new Draining(driver, tracker.stopped$)
-    this.parts = { driver, streams, tracker, values, own: new OwnValues(values, driver), draining: this.#draining }
-    this.encryption = new Encryption(driver, streams)
-    this.status$ = this.#tracker.status$
-    this.statusDetails$ = this.#tracker.details$
+    this.driver = new Driver(config, environment, this.#queue, (effects) => this.#stepped(effects))
+    this.parts = createParts(this.driver, isSimulated)
+    this.streams = this.parts.streams
+    this.#tracker = this.parts.tracker
+    this.encryption = new Encryption(this.driver, this.streams)
   }
 
   get status(): NodeStatus {
@@ -142,10 +118,8 @@ export abstract class Lifecycle implements GossipLifecycle {
     return this.driver.isStopping ? undefined : this.#channels
   }
 
-  /** This node with all of its members, for a registry of seeds. */
+  /** This node with all of its members, for its channels and a registry of seeds. */
   protected abstract get gossip(): Gossip
-
-  protected abstract createChannels(node: GossipNode, bound: Address): NodeChannels
 
   start(): Promise<void> {
     if (this.driver.isStopping) {
@@ -163,8 +137,8 @@ export abstract class Lifecycle implements GossipLifecycle {
   async drain({ timeoutMs }: DrainOptions = {}): Promise<void> {
     if (timeoutMs !== undefined && !isTimeout(timeoutMs)) throw invalidTimeout(timeoutMs)
     this.#tracker.drain()
-    await this.#draining.untilNoticed()
-    if (timeoutMs !== undefined) await this.#draining.untilAtRest$(timeoutMs, false).forEach(() => undefined)
+    await this.parts.draining.untilNoticed()
+    if (timeoutMs !== undefined) await this.parts.draining.untilAtRest$(timeoutMs, false).forEach(() => undefined)
   }
 
   leave({ timeoutMs = leaveTimeoutMs }: LeaveOptions = {}): Promise<void> {
@@ -173,7 +147,7 @@ export abstract class Lifecycle implements GossipLifecycle {
     this.#tracker.drain()
     // The subscribers of the status may begin a handover, so the wait begins after them.
     this.#queue.run(() =>
-      this.driver.follow(this.#draining.untilAtRest$(timeoutMs, true).pipe(count()), () => this.#sayGoodbye()),
+      this.driver.follow(this.parts.draining.untilAtRest$(timeoutMs, true).pipe(count()), () => this.#sayGoodbye()),
     )
     return this.#closed
   }
@@ -197,7 +171,7 @@ export abstract class Lifecycle implements GossipLifecycle {
 
   /** Begins to gossip over a transport that is bound already. `start` calls this after binding, and a simulation instead of `start`. */
   run(bound: Address, choice?: AddressChoice, createNode = createGossipNode): void {
-    const { config, environment, driver } = this
+    const { config, environment, driver, gossip, encryption, trafficCounter } = this
     const { random } = environment
     const place = { advertised: advertisedAddress(config, bound, choice?.host), bound }
     refuseLoopbackOnNetwork(config, place.advertised)
@@ -205,7 +179,7 @@ export abstract class Lifecycle implements GossipLifecycle {
     const now = environment.clock()
     const identity = identityOf(config, place, random, now)
     const node = createNode({ settings: config.settings, random, sizes: jsonSizes }, identity, now)
-    this.#channels = this.createChannels(node, bound)
+    this.#channels = new NodeChannels({ gossip, node, driver, bound, keyring: encryption.keyring, trafficCounter })
     this.#started ??= Promise.resolve() // `start` has nothing left to do
     // As one task, so that the calls of subscribers follow all of this.
     this.#queue.runNow(() => {
@@ -218,7 +192,7 @@ export abstract class Lifecycle implements GossipLifecycle {
       if (this.#tracker.isDraining) driver.command({ kind: 'drain' })
       const status = node.hasJoined ? 'starting' : 'joining'
       this.#queue.run(() => this.#tracker.reach({ status }))
-      this.encryption.publish()
+      encryption.publish()
       this.parts.own.start(now)
     })
     if (this.driver.isStopping) return
@@ -246,7 +220,7 @@ export abstract class Lifecycle implements GossipLifecycle {
     if (this.driver.isStopping) throw stoppedWhileStarting()
     this.run(bound, choice)
     const timeout$ = interval(nameCheckMs, environment.scheduler).pipe(filter(() => !this.node?.isNameContested))
-    const settled$ = this.status$.pipe(filter((status) => isAtLeast(status, 'starting')))
+    const settled$ = this.#tracker.status$.pipe(filter((status) => isAtLeast(status, 'starting')))
     await firstValueFrom(merge(settled$, timeout$), { defaultValue: undefined })
     if (this.#reason !== undefined) throw this.#reason
   }

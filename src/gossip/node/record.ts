@@ -11,7 +11,7 @@ import { Format } from './contract/format.js'
 import { matchesKey } from '../../lib/key-family.js'
 import { show } from '../../lib/show.js'
 import { internalsOf, type NodeInternals } from './internals.js'
-import { schemaByKey } from './contract/schema.js'
+import { schemaByKey } from '../../lib/schema.js'
 import { isReserved } from './runtime/typed-values.js'
 import type { Gossip, Peer } from './contract/types.js'
 import { initialUpdates, snapshotsOf } from './values/updates.js'
@@ -105,8 +105,6 @@ const linesWithin$ = (maxBytes: number, steps$: Observable<RecordedStep>): Obser
   )
 }
 
-type OwnEntry = Pick<Entry, 'kind' | 'key' | 'value'>
-
 /** Makes the steps of one recording. */
 class Recorder {
   /** The JSON of each peer as it was last recorded. */
@@ -123,8 +121,9 @@ class Recorder {
     const { clock } = gossip.namespace('record')
     const start = clock()
     const header = { format: recordingFormat.version, self: this.#self(), knowsMembers: this.#takeKnowsMembers() }
-    const ownEntries = [...(gossip.node?.own.entries.snapshot().values((key) => this.#includes(key)) ?? [])]
-    const state = { peers: this.#takeChangedPeers(), events: this.#currentValues(start), ownEntries }
+    const ownEntries = gossip.node?.own.entries.snapshot().values((key) => this.#includes(key)) ?? []
+    const events = this.#currentValues(start)
+    const state = { peers: this.#takeChangedPeers(), events, own: Array.from(ownEntries, (one) => this.#writeOf(one)) }
     const timeOf = (now: Instant) => ({
       ms: Math.round(now.monotonicMs - start.monotonicMs),
       at: Math.round(now.wallMs),
@@ -133,7 +132,7 @@ class Recorder {
       map((effects) => ({
         peers: effects.some(({ kind }) => kind === 'peers') ? this.#takeChangedPeers() : [],
         events: effects.flatMap((effect) => this.#eventsOf(effect)),
-        ownEntries: effects.flatMap((effect) => this.#ownEntriesOf(effect)),
+        own: effects.flatMap((effect) => this.#ownWritesOf(effect)),
         knowsMembers: this.#takeKnowsMembers(),
       })),
       filter(
@@ -141,9 +140,7 @@ class Recorder {
       ),
       map((changes) => ({ ...timeOf(clock()), ...changes })),
       startWith({ ...header, ...timeOf(start), ...state }),
-      map(({ ownEntries, ...step }) =>
-        ownEntries.length === 0 ? step : { ...step, own: ownEntries.map((entry) => this.#writeOf(entry)) },
-      ),
+      map(({ own, ...step }) => (own.length === 0 ? step : { ...step, own })),
     )
   }
 
@@ -182,15 +179,15 @@ class Recorder {
   }
 
   /** The tombstone of an expired value may be gone after its step: collected, or replaced by a write. */
-  #ownEntriesOf(effect: Effect): OwnEntry[] {
+  #ownWritesOf(effect: Effect): RecordedWrite[] {
     if (effect.kind !== 'own-update' || !this.#includes(effect.key)) return []
     const { key, isSet } = effect
     const entry = this.gossip.node?.own.entries.get(key)
     const hasExpired = entry === undefined || (entry.kind === 'set' && !isSet)
-    return [hasExpired ? { kind: 'expired', key, value: null } : entry]
+    return [hasExpired ? { kind: 'expired', key, value: undefined } : this.#writeOf(entry)]
   }
 
-  #writeOf({ kind, key, value }: OwnEntry): RecordedWrite {
+  #writeOf({ kind, key, value }: Entry): RecordedWrite {
     return { kind, key, value: kind === 'set' ? this.#shown(value, key) : undefined }
   }
 

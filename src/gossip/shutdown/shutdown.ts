@@ -196,6 +196,6 @@ const reportFailure = (step: string, reason: string): void => {
 const warn = (message: string): void => print('warning', message)
 
 const print = (severity: 'warning' | 'error', message: string): void => {
-  // eslint-disable-next-line no-console -- the node has stopped, so `diagnostics$` has completed
+  // eslint-disable-next-line no-console -- the cleanup may have closed the log that follows `diagnostics$`
   console.error(`grapevine-rx ${severity}: ${message}`)
 }

@@ -1,5 +1,5 @@
 import type { AllOptions } from '../../gossip/node/options/options.js'
-import type { InputsOf, GossipSchema, Schema, ValuesOf } from '../../gossip/node/contract/schema.js'
+import type { InputsOf, GossipSchema, Schema, ValuesOf } from '../../lib/schema.js'
 import type { FlatOptions } from '../../gossip/node/options/config.js'
 import type { GossipEnvironment } from '../../gossip/node/runtime/environment.js'
 import type { CreateNode } from '../../gossip/node/lifecycle.js'

@@ -1,7 +1,7 @@
 import { firstValueFrom, isObservable, type Observable, type SchedulerLike, type Subscription } from 'rxjs'
 import { isLeft } from 'fp-ts/lib/Either.js'
 import { mergeOptions, parseOptions } from '../../gossip/node/options/parse.js'
-import type { GossipSchema, Schema } from '../../gossip/node/contract/schema.js'
+import type { GossipSchema, Schema } from '../../lib/schema.js'
 import { type Address, formatAddress } from '../../lib/pure/address.js'
 import type { Random } from '../../lib/pure/random.js'
 import { ConfigError, GossipError } from '../../lib/errors.js'

@@ -1,5 +1,4 @@
 import { left, right } from 'fp-ts/lib/Either.js'
-import { firstValueFrom, of } from 'rxjs'
 import { admitted, isNamed } from '../../../src/gossip/node/runtime/admission.js'
 import type { Admit } from '../../../src/gossip/node/options/options.js'
 import type { Received } from '../../../src/gossip/network/transport/transport.js'
@@ -7,25 +6,23 @@ import { rumor } from '../core/support/scene.js'
 
 const fromB: Received = { from: '10.0.0.2:40000', content: right(rumor('b').message), reply: () => undefined }
 
-const check = (received: Received, admit?: Admit): Promise<Received> => firstValueFrom(admitted(of(received), admit))
-
-test.each([[undefined], [['b']]])('without "admit", a sender with the certificate names %j passes', async (names) => {
+test.each([[undefined], [['b']]])('without "admit", a sender with the certificate names %j passes', (names) => {
   const received = { ...fromB, names }
-  expect(await check(received)).toBe(received)
+  expect(admitted(received)).toBe(received)
 })
 
-test('an undecodable message keeps its own error', async () => {
+test('an undecodable message keeps its own error', () => {
   const received: Received = { ...fromB, content: left({ kind: 'not-json', detail: '' }) }
-  expect(await check(received, () => false)).toBe(received)
+  expect(admitted(received, () => false)).toBe(received)
 })
 
 test.each([
   ['10.0.0.2:40000', undefined, { address: '10.0.0.2', names: [] }],
   ['pipe', ['b', 'c'], { address: 'pipe', names: ['b', 'c'] }],
-])('"admit" gets the name, host and certificate names of a sender at %s', async (from, names, expected) => {
+])('"admit" gets the name, host and certificate names of a sender at %s', (from, names, expected) => {
   const admit = jest.fn(() => true)
   const received = { ...fromB, from, names }
-  expect(await check(received, admit)).toBe(received)
+  expect(admitted(received, admit)).toBe(received)
   expect(admit).toHaveBeenCalledWith({ name: 'b', ...expected })
 })
 
@@ -39,16 +36,16 @@ test.each<[string, () => unknown, string]>([
   ['resolves to true', async () => true, ', which must return a boolean and not a promise'],
   ['rejects', async () => fail(), ', which must return a boolean and not a promise'],
   ['throws', fail, ', which threw Error: no list'],
-])('a message is refused if "admit" %s', async (_, admit, hint) => {
+])('a message is refused if "admit" %s', (_, admit, hint) => {
   const refusal = { reason: 'admission', expected: 'a node that "admit" accepts', received: 'b' }
   const content = left({ kind: 'not-admitted', detail: `b is refused by the option "admit"${hint}`, refusal })
-  expect(await check(fromB, admit as Admit)).toEqual({ ...fromB, content })
+  expect(admitted(fromB, admit as Admit)).toEqual({ ...fromB, content })
 })
 
 test.each([
   ['no name', []],
   ['c, d', ['c', 'd']],
-])('a sender whose certificate is for %s is refused, even if "admit" accepts it', async (issuedFor, names) => {
+])('a sender whose certificate is for %s is refused, even if "admit" accepts it', (issuedFor, names) => {
   const refusal = {
     reason: 'certificate',
     expected: 'a certificate for b',
@@ -56,12 +53,12 @@ test.each([
   }
   const detail = `its name is b, and its certificate is for ${issuedFor}`
   for (const admit of [undefined, () => true]) {
-    expect((await check({ ...fromB, names }, admit)).content).toEqual(left({ kind: 'not-admitted', detail, refusal }))
+    expect(admitted({ ...fromB, names }, admit).content).toEqual(left({ kind: 'not-admitted', detail, refusal }))
   }
 })
 
-test('a refusal quotes at most 200 characters of a certificate', async () => {
-  expect(await check({ ...fromB, names: ['c'.repeat(500)] })).toHaveProperty(
+test('a refusal quotes at most 200 characters of a certificate', () => {
+  expect(admitted({ ...fromB, names: ['c'.repeat(500)] })).toHaveProperty(
     'content.left.refusal.received',
     'the certificate is for '.padEnd(200, 'c'),
   )

@@ -32,60 +32,28 @@ const held = optional(integer('a number of milliseconds'))
 
 const exchangeProps = { ...envelope, x: exchange, why: observerText, n: optional(list(name)), ...packedRows }
 
-const digest = converted(
-  object({ ...exchangeProps, to: addressText, full: t.boolean, r: rowCount, from: observerText }),
-  {
-    decode: (wire): MessageOf<'digest'> => {
-      const { c: cluster, s: sender, x: exchange, to, full: complete, r: rangeRows, from, why, n: declined } = wire
-      return {
-        type: 'digest',
-        cluster,
-        sender,
-        exchange,
-        to,
-        complete,
-        rangeRows,
-        from,
-        why,
-        declined,
-        rows: decodeRows(wire),
-      }
-    },
-    encode: (message) => {
-      const {
-        type,
-        cluster: c,
-        sender: s,
-        exchange: x,
-        to,
-        complete: full,
-        rangeRows: r,
-        from,
-        why,
-        declined: n,
-        rows,
-      } = message
-      return { v, c, t: type, s, x, to, full, r, from, why, n, ...encodeRows(rows, s) }
-    },
+/** The properties that a digest and its reply have in common. */
+const decodeExchange = (wire: t.TypeOfProps<typeof exchangeProps>) => {
+  const { c: cluster, s: sender, x: exchange, why, n: declined } = wire
+  return { cluster, sender, exchange, why, declined, rows: decodeRows(wire) }
+}
+
+const digestProps = { ...exchangeProps, to: addressText, full: t.boolean, r: rowCount, from: observerText }
+
+const digest = converted(object(digestProps), {
+  decode: (wire): MessageOf<'digest'> => {
+    const { to, full: complete, r: rangeRows, from } = wire
+    return { type: 'digest', to, complete, rangeRows, from, ...decodeExchange(wire) }
   },
-)
+  encode: ({ type, cluster: c, sender: s, exchange: x, to, complete, rangeRows: r, from, why, declined: n, rows }) => {
+    return { v, c, t: type, s, x, to, full: complete, r, from, why, n, ...encodeRows(rows, s) }
+  },
+})
 
 const reply = converted(object({ ...exchangeProps, j: flag, held, next: observerText, deltas: list(delta) }), {
   decode: (wire): MessageOf<'reply'> => {
-    const { c: cluster, s: sender, x: exchange, next, why, held: heldMs, j: isJoining, n: declined, deltas } = wire
-    return {
-      type: 'reply',
-      cluster,
-      sender,
-      exchange,
-      next,
-      why,
-      heldMs,
-      isJoining,
-      declined,
-      rows: decodeRows(wire),
-      deltas,
-    }
+    const { next, held: heldMs, j: isJoining, deltas } = wire
+    return { type: 'reply', next, heldMs, isJoining, deltas, ...decodeExchange(wire) }
   },
   encode: (message) => {
     const { type, cluster: c, sender: s, exchange: x, next, why, isJoining: j, declined: n, rows, deltas } = message

@@ -38,13 +38,7 @@ export class Format {
   }
 
   /** The diagnostic for `report`. A node emits equal ones at most once a minute, so the caller need not remember them. */
-  diagnose(unreadable: Unreadable): CoreDiagnostic<'unknown-format'> {
-    const { peer, key } = unreadable
-    return {
-      kind: 'unknown-format',
-      message: this.explain(unreadable),
-      ...(peer !== undefined && { peer }),
-      ...(key !== undefined && { key }),
-    }
+  diagnose({ subject, version, consequence, ...about }: Unreadable): CoreDiagnostic<'unknown-format'> {
+    return { kind: 'unknown-format', message: this.explain({ subject, version, consequence }), ...about }
   }
 }

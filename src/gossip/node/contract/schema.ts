@@ -9,9 +9,6 @@ import { isStandardSchema, type Schema, type StandardSchema } from '../../../lib
 import { messageOf, show } from '../../../lib/show.js'
 import { refuseDroppedKeys } from './dropped-keys.js'
 
-export { schemaByKey } from '../../../lib/schema.js'
-export type { GossipSchema, InputsOf, Schema, StandardSchema, TypeOf, TypesOf, ValuesOf } from '../../../lib/schema.js'
-
 export const isCodec = (input: unknown): boolean =>
   isStandardSchema(input) || ['is', 'encode', 'decode'].every((method) => hasMethod(input, method))
 

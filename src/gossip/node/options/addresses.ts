@@ -113,7 +113,7 @@ const textsOf = (list: unknown): readonly unknown[] | undefined => {
 }
 
 /** The addresses in a `SeedList`, or the error message for an invalid one. */
-export const parseSeeds = (list: unknown): Parsed<readonly SeedAddress[]> =>
+const parseSeeds = (list: unknown): Parsed<readonly SeedAddress[]> =>
   pipe(
     textsOf(list),
     E.fromNullable(
@@ -123,6 +123,13 @@ export const parseSeeds = (list: unknown): Parsed<readonly SeedAddress[]> =>
     E.flatMap(E.traverseArray(parseSeed)),
     E.map((seeds) => seeds.flat()),
   )
+
+/** Like `parseSeeds`, for a list that a source gives at run time. Throws if it is invalid. */
+export const validSeeds = (list: unknown): readonly SeedAddress[] => {
+  const parsed = parseSeeds(list)
+  if (E.isLeft(parsed)) throw new Error(parsed.left)
+  return parsed.right
+}
 
 const parseSeed = (text: unknown): Parsed<readonly SeedAddress[]> => {
   if (isSrv(text)) return E.left(`option "seeds": ${show(text)} must be the whole option, not a part of a list`)

@@ -1,5 +1,5 @@
 import type { Observable } from 'rxjs'
-import type { GossipSchema, Schema } from '../contract/schema.js'
+import type { GossipSchema, Schema } from '../../../lib/schema.js'
 import type { Gossip } from '../contract/types.js'
 
 /**

@@ -2,7 +2,6 @@
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { isIP, isIPv4 } from 'node:net'
-import { isLeft } from 'fp-ts/lib/Either.js'
 import {
   catchError,
   defer,
@@ -27,7 +26,7 @@ import { canonicalIp } from '../../../lib/hosts.js'
 import { reasonOf } from '../../../lib/show.js'
 import type { Driver } from '../runtime/driver.js'
 import { externalHosts, isDiscovered, noAddressError } from './local-address.js'
-import { isSeedRegistry, parseSeeds } from '../options/addresses.js'
+import { isSeedRegistry, validSeeds } from '../options/addresses.js'
 import type { Config } from '../options/config.js'
 import { askSource$, joiningIntervalMs } from './seed-lookup.js'
 import type { Gossip } from '../contract/types.js'
@@ -87,12 +86,6 @@ const seedLists$ = (gossip: Gossip, driver: Driver): Observable<{ seeds: readonl
       return EMPTY
     }),
   )
-}
-
-const validSeeds = (list: unknown): readonly Address[] => {
-  const parsed = parseSeeds(list)
-  if (isLeft(parsed)) throw new Error(parsed.left)
-  return parsed.right
 }
 
 /** Emits the IP addresses of all seeds once. A name that DNS does not know has none. */

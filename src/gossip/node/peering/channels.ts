@@ -15,14 +15,14 @@ import { LoadAwareClock } from '../../network/channels/load-aware-clock.js'
 import { Multiplexer } from '../../network/channels/multiplexer.js'
 import { PeerChannel, type Service } from '../../network/channels/peer-channel.js'
 import { Relay } from '../../network/channels/relay.js'
-import type { RoutingContext } from '../../network/channels/routes.js'
+import type { Routes, RoutingContext } from '../../network/channels/routes.js'
 import { tcpConnections } from '../../network/channels/tcp-connections.js'
 import type { Keyring } from '../../network/security/keyring.js'
 import { boundPorts } from '../../network/transport/tcp/tcp-port.js'
 import type { Transport } from '../../network/transport/transport.js'
 import { admissionFault } from '../runtime/admission.js'
 import { type Driver, problemInput } from '../runtime/driver.js'
-import { serveFigures, type Traffic, type TrafficCounter } from '../contract/traffic.js'
+import { serveFigures, type TrafficCounter } from '../contract/traffic.js'
 import type { Gossip } from '../contract/types.js'
 
 interface ChannelOwner {
@@ -41,6 +41,8 @@ type ChannelTransport = Transport & { readonly connections?: Connections | undef
 /** The channels of all services of a node. A node without any still listens, so that it can be a relay. */
 export class NodeChannels {
   readonly multiplexer: Multiplexer
+  readonly clock: LoadAwareClock
+  readonly routes: Routes
   readonly #context: RoutingContext
   readonly #relay: Relay
   readonly #isLessProtected: boolean
@@ -56,6 +58,8 @@ export class NodeChannels {
     this.#context = contextOf(owner, connections ?? overTcp())
     this.multiplexer = new Multiplexer((options) => this.open(options), driver.environment.scheduler)
     this.#relay = new Relay(this.#context)
+    this.clock = this.#context.clock
+    this.routes = this.#relay.routes
     this.#context.services.set(this.#relay.service, this.#relay)
     const figures = serveFigures(owner.gossip, () => driver.environment.clock().monotonicMs)
     if (!owner.node.isObserver) this.#context.services.set(figures.service, figures)
@@ -63,18 +67,9 @@ export class NodeChannels {
     if ((connections ?? port) !== undefined && !this.#isLessProtected) void this.#listen()
   }
 
-  get clock(): LoadAwareClock {
-    return this.#context.clock
-  }
-
-  get relayedPeers(): Traffic['relayedPeers'] {
-    return this.#relay.routes.relayedPeers
-  }
-
   open(options: ChannelOptions): Channels {
-    const { routes } = this.#relay
     const accept: Service['accept'] = (channel) => {
-      routes.accepted(channel)
+      this.routes.accepted(channel)
       return options.accept(channel)
     }
     const service = { ...options, accept }
@@ -91,7 +86,7 @@ export class NodeChannels {
     return {
       listening: this.#listen().then(() => undefined),
       connect: (peer, at, events) =>
-        new PeerChannel(this.#context, { peer, service, events }).open((salt) => routes.any$(peer, at, salt)),
+        new PeerChannel(this.#context, { peer, service, events }).open((salt) => this.routes.any$(peer, at, salt)),
       close: () => {
         if (services.get(service.service) === service) services.delete(service.service)
         for (const channel of channels) if (channel.service === service) channel.end()
@@ -124,7 +119,7 @@ const contextOf = (owner: ChannelOwner, connections: Connections): RoutingContex
   const { gossip, node, keyring, driver } = owner
   const { config, environment } = driver
   const namespace = gossip.namespace('relay')
-  const load = { awakeMs: () => node.awakeMsAt(environment.clock()), roundTripMs: () => node.roundTripMs }
+  const load = { awakeMs: () => node.awakeMsAt(environment.clock()), roundTripMs: () => node.roundTrips.longMs }
   return {
     connections,
     cluster: config.settings.cluster,

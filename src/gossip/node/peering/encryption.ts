@@ -9,7 +9,7 @@ import { ConfigError } from '../../../lib/errors.js'
 import { idOf, type KeyId, Keyring, plain, readKeys } from '../../network/security/keyring.js'
 import { type Sessions, sessionsOf } from '../../network/security/session.js'
 import { jsonCodec } from '../../network/wire/codec.js'
-import { type Driver } from '../runtime/driver.js'
+import type { Driver } from '../runtime/driver.js'
 import { withSafeTeardown$ } from '../../../lib/safe-teardown.js'
 import { changes, type Streams } from '../runtime/streams.js'
 import type { TrafficCounter } from '../contract/traffic.js'
@@ -40,12 +40,7 @@ export class Encryption {
 
   /** Resolves with the first list of keys, at once if the node needs none. Rejects with a `ConfigError` if that list is not valid. */
   open(): Promise<void> {
-    this.#opening ??= this.#followKeys()
-    return this.#opening
-  }
-
-  #followKeys(): Promise<void> {
-    return new Promise((resolve, reject) => {
+    this.#opening ??= new Promise((resolve, reject) => {
       if (this.driver.config.keys === undefined) return resolve()
       const reportTeardown = (): void => this.#report('is a stream whose teardown threw: catch errors in it')
       const lists$ = withSafeTeardown$(this.driver.config.keys(), reportTeardown).pipe(
@@ -63,6 +58,7 @@ export class Encryption {
         else this.#report(`${keys.left}; the keys from before stay in use`)
       })
     })
+    return this.#opening
   }
 
   /** The keys in use; `undefined` for a node without keys. Throws a `ConfigError` if the first list has not arrived. */

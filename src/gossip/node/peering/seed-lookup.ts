@@ -1,7 +1,6 @@
 import { NODATA, NOTFOUND, Resolver } from 'node:dns/promises'
 import { isIP } from 'node:net'
 import { isDeepStrictEqual } from 'node:util'
-import { isLeft } from 'fp-ts/lib/Either.js'
 import {
   catchError,
   concat,
@@ -30,10 +29,10 @@ import {
 import { type Address, formatAddress, isDialable, type SeedAddress } from '../../../lib/pure/address.js'
 import { handle } from '../../../lib/pure/operators.js'
 import { reasonOf } from '../../../lib/show.js'
-import { type Driver } from '../runtime/driver.js'
+import type { Driver } from '../runtime/driver.js'
 import { withSafeTeardown$ } from '../../../lib/safe-teardown.js'
 import { describeSeeds, type Place, refuseLoopbackOnNetwork } from './local-address.js'
-import { isSeedRegistry, parseSeeds, type SeedSource, type SrvName } from '../options/addresses.js'
+import { isSeedRegistry, type SeedSource, type SrvName, validSeeds } from '../options/addresses.js'
 import type { SeedRegistry } from '../options/options.js'
 import type { Gossip } from '../contract/types.js'
 
@@ -115,11 +114,8 @@ function listsOf(seedSource: SeedSource, context: SeedContext): Observable<reado
   }
   const usable = (answer: unknown): readonly SeedAddress[] | undefined => {
     try {
-      const parsed = parseSeeds(answer)
-      if (isLeft(parsed)) throw new Error(parsed.left)
-      const seeds = isSeedRegistry(seedSource)
-        ? parsed.right.map((seed) => ({ ...seed, isArbitrated: true }))
-        : parsed.right
+      const listed = validSeeds(answer)
+      const seeds = isSeedRegistry(seedSource) ? listed.map((seed) => ({ ...seed, isArbitrated: true })) : listed
       refuseLoopbackOnNetwork({ ...driver.config, seeds }, place.advertised)
       if (seeds.length === 0) report('lists no address')
       return seeds.length === 0 && hasList ? undefined : seeds

@@ -1,7 +1,6 @@
 import { isIP } from 'node:net'
 import { types } from 'node:util'
 import { isLeft, left } from 'fp-ts/lib/Either.js'
-import { map, type Observable } from 'rxjs'
 import { parseAddress } from '../../../lib/pure/address.js'
 import type { WireError } from '../../core/state/messages/codec.js'
 import type { PeerName } from '../../core/state/messages/message.js'
@@ -10,19 +9,15 @@ import { messageOf } from '../../../lib/show.js'
 import type { Received } from '../../network/transport/transport.js'
 import type { Admit, Applicant } from '../options/options.js'
 
-/** Refuses messages whose sender may not take part: its certificate is for another name, or the application does not admit it. */
-export function admitted(received$: Observable<Received>, admit: Admit | undefined): Observable<Received> {
-  return received$.pipe(
-    map((received) => {
-      const { from, remote = from, content, names } = received
-      if (isLeft(content)) return received
-      const fault = admissionFault(content.right.sender.name, remote, names, admit)
-      if (fault === undefined) return received
-      const { kind, detail } = fault
-      // A node never answers a refusal. Its sender may belong to another cluster, and would report an error.
-      return { ...received, content: left(content.right.type === 'refusal' ? { kind, detail } : fault) }
-    }),
-  )
+/** Refuses a message whose sender may not take part: its certificate is for another name, or the application does not admit it. */
+export const admitted = (received: Received, admit?: Admit): Received => {
+  const { from, remote = from, content, names } = received
+  if (isLeft(content)) return received
+  const fault = admissionFault(content.right.sender.name, remote, names, admit)
+  if (fault === undefined) return received
+  const { kind, detail } = fault
+  // A node never answers a refusal. Its sender may belong to another cluster, and would report an error.
+  return { ...received, content: left(content.right.type === 'refusal' ? { kind, detail } : fault) }
 }
 
 /** Why a sender may not take part, if there is a reason. `remote` is its `host:port`, and `names` are those in its certificate. */

@@ -85,7 +85,7 @@ export class Draining {
   untilNoticed(): Promise<void> {
     const { node, environment } = this.driver
     const hasPeers = node !== undefined && !node.isObserver && node.peers.live.size > 0
-    const noticed$ = hasPeers ? timer(node.replyTimeoutMs, environment.scheduler) : EMPTY
+    const noticed$ = hasPeers ? timer(node.roundTrips.timeoutMs, environment.scheduler) : EMPTY
     this.#noticed ??= noticed$.pipe(takeUntil(this.stopped$)).forEach(() => undefined)
     return this.#noticed
   }

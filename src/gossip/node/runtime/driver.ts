@@ -41,7 +41,7 @@ export class Driver {
   start(node: GossipNode): void {
     const { received$, problems$ } = this.environment.transport
     this.#node = node
-    this.follow(admitted(received$, this.config.admit), (received) => this.feed(receivedInput(received)))
+    this.follow(received$, (received) => this.feed(receivedInput(admitted(received, this.config.admit))))
     this.follow(problems$, (problem) => this.feed(problemInput(problem)))
     this.#wakeAt(node.nextWakeMs, this.environment.clock())
   }
@@ -107,25 +107,17 @@ export class Driver {
     const { clock, scheduler } = this.environment
     const isTimerAhead = this.#timer !== undefined && this.#timer.wakeMs > monotonicMs
     if (wakeMs <= monotonicMs && isTimerAhead) {
-      this.#immediate ??= scheduler.schedule(() => this.#immediateFired())
+      this.#immediate ??= scheduler.schedule(() => this.#wake('immediate'))
     } else if (wakeMs !== this.#timer?.wakeMs) {
       this.#timer?.action.unsubscribe()
       const delayMs = Math.max(0, Math.min(maxTimerMs, Math.ceil(wakeMs - clock().monotonicMs)))
-      this.#timer = { wakeMs, action: scheduler.schedule(() => this.#timerFired(), delayMs) }
+      this.#timer = { wakeMs, action: scheduler.schedule(() => this.#wake('timer'), delayMs) }
     }
   }
 
-  #immediateFired(): void {
-    this.#immediate = undefined
-    this.#wake()
-  }
-
-  #timerFired(): void {
-    this.#timer = undefined
-    this.#wake()
-  }
-
-  #wake(): void {
+  #wake(fired: 'timer' | 'immediate'): void {
+    if (fired === 'timer') this.#timer = undefined
+    else this.#immediate = undefined
     this.queue.run(() => {
       if (this.node === undefined || this.#isClosed) return
       const { nextWakeMs } = this.node

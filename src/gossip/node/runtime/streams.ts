@@ -4,9 +4,9 @@ import type { JsonUpdate, MembershipEvent } from '../../core/state/events.js'
 import type { Effect } from '../../core/state/journal.js'
 import type { EntrySnapshot } from '../../core/state/maps/entry.js'
 import { isMemberKey, type PeerState } from '../../core/state/maps/peer-state.js'
-import type { TaskQueue } from '../../../lib/in-order.js'
 import type { DiagnosticPrinter } from './diagnostic-printer.js'
 import { type Diagnostic, diagnosticOf } from '../contract/diagnostic.js'
+import type { Driver } from './driver.js'
 import type { TypedValues } from './typed-values.js'
 import type { UnknownValues, Update } from '../contract/types.js'
 
@@ -79,11 +79,9 @@ export class Streams {
   #self: Pick<PeerState, 'address' | 'generation' | 'status'> | undefined
 
   constructor(
-    private readonly queue: TaskQueue,
+    private readonly driver: Driver,
     private readonly values: TypedValues,
     private readonly printer: DiagnosticPrinter,
-    /** Returns `undefined` before the start. */
-    private readonly own: () => PeerState | undefined,
   ) {}
 
   /** Emits the result of `read` at once, and once after each step that makes any of these changes. */
@@ -99,7 +97,7 @@ export class Streams {
         })
       }
       // In the queue, so that the changes which a new subscriber causes wait until it has received the current state.
-      this.queue.runNow(() => {
+      this.driver.queue.runNow(() => {
         subscriber.next(read())
         if (this.#isComplete) subscriber.complete()
       })
@@ -145,7 +143,7 @@ export class Streams {
   }
 
   #noteChangeOfSelf(): void {
-    const own = this.own()
+    const own = this.driver.node?.own
     const self = this.#self
     if (own && (own.address !== self?.address || own.generation !== self.generation || own.status !== self.status)) {
       this.#self = { address: own.address, generation: own.generation, status: own.status }

@@ -8,7 +8,8 @@ import { fitsBytes } from '../../network/wire/bytes.js'
 import { entryBytes } from '../../network/wire/peer-state.js'
 import type { Report } from '../contract/diagnostic.js'
 import type { Config } from '../options/config.js'
-import { KeyCodecs, schemaByKey } from '../contract/schema.js'
+import { schemaByKey } from '../../../lib/schema.js'
+import { KeyCodecs } from '../contract/schema.js'
 import type { UnknownValues, Update } from '../contract/types.js'
 
 /** Whether a key is hidden from the application: it belongs to a namespace, or to the node itself. No schema applies to it. */

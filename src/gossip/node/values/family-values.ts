@@ -7,15 +7,11 @@ import { matchesKey } from '../../../lib/key-family.js'
 import type { NodeParts } from './node-parts.js'
 import { isReserved } from '../runtime/typed-values.js'
 
-interface FamilyQuery extends Pick<FamilyReader<PeerState>, 'jsonOf'> {
-  readonly family: string
-  /** Returns the members that count now. */
-  readonly members: () => readonly PeerState[]
-}
-
 /** `values$` of a family. Unlike a fold of `updates$`, it is a stream of state: it emits once for a step, and before its events. */
 export const familyValues$ = (
-  { family, members, jsonOf }: FamilyQuery,
+  family: string,
+  currentMembers: () => readonly PeerState[],
+  jsonOf: FamilyReader<PeerState>['jsonOf'],
   { driver, streams, values }: NodeParts,
 ): Observable<ReadonlyMap<string, unknown>> =>
   defer(() => {
@@ -26,7 +22,7 @@ export const familyValues$ = (
       decode: ({ name }, key, json) => values.read(name, key, json).value,
     })
     const tableChange = Symbol()
-    const readMembers = (): void => table.setMembers(new Map(members().map((member) => [member.name, member])))
+    const readMembers = (): void => table.setMembers(new Map(currentMembers().map((member) => [member.name, member])))
     let { memberChanges } = streams
     const readStep = (effects: readonly Effect[]): void => {
       const before = table.values

@@ -9,8 +9,7 @@ import { show } from '../../../lib/show.js'
 import { familyValues$ } from './family-values.js'
 import type { NodeParts } from './node-parts.js'
 import { byName, memberFilter, stateOf } from './members.js'
-import type { Config } from '../options/config.js'
-import { commandSink, valueSink } from './sinks.js'
+import { sinkOf } from './sinks.js'
 import { changes } from '../runtime/streams.js'
 import { isReserved } from '../runtime/typed-values.js'
 import type { AnyValues, Expiry, Gossip, Namespace, UnknownValues, Update, ValuesOptions } from '../contract/types.js'
@@ -28,7 +27,7 @@ export const prefixOf = (name: string): string => {
   throw new ValueError(`the name of a namespace must be a non-empty string without "/", not ${show(name)}`)
 }
 
-export const namespaces = (parts: NodeParts, { settings }: Config): Gossip['namespace'] => {
+export const namespaces = (parts: NodeParts): Gossip['namespace'] => {
   const { driver, streams, tracker } = parts
   const { scheduler, clock, random } = driver.environment
   let lastExchangeId = 0
@@ -64,7 +63,7 @@ export const namespaces = (parts: NodeParts, { settings }: Config): Gossip['name
         if (!subscriber.closed) driver.feed({ kind: 'exchange', peer, id })
       }),
     drainTimeout$: parts.draining.timeout$,
-    cluster: settings.cluster,
+    cluster: driver.config.settings.cluster,
     report: (diagnostic) => {
       checkValue('the message of a diagnostic', diagnostic.message, aString)
       driver.report(diagnostic)
@@ -138,7 +137,7 @@ export const keySpace = <V extends object>(prefix: string, parts: NodeParts): Ke
     const fullKey = checked(namesFamily ? key.slice(0, -1) : key)
     const counts = memberFilter(options)
     const members = (): PeerState[] => liveMembers().filter(counts)
-    if (namesFamily) return familyValues$({ family: key, members, jsonOf: jsonIn }, parts)
+    if (namesFamily) return familyValues$(key, members, jsonIn, parts)
     return streams
       .state$([fullKey, changes.peers, changes.self], () => liveValues(fullKey, counts))
       .pipe(
@@ -152,10 +151,7 @@ export const keySpace = <V extends object>(prefix: string, parts: NodeParts): Ke
   const space: KeySpace<Record<string, unknown>> = {
     set: (key, value, expiry) => own.set(fullKeyOf(key), value, expiry),
     delete: (key) => own.delete(fullKeyOf(key)),
-    sink: (key?: string, expiry?: Expiry) => {
-      const writer = { set: space.set, delete: space.delete, report: driver.report }
-      return key === undefined ? commandSink(writer) : valueSink(writer, checked(key), expiry)
-    },
+    sink: (key?: string, expiry?: Expiry) => sinkOf(space, driver, key === undefined ? key : checked(key), expiry),
     get: (key) => ownValue(checked(key)),
     value: (member, key) => valueOf(member, checked(key)),
     scan,

@@ -1,16 +1,19 @@
-import type { Draining } from '../runtime/draining.js'
+import { DiagnosticPrinter, stderrLog } from '../runtime/diagnostic-printer.js'
+import { Draining } from '../runtime/draining.js'
 import type { Driver } from '../runtime/driver.js'
-import type { OwnValues } from './own-values.js'
-import type { StatusTracker } from '../runtime/status.js'
-import type { Streams } from '../runtime/streams.js'
-import type { TypedValues } from '../runtime/typed-values.js'
+import { StatusTracker } from '../runtime/status.js'
+import { Streams } from '../runtime/streams.js'
+import { TypedValues } from '../runtime/typed-values.js'
+import { OwnValues } from './own-values.js'
 
 /** The parts of a node on which its public methods and streams build. */
-export interface NodeParts {
-  readonly driver: Driver
-  readonly streams: Streams
-  readonly tracker: StatusTracker
-  readonly values: TypedValues
-  readonly own: OwnValues
-  readonly draining: Draining
+export type NodeParts = Readonly<ReturnType<typeof createParts>>
+
+export const createParts = (driver: Driver, isSimulated: boolean) => {
+  const values = new TypedValues(driver.config)
+  const printer = new DiagnosticPrinter(driver.environment.clock, stderrLog(isSimulated))
+  const streams = new Streams(driver, values, printer)
+  const tracker = new StatusTracker(driver, streams)
+  const draining = new Draining(driver, tracker.stopped$)
+  return { driver, streams, tracker, values, own: new OwnValues(values, driver), draining }
 }

@@ -5,27 +5,34 @@ import { show, stackOf } from '../../../lib/show.js'
 import type { Driver } from '../runtime/driver.js'
 import type { Command, Expiry, Gossip, Sink, UnknownValues } from '../contract/types.js'
 
-type Writer = Pick<Gossip, 'set' | 'delete'> & Pick<Driver, 'report'>
+type Writer = Pick<Gossip, 'set' | 'delete'>
 
-/** Publishes each value of a stream under one key. */
-export const valueSink = (writer: Writer, key: string, expiry: Expiry | undefined): Sink<unknown> =>
-  sinkOf({
-    write: (value) => writer.set(key, value, expiry),
-    report: (message) => writer.report({ kind: 'handler-failed', message, key }),
-    streamFailure: `the stream that writes ${show(key)} ended with an error, and the key keeps its last value`,
-  })
-
-/** Carries out each command of a stream. */
-export const commandSink = (writer: Writer): Sink<Command<UnknownValues>> =>
-  sinkOf({
-    write: (command) => {
-      const { key, value, ttlMs, expiresAt } = checkedCommand(command)
-      if (value === undefined) writer.delete(key)
-      else writer.set(key, value, expiresAt === undefined ? { ttlMs } : expiresAt)
+/** Publishes each value of a stream under the key. Without a key, it carries out each item as a command. */
+export const sinkOf = (writer: Writer, driver: Driver, key: string | undefined, expiry?: Expiry): Sink<unknown> => {
+  const about = key === undefined ? {} : { key }
+  const report = (message: string): void => driver.report({ kind: 'handler-failed', message, ...about })
+  const streamFailure =
+    key === undefined
+      ? 'a stream of commands ended with an error, and its keys keep their last values'
+      : `the stream that writes ${show(key)} ended with an error, and the key keeps its last value`
+  return {
+    next: (item) => {
+      try {
+        if (key === undefined) carryOut(writer, checkedCommand(item))
+        else writer.set(key, item, expiry)
+      } catch (cause) {
+        report(cause instanceof GossipError ? printable(cause.message) : stackOf(cause))
+      }
     },
-    report: (message) => writer.report({ kind: 'handler-failed', message }),
-    streamFailure: 'a stream of commands ended with an error, and its keys keep their last values',
-  })
+    error: (cause: unknown) => report(`${streamFailure}: ${stackOf(cause)}`),
+    complete: () => undefined,
+  }
+}
+
+const carryOut = (writer: Writer, { key, value, ttlMs, expiresAt }: Command<UnknownValues>): void => {
+  if (value === undefined) writer.delete(key)
+  else writer.set(key, value, expiresAt === undefined ? { ttlMs } : expiresAt)
+}
 
 /**
  * A misspelled `value` must not delete the key, and a misspelled expiry must not make a lease permanent. TypeScript misses the second
@@ -40,22 +47,3 @@ const checkedCommand = (input: unknown): Command<UnknownValues> => {
 
 const isMisspelledExpiry = (name: string): boolean =>
   /^(ttl|expir)/i.test(name) && name !== 'ttlMs' && name !== 'expiresAt'
-
-interface SinkParts {
-  readonly write: (item: unknown) => void
-  readonly report: (message: string) => void
-  /** Precedes the error of the stream in its report. */
-  readonly streamFailure: string
-}
-
-const sinkOf = ({ write, report, streamFailure }: SinkParts): Sink<unknown> => ({
-  next: (item) => {
-    try {
-      write(item)
-    } catch (cause) {
-      report(cause instanceof GossipError ? printable(cause.message) : stackOf(cause))
-    }
-  },
-  error: (cause: unknown) => report(`${streamFailure}: ${stackOf(cause)}`),
-  complete: () => undefined,
-})

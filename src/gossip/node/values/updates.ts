@@ -1,16 +1,4 @@
-import {
-  defer,
-  filter,
-  map,
-  merge,
-  Observable,
-  type OperatorFunction,
-  startWith,
-  type Subscriber,
-  type Subscription,
-  switchMap,
-  take,
-} from 'rxjs'
+import { filter, map, merge, Observable, type Subscriber, type Subscription, switchMap, take } from 'rxjs'
 import { type Instant, wallTimeOf } from '../../../lib/pure/clock.js'
 import type { JsonUpdate } from '../../core/state/events.js'
 import { entriesPerTurn } from '../../core/state/tuning.js'
@@ -51,9 +39,14 @@ export const completeUpdates$ = (
     take(1),
     switchMap(() => merge(changes$, ends$)),
   )
-  return defer(() => {
+  return new Observable((subscriber) => {
     const initial = initialUpdates(snapshotsOf(driver.node), includes, driver.environment.clock())
-    return fromNextStep$.pipe(startWith(decoded(initial)), inSlices(driver))
+    const backlog = new Backlog(subscriber, driver)
+    // In the queue, so that the calls of a new subscriber take effect after it has subscribed to the changes.
+    driver.queue.runNow(() => {
+      backlog.next(decoded(initial))
+      subscriber.add(fromNextStep$.subscribe(backlog))
+    })
   })
 }
 
@@ -86,24 +79,7 @@ function* lastUpdates(
   }
 }
 
-/** Flattens the batches without blocking the event loop, and keeps the order of all updates. */
-const inSlices =
-  (driver: Driver): OperatorFunction<AnyUpdate | Batch, AnyUpdate> =>
-  (source$) =>
-    new Observable((subscriber) => {
-      const backlog = new Backlog(subscriber, driver)
-      // In the queue, so that the calls of a new subscriber take effect after it has subscribed to the changes.
-      driver.queue.runNow(() => {
-        const subscription = source$.subscribe({
-          next: (item) => ('key' in item ? backlog.add(item) : backlog.addBatch(item)),
-          error: (cause: unknown) => subscriber.error(cause),
-          complete: () => backlog.complete(),
-        })
-        subscriber.add(subscription)
-      })
-    })
-
-/** The updates that one subscriber has yet to get. It gets one slice of the batches in each turn of the event loop. */
+/** The updates that one subscriber has yet to get, in order. It gets one slice of the batches in each turn of the event loop. */
 class Backlog {
   readonly #batches: Batch[] = []
   /** Reads the batches. `undefined` while nothing waits. */
@@ -117,17 +93,18 @@ class Backlog {
     private readonly driver: Driver,
   ) {}
 
-  add(update: AnyUpdate): void {
-    if (this.#reader === undefined) return this.subscriber.next(update)
+  next(item: AnyUpdate | Batch): void {
+    const isSingle = 'key' in item
+    if (isSingle && this.#reader === undefined) return this.subscriber.next(item)
     // One update leaves for each that arrives, so that a fast writer cannot make the backlog grow.
-    this.#budget += 1
-    this.addBatch([update])
-  }
-
-  addBatch(batch: Batch): void {
-    this.#batches.push(batch)
+    if (isSingle) this.#budget += 1
+    this.#batches.push(isSingle ? [item] : item)
     this.#reader ??= this.#read()
     this.#emit()
+  }
+
+  error(cause: unknown): void {
+    this.subscriber.error(cause)
   }
 
   /** A node that has stopped must leave no timer, so the subscriber gets the rest at once. */

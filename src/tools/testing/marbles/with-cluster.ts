@@ -1,6 +1,6 @@
 import { Observable, type SchedulerAction, type SchedulerLike, Subject, Subscription } from 'rxjs'
 import { TestScheduler } from 'rxjs/testing'
-import type { Schema } from '../../../gossip/node/contract/schema.js'
+import type { Schema } from '../../../lib/schema.js'
 import { isThenable } from '../../../lib/arguments.js'
 import { reasonOf } from '../../../lib/show.js'
 import { SimulatedCluster } from '../simulated-cluster.js'

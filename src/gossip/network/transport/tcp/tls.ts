@@ -158,12 +158,7 @@ export class Tls {
    * @param changed Called for each later value. With a fault, the credentials from before stay in use.
    */
   open(changed: (fault?: string) => void): Promise<void> {
-    this.#opening ??= this.#followCredentials(changed)
-    return this.#opening
-  }
-
-  #followCredentials(changed: (fault?: string) => void): Promise<void> {
-    return new Promise((resolve, reject) => {
+    this.#opening ??= new Promise((resolve, reject) => {
       const fail = (cause: ConfigError): void => (this.#own === undefined ? reject(cause) : changed(cause.message))
       const supplied$ = isObservable(this.credentials) ? this.credentials : of(this.credentials)
       const following = supplied$.subscribe({
@@ -185,6 +180,7 @@ export class Tls {
       this.#subscription.add(following)
       this.#subscription.add(() => reject(new BindError('closed before the option "tls" emitted credentials')))
     })
+    return this.#opening
   }
 
   /** Makes the server's handshake. The limits for unproven connections end one that takes too long. */
