@@ -13,14 +13,18 @@ import {
   ignoreElements,
   map,
   mergeMap,
+  type MonoTypeOperatorFunction,
   type Observable,
+  pipe,
   Subject,
   takeUntil,
   tap,
+  timeInterval,
   timer,
 } from 'rxjs'
 import type { PeerName } from '../../gossip/index.js'
 import { show } from '../../lib/show.js'
+import { clockToleranceMs } from '../common/cluster-clock.js'
 import { nextTurn$ } from '../common/slices.js'
 import { createFeatureMessages, type RequestOptions, type TypedMessages } from '../messages/for-features.js'
 import { handoverSaveMs } from './durable-storage.js'
@@ -36,7 +40,7 @@ const bucketsPerPull = 128
 /** A joiner needs a probe of its own, because the failure detector does not cover a peer that gossip has never shown. */
 const probeTimeoutMs = 2000
 /**
- * The timeout for requests that carry entries is long, because retrying a slow transfer would only add load to a busy link. Such a
+ * The timeout for comparisons and transfers is long, because retrying a slow one would only add load to a busy link. Such a
  * request fails much earlier if its peer has gone or stops acknowledging.
  */
 const transferOptions: RequestOptions = { timeoutMs: 300_000 }
@@ -145,7 +149,7 @@ export class MapRpc {
   /** Like `push$`, but this node also receives the newer entries of these keys, and the time of the remote replica. */
   confirm$(replica: RemoteReplica, entries: readonly MapEntry[], options = transferOptions): Observable<unknown> {
     const response$ = this.#messages.request(replica.name, 'confirm', this.#withStoreId({ entries }), options)
-    return response$.pipe(tap((response) => this.#take(replica, response)))
+    return response$.pipe(this.#taking(replica))
   }
 
   /**
@@ -158,9 +162,9 @@ export class MapRpc {
     const request = registers ? this.#withStoreId({ root: table.root, id }) : { root: table.root }
     // This reads the current value, because an earlier subscriber may have begun the next large pull.
     const noLargePull$ = this.#hasLargePull.pipe(first(() => !this.#hasLargePull.value, false))
-    return this.#messages.request(replica.name, 'compare', request).pipe(
+    return this.#messages.request(replica.name, 'compare', request, transferOptions).pipe(
+      this.#taking(replica),
       tap((response) => {
-        this.#take(replica, response)
         for (const other of response.replicas ?? []) this.#addJoiner(other, 'indirect')
       }),
       mergeMap((response) => {
@@ -224,8 +228,8 @@ export class MapRpc {
         .request(replica.name, 'pull', pageRequestOf(this.context.table, remainder, uncopied), transferOptions)
         .pipe(
           delayWhen(() => this.#nextTurn$),
+          this.#taking(replica),
           tap((response) => {
-            this.#take(replica, response)
             for (const bucket of bucketsBefore(remainder, response.next)) uncopied.delete(bucket)
           }),
         )
@@ -256,11 +260,22 @@ export class MapRpc {
   }
 
   /** Records the clock of the responder, and merges its entries. */
-  #take(replica: RemoteReplica, { id, storeId, wallMs, entries = [] }: MapRequests['confirm']['response']): void {
-    checkId(replica, id)
-    this.#checkStore(replica.name, storeId)
-    replica.clockOffsetMs = wallMs - this.context.namespace.clock().monotonicMs
-    this.#merge(entries, replica.name)
+  #taking<R extends MapRequests['confirm']['response']>(replica: RemoteReplica): MonoTypeOperatorFunction<R> {
+    const { clock, scheduler } = this.context.namespace
+    return pipe(
+      timeInterval(scheduler),
+      map(({ value: response, interval: roundTripMs }) => {
+        checkId(replica, response.id)
+        this.#checkStore(replica.name, response.storeId)
+        const { wallMs, monotonicMs } = clock()
+        // The time in a slow response is old, and must not look like a wrong clock.
+        const behindMs = wallMs - response.wallMs
+        const isOnlyOld = behindMs > clockToleranceMs && behindMs <= roundTripMs + clockToleranceMs
+        replica.clockOffsetMs = (isOnlyOld ? wallMs : response.wallMs) - monotonicMs
+        this.#merge(response.entries ?? [], replica.name)
+        return response
+      }),
+    )
   }
 
   /** Merges the entries of a peer into the table. Returns the local entries that have won over them. */

@@ -232,6 +232,22 @@ test('a node that reads the answers of its peers after a pause does not take its
   expect(kindsOf(fleet.diagnostics)).not.toContain('clock-skew')
 })
 
+test('a node whose peers respond slowly does not take its clock for wrong', () => {
+  const fleet = new JobFleet(({ jobs, work }) => jobs.schedule('report', every10s, work()), {
+    link: { latencyMs: 40 },
+    options: { pauseToleranceMs: 60_000 },
+  })
+  const { node } = fleet.startThree().untilNextCall()
+  // The next claim is on its way to the peers, and their responses will be late.
+  fleet.cluster.advanceBy(20_010 - fleet.nowMs)
+  for (const peer of fleet.cluster.names) fleet.cluster.network.setLink(peer, node, { loss: 1 })
+  fleet.cluster.advanceBy(6000)
+  for (const peer of fleet.cluster.names) fleet.cluster.network.setLink(peer, node, { loss: 0 })
+  fleet.cluster.advanceBy(9000)
+  expect(kindsOf(fleet.diagnostics)).not.toContain('clock-skew')
+  expect(fleet.seconds).toEqual([10, 20, 30])
+})
+
 test('a node that is not first in the ranking catches up without waiting before each run', () => {
   const first = scheduling(every10s, 0).untilNextCall().node
   const only = first === 'a' ? 'b' : 'a'
