@@ -276,7 +276,7 @@ export class PeerSender {
 
   #countSilentTick(elapsedMs: number): void {
     const { peer, endpoint, context } = this
-    const wasStalled = this.isStalled
+    const isProbeDue = this.#silentMs <= tickMs && this.#silentMs + elapsedMs > tickMs
     const isWarningDue = this.#silentMs < warnAfterMs && this.#silentMs + elapsedMs >= warnAfterMs
     this.#waitedMs += tickMs
     this.#silentMs += elapsedMs
@@ -289,7 +289,7 @@ export class PeerSender {
     if (!this.isStalled) return
     this.#reportDisconnection()
     // One probe is enough for a slow dial. The peer may be overloaded, and each failed dial causes a further probe.
-    if (!wasStalled) context.gossip.suspect(peer)
+    if (isProbeDue) context.gossip.suspect(peer)
   }
 
   /** Each further connection gets more time, because the peer may just be busy. */

@@ -110,8 +110,9 @@ export const catchUps = (
 
 /** Emits now, and then after each pause. A pause follows the current round trips, so it ends soon after a slow network has recovered. */
 const attemptTimes = ({ settings, roundTrips }: State<'roundTrips'>, scheduler: SchedulerLike): Observable<unknown> => {
+  const pauseMs = (): number => Math.max(repeatRoundTrips * roundTrips.medianMs, 2 * roundTrips.overloadedMs)
   const pause$ = interval(settings.heartbeatIntervalMs, scheduler).pipe(
-    filter((i) => (i + 1) * settings.heartbeatIntervalMs >= repeatRoundTrips * roundTrips.medianMs),
+    filter((i) => (i + 1) * settings.heartbeatIntervalMs >= pauseMs()),
   )
   return of(undefined).pipe(repeat({ delay: () => pause$ }))
 }

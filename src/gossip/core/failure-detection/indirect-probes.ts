@@ -126,13 +126,15 @@ export const help = (
   scheduler: SchedulerLike,
 ): Observable<Outgoing> => {
   const requests$ = messages$.pipe(filter(({ peer, result }) => result === undefined && peer.status !== 'left'))
+  // Under overload, the new connections of all helpers would keep a slow peer from catching up.
+  const route = () => (state.roundTrips.isOverloaded ? undefined : 'new')
   const probes$ = requests$.pipe(
     tap(({ peer }) => {
       peer.helpedMs = scheduler.now()
     }),
     exhaustMapBy(
       ({ peer }) => peer,
-      ({ peer }) => ask(probeOf(state, peer, 'new')).pipe(take(1)),
+      ({ peer }) => ask(probeOf(state, peer, route())).pipe(take(1)),
     ),
     ignoreElements(),
   )
@@ -154,9 +156,10 @@ export const help = (
 }
 
 /** Each helper needs two exchanges without loss: one with this node and one with the peer. So a lossy network needs more helpers. */
-export const chooseHelpers = ({ peers, lossRate, random }: State<'peers' | 'lossRate'>, peer: Replica): Replica[] => {
+export const chooseHelpers = ({ peers, lossRate, roundTrips, random }: ProbeState, peer: Replica): Replica[] => {
   const needed = Math.ceil(Math.log(indirectFailureRate) / Math.log(1 - (1 - lossRate.rate) ** 2))
-  const count = Math.max(minHelpers, Math.min(maxHelpers, needed))
+  // Overload makes acks late, too, but more helpers would add to it.
+  const count = roundTrips.isOverloaded ? minHelpers : Math.max(minHelpers, Math.min(maxHelpers, needed))
   return peers.live
     .pick(random, count + 1)
     .filter((other) => other !== peer)

@@ -5,7 +5,7 @@ import { goneGossipMs } from '../state/peers/forgotten-peers.js'
 import type { Settings } from '../state/settings.js'
 import { maxAnswerDelayMs } from '../state/tuning.js'
 
-/** What a node does about its own pauses. Its timeouts need nothing, because they run on the awake time of `NodeScheduler`. */
+/** What a node does about its own pauses. Its timeouts leave them out, because they run on the awake time of `NodeScheduler`. */
 
 /** An input has found the node behind its timers, or its machine was suspended. */
 export interface Delay {
@@ -31,7 +31,7 @@ export const exceedsTolerance = ({ settings, peers }: State<'peers'>, pausedMs: 
 export const ownPauses = (
   delays$: Observable<Delay>,
   heartbeats$: Observable<unknown>,
-  state: State<'health' | 'requests'>,
+  state: State<'health' | 'requests' | 'roundTrips'>,
 ): Observable<never> => {
   const { settings, health, requests, now, journal } = state
   const toleranceMs = timerToleranceMs(settings)
@@ -67,5 +67,6 @@ export const ownPauses = (
       health.outdatedBeforeMs = now.awakeMs + settings.evaluationIntervalMs
     }),
   )
-  return merge(pauses$, overload$, absences$)
+  const lags$ = delays$.pipe(perform(({ lostMs }) => state.roundTrips.lagged(lostMs)))
+  return merge(pauses$, overload$, absences$, lags$)
 }

@@ -55,6 +55,18 @@ describe('a node whose probe of p has failed', () => {
     }),
   )
 
+  test('asks only three helpers while its own timers are late', () =>
+    inFramesOf(250, (scene) => {
+      const { lossRate, roundTrips } = scene.state
+      for (let i = 0; i < 200; i++) lossRate.record(i % 10 < 8)
+      roundTrips.lagged(300)
+      roundTrips.round(16)
+      roundTrips.lagged(300)
+
+      const requests$ = probing(scene, 'abcdefghijklmno', 'unanswered', 'h').pipe(ofKind('send'))
+      scene.see(scene.counts(requests$), 'n', { n: 3 })
+    }))
+
   // The columns: the results of the helpers, the answer to the node's own new connection, and when it gives up.
   test.each([
     ['gives up after 1 s, even if phi falls meanwhile', '           ----------', '----', '--------n-'],

@@ -88,3 +88,19 @@ test('after a pause of this process, pending data is read before a timeout fires
   expect(events.ended).not.toHaveBeenCalled()
   connection.destroy()
 })
+
+test.each([
+  ['punctual', 0, 1],
+  ['late', 500, 4],
+])('with %s timers (%i ms), a silent connection ends after %i idle timeouts', async (_, lateMs, expected) => {
+  const { connection, says } = newcomer()
+  await says(lineOf(message(1)))
+  let timeouts = 0
+  while (connection.isOpen && timeouts < 10) {
+    jest.advanceTimersByTime(1000 + lateMs)
+    await turn()
+    timeouts += 1
+  }
+  connection.destroy()
+  expect(timeouts).toBe(expected)
+})

@@ -17,6 +17,8 @@ const outliers = 3
 const maxTimeouts = 8
 /** Load raises all round trips. Those beyond this multiple of the median have probably waited for the end of a fault. */
 const maxMedians = 4
+/** An exchange waits for the CPU about this often, at both ends together. */
+const waitsPerExchange = 4
 
 interface Sample {
   readonly ms: number
@@ -34,6 +36,8 @@ interface Sample {
 export class RoundTripTimes {
   /** The newest times, in the order in which they were measured. */
   #times: readonly Sample[] = []
+  /** By how much the timers of this node fell behind in this round and the three before. The second largest ignores a single pause. */
+  #lagsMs: [number, ...number[]] = [0, 0, 0, 0]
   #round = 0
   /** The last time before those of the latest peer. It does not age, because a node at rest may contact only one peer for minutes. */
   #ofPreviousPeer: Sample | undefined
@@ -41,6 +45,8 @@ export class RoundTripTimes {
   timeoutMs: number
   /** A typical round trip of the last rounds; 0 if they had none. */
   medianMs = 0
+  /** The expected round trip to a peer that is as short of CPU as this node. Slow replies show it only after they have caused probes. */
+  overloadedMs = 0
   /** The longest ack timeout. Later acks are not sampled. */
   readonly maxMs: number
 
@@ -50,7 +56,7 @@ export class RoundTripTimes {
    */
   constructor(
     private readonly minMs: number,
-    usualMs: number,
+    private readonly usualMs: number,
   ) {
     this.maxMs = Math.max(minMs, maxTimeouts * usualMs)
     this.timeoutMs = minMs
@@ -58,18 +64,23 @@ export class RoundTripTimes {
 
   /** How long indirect probes may take. One ack of several helpers is enough, so the longest round trips do not count. */
   get indirectTimeoutMs(): number {
-    return indirectTimeouts * this.#timeoutFor(this.medianMs)
+    return Math.max(indirectTimeouts * this.#timeoutFor(this.medianMs), timeoutFactor * this.overloadedMs)
+  }
+
+  get isOverloaded(): boolean {
+    return this.overloadedMs > this.minMs
   }
 
   /** A round trip to a busy or distant peer. */
   get longMs(): number {
-    return Math.min(this.timeoutMs / timeoutFactor, maxMedians * this.medianMs)
+    return Math.max(this.overloadedMs, Math.min(this.timeoutMs / timeoutFactor, maxMedians * this.medianMs))
   }
 
   /** The ack timeout of one address. */
   timeoutMsAt(address: string): number {
     const isSlowest = shortestFirst(this.#times).at(-1)?.from === address
-    return isSlowest ? this.timeoutMs : this.#timeoutFor(longestMs(this.#withoutSlowestPeer(this.#times)))
+    const measuredMs = longestMs(isSlowest ? this.#times : this.#withoutSlowestPeer(this.#times))
+    return this.#timeoutFor(Math.max(measuredMs, this.overloadedMs))
   }
 
   /** The replies that a hang has held back arrive together, so only the last one of each address and round counts. */
@@ -81,10 +92,16 @@ export class RoundTripTimes {
     this.#update()
   }
 
+  lagged(ms: number): void {
+    this.#lagsMs[0] += ms
+    this.#update()
+  }
+
   /** Drops old times. Call it with each round, so that a pause of this node ages none of them. */
   round(livePeers: number): void {
     this.#round += 1
     this.#times = this.#times.filter(({ round }) => this.#round - round <= maxAgeRounds)
+    this.#lagsMs = [0, ...this.#lagsMs.slice(0, -1)]
     if (livePeers < 2) this.#ofPreviousPeer = undefined
     this.#update()
   }
@@ -92,7 +109,9 @@ export class RoundTripTimes {
   #update(): void {
     const recent = this.#withoutSlowestPeer(this.#times.filter(({ round }) => this.#round - round <= medianRounds))
     this.medianMs = recent[Math.floor(recent.length / 2)]?.ms ?? 0
-    this.timeoutMs = this.#timeoutFor(longestMs(this.#times))
+    const [, lagMs = 0] = this.#lagsMs.toSorted((a, b) => b - a)
+    this.overloadedMs = Math.min(this.usualMs, waitsPerExchange * lagMs)
+    this.timeoutMs = this.#timeoutFor(Math.max(longestMs(this.#times), this.overloadedMs))
   }
 
   /** Returns the shortest time first. The times of an only peer are all that the node knows about the network, so they stay. */

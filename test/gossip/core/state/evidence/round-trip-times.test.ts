@@ -89,3 +89,25 @@ describe('a busy peer', () => {
     expect(roundTrips.timeoutMs).toBe(250)
   })
 })
+
+describe('late timers of the node itself', () => {
+  const afterLags = (...lagsMs: readonly number[]): RoundTripTimes => {
+    const roundTrips = after(20)
+    for (const ms of lagsMs) {
+      roundTrips.round(5)
+      roundTrips.lagged(ms)
+    }
+    return roundTrips
+  }
+
+  it.each([
+    ['a single pause changes nothing', [0, 60_000, 0], 250, 1000],
+    ['short delays change nothing', many(10, 30), 250, 1000],
+    ['delays in two rounds lengthen the timeouts before any slow reply', [300, 300], 2400, 2400],
+    ['the timeouts stay within twice the exchange timeout', many(10, 60_000), 4000, 4000],
+    ['three punctual rounds end that', [...many(10, 300), 0, 0, 0], 250, 1000],
+  ])('%s', (_, lagsMs, ackMs, indirectMs) => {
+    const roundTrips = afterLags(...lagsMs)
+    expect([roundTrips.timeoutMsAt('other:1'), roundTrips.indirectTimeoutMs]).toEqual([ackMs, indirectMs])
+  })
+})
