@@ -1,4 +1,4 @@
-import { filter, map, Observable, takeUntil, timer } from 'rxjs'
+import { filter, forkJoin, map, Observable, race, takeUntil, timer } from 'rxjs'
 import type { AckCallback, Broadcast, CountCallback, Namespaces } from './namespaces.js'
 import type { RoomRoutes } from './routes.js'
 import { type ServerRpc, isGone, type Servers } from './servers.js'
@@ -37,8 +37,9 @@ export class Acknowledgements {
       missingCounts -= 1
       if (missingCounts === 0) servers.guard(() => count(allClients))
     }
-    // A short timeout must not take the event out of the queue. Socket.IO ignores late answers.
-    const end$ = timer(Math.max(event.flags.timeout ?? 0, defaultTimeoutMs), servers.gossipNamespace.scheduler)
+    const after$ = (ms = 0): Observable<0> => timer(ms, servers.gossipNamespace.scheduler)
+    // A short timeout must not take the event out of the queue, unless that has closed. Socket.IO ignores late answers.
+    const end$ = forkJoin([after$(event.flags.timeout), race(after$(defaultTimeoutMs), servers.closed$)])
     const follow = (reports$: Observable<AckProgress>): void => this.#follow(reports$.pipe(takeUntil(end$)), add, ack)
     if (event.flags.local !== true) {
       missingCounts += 1 // stands for the other servers until they are known
