@@ -1,14 +1,10 @@
-import { type Clock, formatDuration } from '../../lib/pure/clock.js'
+import { formatDuration } from '../../lib/pure/clock.js'
+import type { Namespace } from '../../gossip/index.js'
 
 /** A clock that differs from that of the cluster by more than this is wrong. */
 export const clockToleranceMs = 5000
 /** While the peers overrule a node, it asks them again at this interval, because NTP may correct their clocks. */
 export const clockRefreshMs = 10_000
-
-interface OwnNode {
-  readonly clock: Clock
-  report(diagnostic: { readonly kind: 'clock-skew'; readonly message: string }): void
-}
 
 /** What a node knows about the clocks of its live peers. */
 interface PeerTimes {
@@ -29,7 +25,7 @@ export class ClusterClock {
   #offsetMs: number | undefined
 
   constructor(
-    private readonly node: OwnNode,
+    private readonly node: Pick<Namespace, 'clock' | 'report'>,
     private readonly peers: PeerTimes,
   ) {}
 

@@ -1,12 +1,9 @@
-/** Caches the result of a decoder for each object. Use it for gossiped values, which are immutable and are read at each change of a member. */
-export const memoizeByIdentity = <T>(decode: (json: unknown) => T): ((json: unknown) => T) => {
+/** Caches the result of a function for as long as its argument exists, such as a node or an immutable gossiped value. */
+export const memoizeByIdentity = <K, T>(compute: (key: K) => T): ((key: K) => T) => {
   const results = new WeakMap<object, T>()
-  return (json) => {
-    if (typeof json !== 'object' || json === null) return decode(json)
-    const cached = results.get(json)
-    if (cached !== undefined) return cached
-    const result = decode(json)
-    results.set(json, result)
-    return result
+  return (key) => {
+    if (typeof key !== 'object' || key === null) return compute(key)
+    if (!results.has(key)) results.set(key, compute(key))
+    return results.get(key) as T
   }
 }

@@ -1,13 +1,9 @@
 import { merge, type Observable, Subject, tap } from 'rxjs'
 import { perform } from '../../lib/pure/operators.js'
+import type { Clock, Instant } from '../../lib/pure/clock.js'
 
 /** A frozen machine accepts no connections, and its peers need more than this time to declare it failed. */
 const minPauseMs = 2500
-
-interface ClockReading {
-  readonly monotonicMs: number
-  readonly wallMs: number
-}
 
 interface WatchedNode {
   readonly ticks$: Observable<unknown>
@@ -24,16 +20,16 @@ interface WatchedNode {
 export class PauseDetector {
   readonly #pauses = new Subject<number>()
   readonly #toleranceMs: number
-  #lastCheck: ClockReading
+  #lastCheck: Instant
   /** The last check, or the last step that has followed it without a pause. */
-  #lastActivity: ClockReading
+  #lastActivity: Instant
 
   /** Emits during the first check after a pause, at the latest with a tick. The value is the monotonic time of the check before, in ms. */
   readonly pauses$: Observable<number>
 
   constructor(
     { ticks$, steps$, settings }: WatchedNode,
-    private readonly clock: () => ClockReading,
+    private readonly clock: Clock,
   ) {
     this.#toleranceMs = Math.max(minPauseMs, settings.pauseToleranceMs)
     this.#lastCheck = clock()
@@ -61,5 +57,5 @@ export class PauseDetector {
 }
 
 /** A suspension of the machine shows only in the wall clock. */
-const msBetween = (before: ClockReading, now: ClockReading): number =>
+const msBetween = (before: Instant, now: Instant): number =>
   Math.max(now.monotonicMs - before.monotonicMs, now.wallMs - before.wallMs)

@@ -13,6 +13,19 @@ import {
 import { type Emit, handle } from '../../lib/pure/operators.js'
 import { entriesPerTurn } from '../../gossip/for-features.js'
 
+/** Takes items until their sizes reach the limit. The others stay in the iterator. */
+export const takeUpTo = <T>(limit: number, items: Iterator<T, unknown>, sizeOf: (item: T) => number = () => 1): T[] => {
+  const taken: T[] = []
+  let size = 0
+  while (size < limit) {
+    const next = items.next()
+    if (next.done === true) break
+    taken.push(next.value)
+    size += sizeOf(next.value)
+  }
+  return taken
+}
+
 /**
  * Spreads work on many items over time, so that the application stays responsive. Emits the first items at once, and each further
  * slice in its own turn of the event loop. The last slice may be empty.
@@ -20,18 +33,9 @@ import { entriesPerTurn } from '../../gossip/for-features.js'
 export const slices$ = <T>(items: Iterable<T>, scheduler: SchedulerLike, perTurn = entriesPerTurn): Observable<T[]> =>
   defer(() => {
     const rest = items[Symbol.iterator]()
-    const takeSlice = (): T[] => {
-      const slice: T[] = []
-      while (slice.length < perTurn) {
-        const next = rest.next()
-        if (next.done === true) break
-        slice.push(next.value)
-      }
-      return slice
-    }
     return interval(0, scheduler).pipe(
       startWith(0),
-      handle((_, emit: Emit<T[]>) => emit(takeSlice())),
+      handle((_, emit: Emit<T[]>) => emit(takeUpTo(perTurn, rest))),
       takeWhile(({ length }) => length === perTurn, true),
     )
   })

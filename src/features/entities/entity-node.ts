@@ -42,6 +42,7 @@ import { isolationOf } from './runtime/quarantine.js'
 import { TimerGuard } from './runtime/timers/timer-guard.js'
 import type { RuntimeContext } from './runtime/context.js'
 import type { SystemCommand } from './runtime/system-commands.js'
+import { sharedPollsOf } from './rows/shared-poll.js'
 
 /** Assembles the components of one entity type on one node, and ties their lifecycle to that node. */
 export class EntityNode {
@@ -130,6 +131,7 @@ export class EntityNode {
     const { placement } = context
     const lookUp = new LookUp(gossip, this.#database, this.dispatcher, context)
     const peerClocks = peerClocksOf(gossip)
+    const sharedPoll = sharedPollsOf(gossip)(context.store)
     const serve$ = this.#namespace.membersKnown$.pipe(
       switchMap(() => combineLatest([this.#storeId$(), merge(peerClocks.work$, peerClocks.compared$)])),
       switchMap(([storeId]) =>
@@ -137,7 +139,7 @@ export class EntityNode {
           placement.follow$(storeId),
           this.#server.work$(hostFor(gossip).ticks$),
           this.#localReads.work$(),
-          this.#database.poll$(this.#poller),
+          sharedPoll.join$({ type: this.type, poller: this.#poller, client: this.#database.client }),
           lookUp.serve$(),
           serveDeadLetters$(gossip, this.type, this.deadLetters),
         ),

@@ -7,25 +7,8 @@
 export { createEntities } from './create-entities.js'
 export { EntityError, Refusal } from './errors.js'
 export type { SchemaIssue } from '../../gossip/for-features.js'
-export type { EntitiesOptions } from './checked-options.js'
-export type {
-  CommandContext,
-  CommandOutcome,
-  Commands,
-  Dispatch,
-  DispatchOptions,
-  Entities,
-  BaseEntitiesOptions,
-  EntityEvent,
-  EventContext,
-  EventHandlers,
-  EventOf,
-  ReplyOf,
-} from './types.js'
+export type * from './checked-options.js'
+export type * from './types.js'
 export type { DeadLetter, DeadLetters } from './dead-letter-types.js'
 export type { RetryOptions } from '../common/retry.js'
 export type { EntityTracing } from './tracing.js'
-
-// Parts of the signatures of this entry point.
-export type { HandlersCheck, JsonPartOf, Mistake, OutcomeCheck, StateCheck, UnknownKeyOf } from './checked-options.js'
-export type { DispatchArguments, InputOf, NoSchema, OutcomeOf, PartOf, Timers } from './types.js'

@@ -1,4 +1,4 @@
-import { anyValue, isCodec, type ValueCodec, valueCodecOf } from '../../gossip/for-features.js'
+import { anyValue, isCodec, valueCodecOf } from '../../gossip/for-features.js'
 import { ConfigError, type Schema } from '../../gossip/index.js'
 import {
   aFlag,
@@ -18,9 +18,9 @@ import {
 import type { Awaitable } from '../common/awaited.js'
 import { reasonOf, show } from '../../lib/show.js'
 import { toJsonString } from './runtime/json-string.js'
-import { aStore, type Store } from '../storage/for-features.js'
+import { aStore } from '../storage/for-features.js'
 import type { Commands, BaseEntitiesOptions, EntityEvent, EventContext } from './types.js'
-import { type RetryPolicy, retryPolicyOf } from '../common/retry.js'
+import { retryPolicyOf } from '../common/retry.js'
 
 export type AnyOptions = BaseEntitiesOptions<unknown>
 
@@ -28,29 +28,14 @@ type Timer = (state: unknown) => unknown
 type Handler = (event: EntityEvent, context: EventContext) => Awaitable<unknown>
 
 /** The options with their defaults. {@link BaseEntitiesOptions} explains them. */
-export interface EntitySettings {
-  readonly initialJson: string
-  readonly commands: ReadonlyMap<string, { readonly run: Commands<unknown>[string]; readonly codec: ValueCodec }>
-  readonly timers: ReadonlyMap<string, Timer>
-  readonly handlers: ReadonlyMap<string, Handler>
-  readonly handlerConcurrency: number
-  readonly handlerTimeoutMs: number
-  readonly retry: RetryPolicy
-  readonly migrate: AnyOptions['migrate']
-  readonly store: Store
-  readonly role: string | undefined
-  readonly idleMs: number
-  readonly timeoutMs: number
-  readonly showStates: boolean
-  readonly tracing: AnyOptions['tracing']
-}
+export type EntitySettings = Readonly<ReturnType<typeof settingsOf>>
 
 export const aTimeout = numberIn(1, 300_000)
 
 const aSchema = where('an io-ts codec or a Standard Schema validator', isCodec)
 
 /** Throws a `ConfigError` that names the invalid option. */
-export const settingsOf = (options: AnyOptions): EntitySettings => {
+export const settingsOf = (options: AnyOptions) => {
   checkOptions('createEntities', options, {
     initial: anything,
     commands: anything,

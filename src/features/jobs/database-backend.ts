@@ -29,7 +29,7 @@ import { clockRefreshMs } from '../common/cluster-clock.js'
 import { backoffMs } from '../../lib/pure/backoff.js'
 import { printable } from '../../lib/printable.js'
 import { messageOf } from '../../lib/show.js'
-import { LeaseWatch, maxAgeStepMs, type StoreClient } from '../storage/for-features.js'
+import { LeaseWatch, maxAgeStepMs, RetryableError, type StoreClient } from '../storage/for-features.js'
 import { CallQueue } from './call-queue.js'
 import type { Job, JobContext, JobBackend, Lease } from './job.js'
 import { JobError } from './once.js'
@@ -44,7 +44,7 @@ import {
   type RunRecord,
 } from './record.js'
 import { replicatedBackend } from './replicated-backend.js'
-import { type JobRow, JobRows, RetryableError, type StoredRecord } from './rows.js'
+import { type JobRow, JobRows, type StoredRecord } from './rows.js'
 
 const renewalIntervalMs = 5000
 /** The runner loses its lease this long after it has sent the last renewal that succeeded. */
@@ -124,7 +124,7 @@ export class DatabaseJobBackend implements JobBackend {
     const { namespace, replica } = this.context
     const watch = new LeaseWatch(this.client, namespace.clock, recordsName, job.key)
     const isLastAttempt = !job.hasAttemptAfter(interrupted(running, { isGraceful: false }))
-    const minUptimeMs = backoffMs(running.interruptions + 1, minUptime, () => 0)
+    const minUptimeMs = backoffMs(running.interruptions + 1, minUptime)
     const warning = `"${job.idOf(running.atMs)}" was interrupted, perhaps by a restart loop, so it waits for a new process or one that has run for ${minUptimeMs / 1000} s`
     let mustWaitForUptime = false
     const poll$ = this.#loadUnlessSuperseded$(job.key, running).pipe(

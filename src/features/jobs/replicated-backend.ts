@@ -13,21 +13,19 @@ import {
   map,
   type Observable,
   of,
-  type SchedulerLike,
-  skip,
   startWith,
   switchMap,
   take,
   tap,
 } from 'rxjs'
 import { backoffMs } from '../../lib/pure/backoff.js'
+import { afterSteps$ } from '../common/waits.js'
 import type { Job, JobBackend } from './job.js'
 import { interrupted, type RunRecord } from './record.js'
 
 const dayMs = 86_400_000
 /** How long an attempt may block its process if the job has no `timeoutMs`. It doubles with each interruption. */
 const gracePeriod = { firstMs: 60_000, maxMs: dayMs }
-const noJitter = (): number => 0
 
 export const replicatedBackend: JobBackend = {
   isCommitted: () => true,
@@ -102,21 +100,16 @@ const runnerStatus$ = (job: Job, { node, processId }: RunRecord): Observable<Run
 
 /** Emits when the runner has left or crashed, or has been unresponsive for the whole grace period. */
 const lostRunner$ = (job: Job, running: RunRecord): Observable<RunnerStatus> => {
-  const graceMs = job.options.timeoutMs ?? backoffMs(running.interruptions + 1, gracePeriod, noJitter)
+  const graceMs = job.options.timeoutMs ?? backoffMs(running.interruptions + 1, gracePeriod)
   const warning = `${running.node} is unresponsive, but its process may exist: "${job.idOf(running.atMs)}" may block it, so this node waits for up to ${graceMs / 1000} s`
+  // A pause of this process does not count. The runner may recover during it, and this node would not know.
+  const steps = Math.ceil(graceMs / 1000)
+  const grace$ = afterSteps$(steps, Math.ceil(graceMs / steps), job.context.namespace.scheduler)
   return runnerStatus$(job, running).pipe(
     tap((status) => job.setRunnerWarning(status === 'unresponsive' ? warning : undefined)),
     switchMap((status) => {
       if (status === 'running') return EMPTY
-      return status === 'unresponsive'
-        ? awakeFor$(graceMs, job.context.namespace.scheduler).pipe(map(() => status))
-        : of(status)
+      return status === 'unresponsive' ? grace$.pipe(map(() => status)) : of(status)
     }),
   )
-}
-
-/** A timer that stands still while this process is paused. The runner may recover during such a pause, and this node would not know. */
-const awakeFor$ = (durationMs: number, scheduler: SchedulerLike): Observable<unknown> => {
-  const ticks = Math.ceil(durationMs / 1000)
-  return interval(Math.ceil(durationMs / ticks), scheduler).pipe(skip(ticks - 1), take(1))
 }

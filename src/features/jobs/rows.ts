@@ -3,7 +3,7 @@ import * as t from 'io-ts'
 import { defer, map, type Observable, Subject, tap } from 'rxjs'
 import type { Namespace } from '../../gossip/index.js'
 import { versionOf } from '../../gossip/for-features.js'
-import { neverDue, type StoreClient, type StoreReply } from '../storage/for-features.js'
+import { neverDue, RetryableError, type StoreClient, valueOf } from '../storage/for-features.js'
 import { isRunning, jobsFormat, nameOf, recordsName, runRecord, type RunRecord } from './record.js'
 
 /** The contents of a row. */
@@ -21,9 +21,6 @@ export interface JobRow {
   readonly version: number
   readonly stored: StoredRecord | undefined
 }
-
-/** A call has failed or met a conflict. The caller should load the row again, and need not report anything. */
-export class RetryableError extends Error {}
 
 const metaCodec = t.partial({ expiresAt: t.number, renewal: t.number })
 
@@ -78,9 +75,4 @@ export class JobRows {
     this.namespace.report(jobsFormat.diagnose({ subject, version: versionOf(record), consequence, key: nameOf(key) }))
     throw new RetryableError('the row is unreadable')
   }
-}
-
-const valueOf = <T>(reply: StoreReply<T>): T => {
-  if (reply.kind === 'store-failed') throw new RetryableError(reply.reason)
-  return reply.value
 }

@@ -21,7 +21,7 @@ export interface Jobs extends AsyncDisposable {
   schedule(name: string, expression: string, work: JobWork, options?: ScheduleOptions): Unsubscribable
   /**
    * Runs `work` on one of the nodes that call this with the same name. Resolves on all of them when it has ended, also on nodes that
-   * call it later. The result of `work` is not kept. If the work has thrown or timed out, the call of a process that has started
+   * call it later. The result of `work` is not kept. If the work has failed, also by crashes, the call of a process that has started
    * since then runs it again, within `maxAttempts`.
    *
    * Rejects with a `JobError` if the work has failed or this release cannot read its record, a `ConfigError` for an invalid option, or a `LifecycleError` if the jobs close

@@ -5,6 +5,5 @@
  * @module
  */
 export type { RateLimitOptions } from './rate-limit.js'
-export { createRateLimitStore, type RateLimitStore } from './express.js'
+export { type ClientInfo, createRateLimitStore, type RateLimitStore } from './express.js'
 export { createThrottlerStorage, type GossipThrottlerStorage } from './throttler.js'
-export type { ClientInfo } from './express.js'

@@ -3,6 +3,7 @@ import { hash } from 'node:crypto'
 import * as t from 'io-ts'
 import { fnv, mixed } from '../../lib/pure/hash.js'
 import { Format } from '../../gossip/for-features.js'
+import { listOf } from '../common/guards.js'
 import type { Counter, HitGroup } from './counter.js'
 
 export const rateLimitFormat = new Format('rate-limit', 1)
@@ -84,10 +85,6 @@ const copy = t.type({ key: t.string, counter, ageMs: wholeNumber })
 export type Update = t.TypeOf<typeof update>
 export type Answer = t.TypeOf<typeof answer>
 export type Copy = t.TypeOf<typeof copy>
-
-/** Like `t.array`, but it does not build the path of each field for an error message, which is too slow for each request. */
-const listOf = <T>({ is }: t.Type<T>) =>
-  t.refinement(t.UnknownArray, (items) => items.every(is)) as unknown as t.Type<T[]>
 
 const released = t.type({ copies: listOf(copy), claimants: t.array(t.string) })
 export type Released = t.TypeOf<typeof released>

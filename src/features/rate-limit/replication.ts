@@ -1,4 +1,4 @@
-import { filter, firstValueFrom, from, mergeMap, mergeWith, Subject, take } from 'rxjs'
+import { filter, firstValueFrom, from, identity, mergeMap, mergeWith, Subject, take } from 'rxjs'
 import { exhaustMapBy, paced } from '../../lib/pure/operators.js'
 import type { PeerName } from '../../gossip/index.js'
 import { RequestError } from '../messages/for-features.js'
@@ -52,10 +52,7 @@ export class Replication {
       mergeWith(cluster.members$),
       paced(pace, cluster.node.scheduler),
       mergeMap(() => this.laggingPeers()),
-      exhaustMapBy(
-        (peer) => peer,
-        (peer) => from(this.#sendAll(peer)),
-      ),
+      exhaustMapBy(identity, (peer) => from(this.#sendAll(peer))),
     )
     cluster.subscriptions.add(transfers$.subscribe())
   }

@@ -2,6 +2,7 @@ import { isRight } from 'fp-ts/lib/Either.js'
 import * as t from 'io-ts'
 import { concat, concatAll, defer, map, type Observable, of, switchMap, takeLast, tap, toArray } from 'rxjs'
 import { versionOf } from '../../gossip/for-features.js'
+import { parseJson } from '../../lib/pure/json.js'
 import { slices$ } from '../common/slices.js'
 import {
   type LoadedRows,
@@ -10,12 +11,12 @@ import {
   type StoreReply,
   type StoreRow,
   type StoreWrite,
+  valueOf,
 } from '../storage/for-features.js'
 import type { MapContext } from './context.js'
 import { entriesCodecOf, type MapEntry, storageEpochMs, withoutExpiredValue } from './entries.js'
 import { bucketOf, buckets } from './entry-table.js'
 import { rowFormat } from './format.js'
-import { parseJson } from './json-lines.js'
 
 /** In a map of 128 MiB, this many rows hold about 1 MiB. */
 const rowsPerTurn = 8
@@ -179,9 +180,4 @@ export class BucketRows {
     this.context.namespace.report(rowFormat.diagnose({ subject, version: versionOf(json), consequence }))
     return undefined
   }
-}
-
-const valueOf = <T>(reply: StoreReply<T>): T => {
-  if (reply.kind === 'store-failed') throw new Error(reply.reason)
-  return reply.value
 }

@@ -9,6 +9,7 @@ import {
   exhaustMap,
   filter,
   from,
+  identity,
   map,
   merge,
   mergeMap,
@@ -162,10 +163,7 @@ export class CatchUp {
     )
     return merge(changes$, partners$, differing$).pipe(
       filter(() => this.#hasCaughtUp.value),
-      exhaustMapBy(
-        (partner) => partner,
-        (partner) => rpc.compare$(partner).pipe(catchError(() => EMPTY)),
-      ),
+      exhaustMapBy(identity, (partner) => rpc.compare$(partner).pipe(catchError(() => EMPTY))),
       filter(({ hasDiffered }) => hasDiffered),
       tap(endRest),
     )

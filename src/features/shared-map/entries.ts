@@ -1,6 +1,8 @@
 import * as t from 'io-ts'
 import { defaults, type Json } from '../../gossip/index.js'
 import { isWithinDepth } from '../../lib/pure/json.js'
+import { takeUpTo } from '../common/slices.js'
+import { isCount } from '../common/guards.js'
 
 /**
  * The latest write of a key: a last-writer-wins register. A deletion or an expired value is a tombstone. Entries are immutable, so
@@ -82,8 +84,6 @@ type EncodedEntry = readonly [
 /** Values must also expire while no process runs, so the durations in durable storage count from 1970. */
 export const storageEpochMs = 0
 
-const isCount = (json: unknown): boolean => Number.isSafeInteger(json) && (json as number) >= 0
-
 /** Written by hand, because it runs for each entry of a large map, and io-ts has no tuples with optional elements. */
 const isEncodedEntry = (json: unknown): json is EncodedEntry => {
   if (!Array.isArray(json)) return false
@@ -141,14 +141,4 @@ export const bytesOf = (entry: MapEntry | undefined): number =>
 export const sliceBytes = 128 * 1024
 
 /** Takes entries until they fill a slice. The others stay in the iterator. The slice is empty only if the iterator has ended. */
-export const takeSlice = (entries: Iterator<MapEntry, unknown>): MapEntry[] => {
-  const slice: MapEntry[] = []
-  let bytes = 0
-  while (bytes < sliceBytes) {
-    const next = entries.next()
-    if (next.done === true) break
-    slice.push(next.value)
-    bytes += bytesOf(next.value)
-  }
-  return slice
-}
+export const takeSlice = (entries: Iterator<MapEntry, unknown>): MapEntry[] => takeUpTo(sliceBytes, entries, bytesOf)

@@ -6,5 +6,4 @@
  */
 export { createSharedMap } from './create-shared-map.js'
 export { ReplicationError } from './replicated.js'
-export type { ReplicatedOptions, SharedMap, SharedMapChange, SharedMapOptions } from './types.js'
-export type { Absent } from './types.js'
+export type * from './types.js'

@@ -1,4 +1,5 @@
 import { closeSync, openSync, readSync } from 'node:fs'
+import { parseJson } from '../../lib/pure/json.js'
 import { sliceBytes } from './entries.js'
 
 /** A complete line of a file. */
@@ -38,13 +39,4 @@ const completeLinesOf = (data: Buffer): Line[] => {
     start = end + 1
   }
   return lines
-}
-
-/** Returns `undefined` for a string that is not JSON. */
-export const parseJson = (json: string): unknown => {
-  try {
-    return JSON.parse(json)
-  } catch {
-    return undefined
-  }
 }

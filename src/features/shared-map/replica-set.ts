@@ -5,6 +5,7 @@ import {
   defer,
   EMPTY,
   filter,
+  identity,
   interval,
   map,
   merge,
@@ -15,13 +16,12 @@ import {
   takeUntil,
   takeWhile,
   tap,
-  timer,
 } from 'rxjs'
 import { liveUpdatesOf$, versionOf, written$ } from '../../gossip/for-features.js'
-import { backoffMs } from '../../lib/pure/backoff.js'
 import { exhaustMapBy, mapToMany } from '../../lib/pure/operators.js'
 import type { PeerName } from '../../gossip/index.js'
 import { mixed } from '../../lib/pure/hash.js'
+import { withBackoff } from '../common/waits.js'
 import { replicaKey, mapRegistrationOf, isMapRegistration, mapFormat } from './format.js'
 import type { MapStoreContext } from './store-sync.js'
 
@@ -145,10 +145,7 @@ export class MapReplicaSet {
   each$<T>(work$: (replica: RemoteReplica) => Observable<T>): Observable<T> {
     return this.changed$.pipe(
       mapToMany(() => [...this.live.values()]),
-      exhaustMapBy(
-        (replica) => replica,
-        (replica) => this.#retryWhileLive$(replica, work$),
-      ),
+      exhaustMapBy(identity, (replica) => this.#retryWhileLive$(replica, work$)),
     )
   }
 
@@ -176,9 +173,8 @@ export class MapReplicaSet {
 
   /** Retries work with backoff until it succeeds or the replica has gone. A failed request never removes a replica: only gossip does. */
   #retryWhileLive$<T>(replica: RemoteReplica, work$: (replica: RemoteReplica) => Observable<T>): Observable<T> {
-    const { random, scheduler } = this.context.namespace
     return defer(() => (isCompatible(replica) ? work$(replica) : NEVER)).pipe(
-      retry({ delay: (_, count) => timer(backoffMs(count, retryBackoff, random), scheduler), resetOnSuccess: true }),
+      retry({ ...withBackoff(retryBackoff, this.context.namespace), resetOnSuccess: true }),
       takeUntil(this.#changed.pipe(filter(() => this.live.get(replica.name) !== replica))),
     )
   }

@@ -4,7 +4,6 @@ import {
   EMPTY,
   exhaustMap,
   filter,
-  firstValueFrom,
   identity,
   interval,
   map,
@@ -17,7 +16,6 @@ import {
   takeUntil,
   takeWhile,
   throwError,
-  throwIfEmpty,
   timer,
   toArray,
 } from 'rxjs'
@@ -33,6 +31,7 @@ import {
 } from '../../gossip/index.js'
 import { show } from '../../lib/show.js'
 import type { StoreClient } from '../storage/for-features.js'
+import { firstOrThrow } from '../common/waits.js'
 import { CatchUp } from './catch-up.js'
 import { type MapContext, mapNamespaceOf } from './context.js'
 import { type DurableStorage, handoverSaveMs } from './durable-storage.js'
@@ -193,8 +192,7 @@ export class MapReplica implements MapContext {
   firstOf<T>(source$: Observable<T>): Promise<T> {
     const closed = () =>
       this.refusal ?? this.gossip.statusDetails.reason ?? new LifecycleError(`the shared map "${this.name}" has closed`)
-    // eslint-disable-next-line rxjs-x/no-ignored-default-value -- `throwIfEmpty` handles the empty stream
-    return firstValueFrom(source$.pipe(takeUntil(this.closed$), throwIfEmpty(closed)))
+    return firstOrThrow(source$.pipe(takeUntil(this.closed$)), closed)
   }
 
   /** Hands the entries over as `leave` does, and closes. */

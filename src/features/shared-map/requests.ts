@@ -1,5 +1,6 @@
 import * as t from 'io-ts'
 import type { TopicsOf } from '../messages/for-features.js'
+import { listOf } from '../common/guards.js'
 import { entriesCodecOf } from './entries.js'
 import { buckets } from './entry-table.js'
 
@@ -9,12 +10,6 @@ const hashes = t.refinement(
   t.unknown,
   (json): json is Buffer => Buffer.isBuffer(json) && json.length === 4 * buckets.length,
 )
-
-/** A long list that decoding would not change. The type guard is enough, and does not build an error path for each item. */
-const listOf = <T>(item: t.Type<T>) => {
-  const list = t.array(item)
-  return t.refinement(t.unknown, list.is, list.name)
-}
 
 /** A response names the replica that gives it, its store, and the time on its wall clock. */
 const responder = t.intersection([t.type({ id: t.number, wallMs: t.number }), t.partial({ storeId: t.string })])

@@ -30,7 +30,7 @@ import { createFeatureMessages, type RequestOptions, type TypedMessages } from '
 import { handoverSaveMs } from './durable-storage.js'
 import { type MapEntry, takeSlice, valueAt } from './entries.js'
 import type { RemoteReplica, MapReplicaSet, JoinerSource } from './replica-set.js'
-import { bucketsBefore, pageFor, pageRequestOf, type Remainder, remainderAt } from './pages.js'
+import { completeBuckets, pageFor, type WantedBucket } from './pages.js'
 import { type MapRequests, requestSchemaOf, type Responder } from './requests.js'
 import { buckets } from './entry-table.js'
 import type { MapStoreContext } from './store-sync.js'
@@ -215,7 +215,8 @@ export class MapRpc {
   /**
    * Pulls groups of buckets in parallel, and the pages of each group one after the other. Subscribe at once.
    *
-   * @param uncopied These buckets come even if their hashes are equal. The stream removes each one that has arrived.
+   * @param uncopied These buckets come even if their hashes are equal, because the hashes do not cover old tombstones.
+   *   The stream removes each one that has arrived.
    */
   #pull$(
     replica: RemoteReplica,
@@ -223,19 +224,21 @@ export class MapRpc {
     groupSize = bucketsPerPull,
     uncopied = new Set<number>(),
   ): Observable<unknown> {
-    const page$ = (remainder: Remainder) =>
-      this.#messages
-        .request(replica.name, 'pull', pageRequestOf(this.context.table, remainder, uncopied), transferOptions)
-        .pipe(
-          delayWhen(() => this.#nextTurn$),
-          this.#taking(replica),
-          tap((response) => {
-            for (const bucket of bucketsBefore(remainder, response.next)) uncopied.delete(bucket)
-          }),
-        )
+    const { table } = this.context
+    const page$ = (group: readonly number[], firstKey: string) => {
+      // Each request carries the current hashes, so the responder skips a bucket whose missing write has arrived meanwhile.
+      const hashes = group.map((bucket): WantedBucket => [bucket, uncopied.has(bucket) ? null : table.hash(bucket)])
+      return this.#messages.request(replica.name, 'pull', { wanted: hashes, from: firstKey }, transferOptions).pipe(
+        delayWhen(() => this.#nextTurn$),
+        this.#taking(replica),
+        tap((response) => {
+          for (const bucket of group.slice(0, completeBuckets(group, response.next))) uncopied.delete(bucket)
+        }),
+      )
+    }
     const pages$ = (group: readonly number[]) =>
-      page$({ buckets: group, from: '' }).pipe(
-        expand(({ next }) => (next === undefined ? EMPTY : page$(remainderAt(group, next)))),
+      page$(group, '').pipe(
+        expand(({ next }) => (next === undefined ? EMPTY : page$(group.slice(completeBuckets(group, next)), next))),
       )
     const pulls$ = from(wanted).pipe(bufferCount(groupSize), mergeMap(pages$))
     if (wanted.length <= bucketsPerPull) return pulls$

@@ -23,6 +23,7 @@ import {
 import { backoffMs } from '../../lib/pure/backoff.js'
 import { messageOf } from '../../lib/show.js'
 import type { StoreClient } from '../storage/for-features.js'
+import { withBackoff } from '../common/waits.js'
 import { BucketRows, type SaveOutcome } from './bucket-rows.js'
 import type { MapContext } from './context.js'
 import { type DurableStorage, saveDelayMs } from './durable-storage.js'
@@ -233,14 +234,9 @@ export class StoreSync implements DurableStorage {
 
   /** Retries for as long as the store fails. `StoreClient` reports the outage. */
   #retried$<T>(call$: Observable<T>): Observable<T> {
-    const { random, scheduler } = this.context.namespace
-    return call$.pipe(
-      tap({
-        error: (cause: unknown) => {
-          this.#failure = messageOf(cause)
-        },
-      }),
-      retry({ delay: (_, failures) => timer(backoffMs(failures, outageBackoff, random), scheduler) }),
-    )
+    const noteFailure = (cause: unknown): void => {
+      this.#failure = messageOf(cause)
+    }
+    return call$.pipe(tap({ error: noteFailure }), retry(withBackoff(outageBackoff, this.context.namespace)))
   }
 }

@@ -1,18 +1,21 @@
 import {
+  combineLatest,
   distinctUntilChanged,
-  endWith,
   filter,
   map,
   merge,
   type Observable,
   of,
-  scan,
+  repeat,
   share,
   shareReplay,
+  startWith,
   Subject,
   switchMap,
   take,
+  takeLast,
   takeUntil,
+  tap,
 } from 'rxjs'
 import { jsonEqual } from '../../lib/pure/json.js'
 import { KeyedSubject } from '../../lib/pure/keyed-subject.js'
@@ -20,11 +23,12 @@ import { type Json, UnknownKeyError } from '../../gossip/index.js'
 import { inEmptyContext } from '../../lib/async-context.js'
 import { inOrder } from '../../lib/in-order.js'
 import { messageOf, show } from '../../lib/show.js'
+import { entriesPerTurn } from '../../gossip/for-features.js'
 import { slices$ } from '../common/slices.js'
 import { comparable, SortedMap } from '../../lib/sorted-map.js'
+import { Alarms } from '../common/alarms.js'
 import type { Codecs } from './codecs.js'
 import type { MapEntry } from './entries.js'
-import { Expiries } from './expiries.js'
 import type { MapReplica } from './replica.js'
 import type { MapEntryChange } from './entry-table.js'
 import type { SharedMapChange } from './types.js'
@@ -45,7 +49,9 @@ export class Values {
   readonly entries$: Observable<ReadonlyMap<string, Json>>
   /** The values that differ from their JSON: the schema has transformed them, or they fail validation and are `undefined`. */
   readonly #decoded = new WeakMap<MapEntry, Json | undefined>()
-  readonly #expiries: Expiries
+  /** The values whose `expired` event is still to be emitted, by key. Each has an alarm. */
+  readonly #expiring = new Map<string, Json>()
+  readonly #alarms: Alarms
   readonly #changes = new Subject<SharedMapChange>()
   readonly #changesByKey = new KeyedSubject<Json | undefined>()
   readonly #ready$: Observable<unknown>
@@ -54,7 +60,7 @@ export class Values {
     private readonly replica: MapReplica,
     private readonly codecs: Codecs,
   ) {
-    this.#expiries = new Expiries(replica.namespace)
+    this.#alarms = new Alarms(replica.namespace)
     this.#ready$ = replica.isCurrent$.pipe(filter(Boolean), take(1), shareReplay({ bufferSize: 1, refCount: false }))
     this.changes$ = this.#changes.pipe(inOrder(), share())
     this.entries$ = this.#ready$.pipe(
@@ -71,7 +77,8 @@ export class Values {
     this.#ready$.subscribe(() => {
       this.isReady = true
     })
-    this.#expiries.due$.pipe(takeUntil(replica.closed$)).subscribe(() => this.#emitExpiries())
+    const due$ = this.#alarms.next$().pipe(repeat())
+    due$.pipe(takeUntil(replica.closed$)).subscribe(() => this.#emitExpiries())
   }
 
   get(key: string): Json | undefined {
@@ -101,16 +108,19 @@ export class Values {
   /** Decodes the new entry of a key, follows its expiry, and tells the subscribers if they now see something else. */
   #apply({ entry, previous: replaced }: MapEntryChange): void {
     const { key } = entry
-    const previous = replaced === undefined ? undefined : this.#emittedValueOf(replaced)
+    // Subscribers see a value until its `expired` event, which comes shortly after the expiry.
+    const previous = replaced?.visibleUntil === undefined ? replaced && this.#valueOf(replaced) : this.#endExpiry(key)
     // An equal value keeps its identity, and the schema does not run again.
     const isEqual = previous !== undefined && haveEqualJson(entry, replaced)
     const value = isEqual ? previous : this.#decode(entry)
     if (value !== entry.value) this.#decoded.set(entry, value)
-    if (replaced?.visibleUntil !== undefined) this.#expiries.delete(replaced)
 
-    const arrivesExpired = this.#expiries.hasExpired(entry)
+    const arrivesExpired = this.#hasExpired(entry)
     if (value !== undefined && !arrivesExpired) {
-      if (entry.visibleUntil !== undefined) this.#expiries.add(entry)
+      if (entry.visibleUntil !== undefined) {
+        this.#expiring.set(key, value)
+        this.#alarms.set(key, entry.visibleUntil)
+      }
       if (!isEqual) this.#emit({ kind: 'set', key, value, previous })
     } else if (previous !== undefined) {
       this.#emit({ kind: arrivesExpired ? 'expired' : 'deleted', key, value: undefined, previous })
@@ -118,9 +128,19 @@ export class Values {
   }
 
   #emitExpiries(): void {
-    this.#expiries.emitDue((entry) =>
-      this.#emit({ kind: 'expired', key: entry.key, value: undefined, previous: this.#valueOf(entry) }),
-    )
+    for (let count = 0; count < entriesPerTurn; count++) {
+      const key = this.#alarms.takeDue()
+      if (key === undefined) return
+      this.#emit({ kind: 'expired', key, value: undefined, previous: this.#endExpiry(key) })
+    }
+  }
+
+  /** Returns the value that was still to expire, if there was one. */
+  #endExpiry(key: string): Json | undefined {
+    const value = this.#expiring.get(key)
+    this.#expiring.delete(key)
+    this.#alarms.set(key, Infinity)
+    return value
   }
 
   #emit(change: SharedMapChange): void {
@@ -147,45 +167,27 @@ export class Values {
 
   /** The value for a read, which ends exactly at its expiry. */
   #visibleValueOf(entry: MapEntry): Json | undefined {
-    return this.#expiries.hasExpired(entry) ? undefined : this.#valueOf(entry)
+    return this.#hasExpired(entry) ? undefined : this.#valueOf(entry)
   }
 
-  /** The value that subscribers have seen last. It lasts until the `expired` event, which comes shortly after the expiry. */
-  #emittedValueOf(entry: MapEntry): Json | undefined {
-    return entry.visibleUntil === undefined || this.#expiries.has(entry) ? this.#valueOf(entry) : undefined
+  #hasExpired({ visibleUntil }: MapEntry): boolean {
+    return visibleUntil !== undefined && visibleUntil <= this.replica.namespace.clock().wallMs
   }
 
-  /** Builds the first snapshot in slices, and also applies the changes that happen meanwhile. */
+  /** Builds the first snapshot in slices, and also applies the changes that happen meanwhile. Subscribe once. */
   #snapshots$(): Observable<SortedMap<Json>> {
-    const changed$ = this.changes$.pipe(map((change): SnapshotUpdate => ({ values: [change] })))
-    const current$ = slices$(this.visible(), this.replica.namespace.scheduler).pipe(
-      map((values): SnapshotUpdate => ({ values })),
-      endWith<SnapshotUpdate>({ values: [], endsFirstMap: true }),
+    let all = SortedMap.empty<Json>()
+    const apply = ({ key, value }: KeyValue): void => {
+      all = value === undefined ? all.without(key) : all.with(key, value)
+    }
+    const changed$ = this.changes$.pipe(tap(apply), startWith('now'))
+    const built$ = slices$(this.visible(), this.replica.namespace.scheduler).pipe(
+      tap((slice) => slice.forEach(apply)),
+      takeLast(1),
     )
-    return merge(changed$, current$).pipe(
-      scan(applyUpdate, { all: SortedMap.empty<Json>(), isWhole: false }),
-      filter(({ isWhole }) => isWhole),
-      map(({ all }) => comparable(all)),
-    )
+    return combineLatest([changed$, built$]).pipe(map(() => comparable(all)))
   }
 }
 
 const haveEqualJson = (a: MapEntry, b: MapEntry | undefined): boolean =>
   a.value !== undefined && b?.value !== undefined && jsonEqual(a.value, b.value)
-
-interface MapSnapshot {
-  readonly all: SortedMap<Json>
-  /** `false` while slices of the first map are missing. */
-  readonly isWhole: boolean
-}
-
-interface SnapshotUpdate {
-  readonly values: readonly KeyValue[]
-  readonly endsFirstMap?: boolean
-}
-
-const applyUpdate = (snapshot: MapSnapshot, { values, endsFirstMap = false }: SnapshotUpdate): MapSnapshot => {
-  let { all } = snapshot
-  for (const { key, value } of values) all = value === undefined ? all.without(key) : all.with(key, value)
-  return { all, isWhole: snapshot.isWhole || endsFirstMap }
-}

@@ -2,6 +2,6 @@
 export type { LoadedRows } from './guarded-store.js'
 export type { IdentityVerdict } from './identity.js'
 export { LeaseWatch, maxAgeStepMs } from './lease-watch.js'
-export { versionAfter } from './row-version.js'
-export { type FailedCall, otherStoreReport, StoreClient, type StoreReply } from './store-client.js'
+export { versionAfter } from './versions.js'
+export * from './store-client.js'
 export { aStore, type DueRow, neverDue, type Store, type StoreRow, type StoreWrite } from './store.js'

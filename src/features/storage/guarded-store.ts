@@ -1,19 +1,9 @@
 import * as t from 'io-ts'
-import {
-  defaultIfEmpty,
-  interval,
-  map,
-  merge,
-  mergeMap,
-  type Observable,
-  type SchedulerLike,
-  skip,
-  take,
-  throwError,
-} from 'rxjs'
+import { defaultIfEmpty, map, merge, mergeMap, type Observable, type SchedulerLike, take, throwError } from 'rxjs'
 import { type Rule, where } from '../../lib/arguments.js'
 import { type Awaitable, awaited$ } from '../common/awaited.js'
 import { show } from '../../lib/show.js'
+import { afterSteps$ } from '../common/waits.js'
 import type { DueRow, Store, StoreRow, StoreWrite, UnchangedRow } from './store.js'
 
 /** The result of a load. An id that is in neither part has no row. */
@@ -31,8 +21,8 @@ export interface CallLimits {
 }
 
 /**
- * A timeout passes in this many steps, and a step that ends late counts no more than another. So a process that is paused or short of CPU
- * does not blame the store: it gets enough turns of its event loop to connect, and to read the answers to several queries.
+ * A timeout passes in this many steps. So a process that is paused or short of CPU does not blame the store: it gets enough turns of
+ * its event loop to connect, and to read the answers to several queries.
  */
 const timeoutSteps = 20
 
@@ -69,9 +59,8 @@ export class GuardedStore {
 
   /** The first value of the source, or an error after the timeout. */
   inTime$<T>(source$: Observable<T>, timeoutMs = this.limits.timeoutMs): Observable<T> {
-    const { scheduler } = this.limits
     const tooLate$ = () => throwError(() => new Error(`it has not answered within ${timeoutMs} ms`))
-    const timeout$ = interval(timeoutMs / timeoutSteps, scheduler).pipe(skip(timeoutSteps - 1), mergeMap(tooLate$))
+    const timeout$ = afterSteps$(timeoutSteps, timeoutMs / timeoutSteps, this.limits.scheduler).pipe(mergeMap(tooLate$))
     return merge(timeout$, source$).pipe(take(1))
   }
 
@@ -80,12 +69,7 @@ export class GuardedStore {
   }
 
   #items$<T>(call$: () => Awaitable<readonly T[]>, timeoutMs?: number): Observable<readonly T[]> {
-    return this.#call$(call$, timeoutMs).pipe(
-      map((items) => {
-        check('its result', items, anArray)
-        return items as readonly T[]
-      }),
-    )
+    return this.#call$(call$, timeoutMs).pipe(map((items) => checked('its result', items as readonly T[], anArray)))
   }
 }
 
@@ -112,47 +96,31 @@ const dueColumns = Object.entries({
   dueMs: aNumber,
 } satisfies Record<keyof DueRow, Rule>)
 
-const mismatch = (subject: string, value: unknown, rule: Rule): Error =>
-  new Error(`${subject} must be ${rule.name}, not ${show(value)}`)
-
-const check = (subject: string, value: unknown, rule: Rule): void => {
-  if (!rule.is(value)) throw mismatch(subject, value, rule)
+const checked = <T>(subject: string, value: T, rule: Rule): T => {
+  if (!rule.is(value)) throw new Error(`${subject} must be ${rule.name}, not ${show(value)}`)
+  return value
 }
 
 /** Database clients tend to return a 64-bit number as a string or a bigint, and JSON as an object. */
-const checkColumns = (row: object, columns: readonly (readonly [string, Rule])[]): void => {
-  for (const [name, rule] of columns) {
-    const value: unknown = Reflect.get(row, name)
-    if (!rule.is(value)) throw mismatch(`the column "${name}"`, value, rule)
-  }
+const checkedRow = <Row extends object>(row: Row, columns: readonly (readonly [string, Rule])[]): Row => {
+  for (const [name, rule] of columns) checked(`the column "${name}"`, Reflect.get(row, name), rule)
+  return row
 }
 
 const loadedRowsOf = (items: readonly (StoreRow | UnchangedRow)[]): LoadedRows => {
   const rows = new Map<string, StoreRow>()
   const unchanged = new Set<string>()
   for (const item of items) {
-    check('each row', item, aRow)
-    if (isUnchanged(item)) {
-      unchanged.add(item.id)
-    } else {
-      checkColumns(item, rowColumns)
-      rows.set(item.id, item)
-    }
+    checked('each row', item, aRow)
+    if (isUnchanged(item)) unchanged.add(item.id)
+    else rows.set(item.id, checkedRow(item, rowColumns))
   }
   return { rows, unchanged }
 }
 
 const isUnchanged = (item: StoreRow | UnchangedRow): item is UnchangedRow => 'isUnchanged' in item && item.isUnchanged
 
-const dueRowsOf = (rows: readonly DueRow[]): readonly DueRow[] => {
-  for (const row of rows) {
-    check('each row', row, aRow)
-    checkColumns(row, dueColumns)
-  }
-  return rows.toSorted((a, b) => a.dueMs - b.dueMs)
-}
+const dueRowsOf = (rows: readonly DueRow[]): readonly DueRow[] =>
+  rows.map((row) => checkedRow(checked('each row', row, aRow), dueColumns)).sort((a, b) => a.dueMs - b.dueMs)
 
-const idsOf = (ids: readonly string[]): ReadonlySet<string> => {
-  for (const id of ids) check('each id', id, aString)
-  return new Set(ids)
-}
+const idsOf = (ids: readonly string[]): ReadonlySet<string> => new Set(ids.map((id) => checked('each id', id, aString)))

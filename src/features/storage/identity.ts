@@ -29,8 +29,8 @@ import { Format, versionOf } from '../../gossip/for-features.js'
 import { randomId } from '../../lib/random.js'
 import { show } from '../../lib/show.js'
 import type { GuardedStore } from './guarded-store.js'
-import { versionAfter } from './row-version.js'
 import { neverDue, NotSavedError, type StoreOptions } from './store.js'
+import { versionAfter } from './versions.js'
 
 export const identityFormat = new Format('store-identity', 1)
 export const identityType = 'grapevine-rx:store'
@@ -59,6 +59,10 @@ interface IdentityRow {
 /** Whether a node may use a store. It holds for the life of the node. */
 export type IdentityVerdict =
   { readonly kind: 'accepted'; readonly storeId: string } | { readonly kind: 'refused'; readonly error: ConfigError }
+
+/** Does the work after the verdict, or errors with the refusal. */
+export const ifAccepted$ = <T>(verdict$: Observable<IdentityVerdict>, work$: Observable<T>): Observable<T> =>
+  verdict$.pipe(switchMap((verdict) => (verdict.kind === 'accepted' ? work$ : throwError(() => verdict.error))))
 
 /** Sets a store up for one node, checks that it belongs to the node's cluster, and reports if its identity changes later. */
 export class IdentityCheck {

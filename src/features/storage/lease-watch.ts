@@ -8,6 +8,7 @@
 import * as t from 'io-ts'
 import { defer, EMPTY, filter, map, type Observable, of, switchMap, tap } from 'rxjs'
 import type { Clock } from '../../lib/pure/clock.js'
+import { parseJson } from '../../lib/pure/json.js'
 import type { StoreClient } from './store-client.js'
 import { neverDue } from './store.js'
 
@@ -79,14 +80,6 @@ export class LeaseWatch {
 
 /** Unreadable ages start again at zero, which only delays an expiry. */
 const decode = (metaJson: string): AgesMs => {
-  const meta = parseOrUndefined(metaJson)
+  const meta = parseJson(metaJson)
   return new Map(agesMeta.is(meta) ? meta.agesMs : [])
-}
-
-export const parseOrUndefined = (json: string): unknown => {
-  try {
-    return JSON.parse(json)
-  } catch {
-    return undefined
-  }
 }

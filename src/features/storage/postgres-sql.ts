@@ -4,8 +4,7 @@
  * States travel as `text`, because some drivers encode a `json` parameter a second time. Results are `text`, too, so they depend neither
  * on the driver's type parsers nor on the setting `extra_float_digits`.
  */
-import { maxRowVersion } from './row-version.js'
-import { tablesFormat } from './schema-version.js'
+import { maxRowVersion, tablesFormat } from './versions.js'
 
 export type Statements = ReturnType<typeof statementsFor>
 

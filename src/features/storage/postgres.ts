@@ -11,7 +11,6 @@ import {
   queryOf,
 } from './postgres-driver.js'
 import { type Statements, statementsFor, writeParameters } from './postgres-sql.js'
-import { checkSchemaVersion } from './schema-version.js'
 import {
   type DueRow,
   NotSavedError,
@@ -22,6 +21,7 @@ import {
   type StoreWrite,
   type UnchangedRow,
 } from './store.js'
+import { checkSchemaVersion } from './versions.js'
 
 /** The options of {@link postgresStore}. */
 export interface PostgresStoreOptions extends StoreOptions {

@@ -5,8 +5,6 @@ import { checkOptions, checkValue, hasMethod, where } from '../../lib/arguments.
 import { ConfigError } from '../../lib/errors.js'
 import { systemRandom } from '../../lib/random.js'
 import { reasonOf } from '../../lib/show.js'
-import { maxRowVersion } from './row-version.js'
-import { checkSchemaVersion, tablesFormat } from './schema-version.js'
 import { openSqlite, type SqliteDatabase, type SqliteFile } from './sqlite-driver.js'
 import {
   type DueRow,
@@ -18,6 +16,7 @@ import {
   type StoreWrite,
   type UnchangedRow,
 } from './store.js'
+import { checkSchemaVersion, maxRowVersion, tablesFormat } from './versions.js'
 
 /**
  * A store in SQLite, for the processes of one machine.
@@ -114,17 +113,8 @@ class Connection {
   }
 
   save(type: string, writes: readonly StoreWrite[]): string[] {
-    const write = ({
-      id,
-      expectedVersion,
-      version,
-      state,
-      meta,
-      dueMs,
-      eventKind,
-      eventDueMs,
-    }: StoreWrite): string[] => {
-      const values = [version, state, meta, dueMs, eventKind, eventDueMs, type, id]
+    const write = ({ expectedVersion, ...row }: StoreWrite): string[] => {
+      const values = [row.version, row.state, row.meta, row.dueMs, row.eventKind, row.eventDueMs, type, row.id]
       return expectedVersion === 0
         ? this.selectIds(insert, ...values)
         : this.selectIds(update, ...values, expectedVersion)

@@ -1,26 +1,12 @@
-import {
-  catchError,
-  defer,
-  map,
-  merge,
-  type Observable,
-  of,
-  onErrorResumeNext,
-  retry,
-  switchMap,
-  take,
-  tap,
-  throwError,
-  timer,
-} from 'rxjs'
-import { backoffMs } from '../../lib/pure/backoff.js'
+import { catchError, defer, map, merge, type Observable, of, onErrorResumeNext, retry, take, tap } from 'rxjs'
 import { RateLimiter } from '../../lib/pure/pacing.js'
 import type { Diagnostic, Gossip, Namespace, PeerName } from '../../gossip/index.js'
 import { reasonOf } from '../../lib/show.js'
+import { withBackoff } from '../common/waits.js'
 import { GuardedStore, type LoadedRows } from './guarded-store.js'
-import { IdentityCheck, type IdentityVerdict } from './identity.js'
-import { versionAfter } from './row-version.js'
+import { IdentityCheck, type IdentityVerdict, ifAccepted$ } from './identity.js'
 import { type DueRow, NotSavedError, type Store, type StoreWrite } from './store.js'
+import { versionAfter } from './versions.js'
 
 /** The feature that uses a store. */
 export interface StoreUser {
@@ -42,6 +28,14 @@ export interface FailedCall {
   readonly isInDoubt: boolean
   /** Whether the database refuses the contents of one of its rows, so that the same save would fail again. */
   readonly isPermanent: boolean
+}
+
+/** A call has failed or met a conflict. The caller should load its rows again, and need not report anything. */
+export class RetryableError extends Error {}
+
+export const valueOf = <T>(reply: StoreReply<T>): T => {
+  if (reply.kind === 'store-failed') throw new RetryableError(reply.reason)
+  return reply.value
 }
 
 type Operation = 'setUp' | 'load' | 'save' | 'due' | 'list' | 'unsubscribe'
@@ -79,7 +73,7 @@ export class StoreClient {
   ) {
     this.#node = gossip.namespace('storage')
     this.timeoutMs = user.timeoutMs ?? defaultTimeoutMs
-    const { scheduler, random } = this.#node
+    const { scheduler } = this.#node
     const teardownFailed = (thrown: unknown) => this.#fail('unsubscribe', thrown)
     this.#store = new GuardedStore(store, { scheduler, timeoutMs: this.timeoutMs, teardownFailed })
 
@@ -89,12 +83,14 @@ export class StoreClient {
     this.#identity = checks.get(store) ?? new IdentityCheck(gossip, this.#store, store)
     identityChecks.set(gossip, checks.set(store, this.#identity))
 
-    const reportAndWait$ = (error: unknown, failures: number): Observable<unknown> => {
+    const report = (error: unknown): void => {
       this.setUpFailure = this.#fail('setUp', error)
-      return timer(backoffMs(failures, identityBackoff, random), scheduler)
     }
     // Any call may bring the verdict during the backoff. The feature must compare it with its peers before that call goes on.
-    const attempts$ = this.#identity.verdict$.pipe(retry({ delay: reportAndWait$ }))
+    const attempts$ = this.#identity.verdict$.pipe(
+      tap({ error: report }),
+      retry(withBackoff(identityBackoff, this.#node)),
+    )
     this.identity$ = merge(this.#identity.settled$, attempts$).pipe(
       take(1),
       tap(() => {
@@ -142,17 +138,11 @@ export class StoreClient {
   }
 
   #reply$<T>(operation: Operation, call$: Observable<T>): Observable<StoreReply<T>> {
-    return defer(() => (this.storeId === undefined ? this.#onceAccepted$(call$) : call$)).pipe(
+    const onceAccepted$ = () => this.#store.inTime$(ifAccepted$(this.#identity.verdict$, call$))
+    return defer(() => (this.storeId === undefined ? onceAccepted$() : call$)).pipe(
       map((value): StoreReply<T> => ({ kind: 'value', value })),
       catchError((error: unknown) => of(this.#fail(operation, error))),
     )
-  }
-
-  #onceAccepted$<T>(call$: Observable<T>): Observable<T> {
-    const result$ = this.#identity.verdict$.pipe(
-      switchMap((verdict) => (verdict.kind === 'accepted' ? call$ : throwError(() => verdict.error))),
-    )
-    return this.#store.inTime$(result$)
   }
 
   #fail(operation: Operation, error: unknown): FailedCall {

@@ -12,7 +12,6 @@ import {
   switchMap,
   take,
   takeUntil,
-  throwError,
   timer,
 } from 'rxjs'
 import { hostFor, versionOf } from '../../gossip/for-features.js'
@@ -21,7 +20,8 @@ import { filterMap } from '../../lib/pure/operators.js'
 import type { Gossip, Namespace, SeedRegistry } from '../../gossip/index.js'
 import { checkValue } from '../../lib/arguments.js'
 import { ConfigError } from '../../lib/errors.js'
-import { LeaseWatch, parseOrUndefined } from './lease-watch.js'
+import { parseJson } from '../../lib/pure/json.js'
+import { LeaseWatch } from './lease-watch.js'
 import {
   asMember,
   asObserver,
@@ -36,6 +36,7 @@ import {
 } from './seed-row.js'
 import { StoreClient } from './store-client.js'
 import { aStore, neverDue, type Store } from './store.js'
+import { ifAccepted$ } from './identity.js'
 
 /**
  * Lets the nodes of a cluster find each other through their database, without a DNS name or a list of addresses. Up to five members
@@ -95,7 +96,8 @@ class SeedRegistration {
   }
 
   read$(): Observable<readonly string[]> {
-    return this.#onceAccepted$(this.#load$()).pipe(filterMap((row) => row?.entries.map(({ address }) => address)))
+    const row$ = ifAccepted$(this.#client.identity$, this.#load$())
+    return row$.pipe(filterMap((row) => row?.entries.map(({ address }) => address)))
   }
 
   register$(): Observable<readonly string[]> {
@@ -105,7 +107,7 @@ class SeedRegistration {
       return this.#rule === asObserver ? EMPTY : this.#withdraw$()
     })
     this.gossip.delayLeave('the seeds in the store', withdrawal$, { isHandover: true })
-    return this.#onceAccepted$(this.#follow$()).pipe(takeUntil(leaving))
+    return ifAccepted$(this.#client.identity$, this.#follow$()).pipe(takeUntil(leaving))
   }
 
   get #rule(): SeedRule {
@@ -113,12 +115,6 @@ class SeedRegistration {
     const self = host.self()
     if (self === undefined || host.settings.isObserver) return asObserver
     return self.hasJoined ? asMember : whileJoining
-  }
-
-  #onceAccepted$<T>(work$: Observable<T>): Observable<T> {
-    return this.#client.identity$.pipe(
-      switchMap((verdict) => (verdict.kind === 'accepted' ? work$ : throwError(() => verdict.error))),
-    )
   }
 
   /** Polls after each pause, and earlier if a peer is gone: that peer may have been listed since the last poll. */
@@ -217,7 +213,7 @@ class SeedRegistration {
         if (reply.kind === 'store-failed') return of(undefined)
         const { version = 0, state = null } = reply.value.rows.get(cluster) ?? {}
         if (state === null) return of({ version, entries: [] })
-        const json = parseOrUndefined(state)
+        const json = parseJson(state)
         if (seedRowState.is(json)) return of({ version, entries: json.entries })
         const consequence = 'this node neither uses nor changes it'
         this.#node.report(

@@ -96,6 +96,15 @@ export const isPlain = (object: object): boolean => {
   return prototype === Object.prototype || prototype === null || Object.getPrototypeOf(prototype) === null
 }
 
+/** Returns `undefined` for a string that is not JSON. */
+export const parseJson = (text: string): unknown => {
+  try {
+    return JSON.parse(text)
+  } catch {
+    return undefined
+  }
+}
+
 /** Freezes a value recursively. Children are frozen first, so a frozen object needs no second visit. */
 export const deepFreeze = <T extends Json>(json: T): T => {
   if (typeof json !== 'object' || json === null || Object.isFrozen(json)) return json

@@ -1,8 +1,6 @@
 import { backoffMs } from './backoff.js'
 import { BoundedMap } from './bounded-map.js'
 
-const noJitter = (): number => 0
-
 /**
  * Counts consecutive failures, and knows when their backoff ends. It has no jitter, because the bounds on joining and on failure
  * detection rest on its exact waits.
@@ -23,7 +21,7 @@ export class Backoff {
   /** An attempt failed. `limitMs` lowers the longest wait this time. */
   failed(nowMs: number, limitMs = Infinity): void {
     const range = { firstMs: this.firstMs, maxMs: Math.min(this.maxMs, limitMs) }
-    const waitMs = backoffMs(this.#failures + 1, range, noJitter)
+    const waitMs = backoffMs(this.#failures + 1, range)
     // The count stops at the limit, so that the wait does not jump when a lower limit ends.
     if (waitMs < range.maxMs) this.#failures += 1
     this.endsMs = nowMs + waitMs

@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import type { Json } from '../../../gossip/index.js'
 import { checkOptions, hasMethod, where } from '../../../lib/arguments.js'
 import { show } from '../../../lib/show.js'
@@ -81,10 +81,7 @@ const fingerprintOf = ({ name, input }: CommandRequest, encoded: unknown): strin
     // Only the schema can convert this input to JSON.
     json = canonicalJsonOf(encoded)
   }
-  return createHash('sha256')
-    .update(JSON.stringify(name) + json)
-    .digest()
-    .toString('base64url', 0, 12)
+  return hash('sha256', JSON.stringify(name) + json, 'base64url').slice(0, 16)
 }
 
 /** A client may serialize the same request with its properties in another order. */

@@ -2,9 +2,7 @@ import {
   catchError,
   defer,
   filter,
-  firstValueFrom,
   map,
-  type MonoTypeOperatorFunction,
   type Observable,
   of,
   retry,
@@ -15,10 +13,10 @@ import {
   throwIfEmpty,
   timer,
 } from 'rxjs'
-import { backoffMs } from '../../../lib/pure/backoff.js'
 import { reasonOf, show, stackOf } from '../../../lib/show.js'
 import { remoteErrorOf } from '../../messages/for-features.js'
 import { versionAfter } from '../../storage/for-features.js'
+import { firstOrThrow, withBackoff } from '../../common/waits.js'
 import {
   type DeadLetterRows,
   type LetterWrite,
@@ -153,7 +151,7 @@ export class DeadLetterQueue implements DeadLetters {
   #endLease({ key, version }: LetterWrite, letter: StoredLetter | undefined): Promise<unknown> {
     const { timeoutMs, scheduler } = this.context
     const saved$ = defer(() => this.rows.save$(this.#writeOf(key, version, letter))).pipe(
-      this.#retryWithBackoff(),
+      retry(withBackoff(saveBackoff, this.context)),
       takeUntil(timer(timeoutMs, scheduler)),
       throwIfEmpty(() => outcomeUnknown('the store has failed during a retry')),
     )
@@ -166,21 +164,13 @@ export class DeadLetterQueue implements DeadLetters {
       this.rows.save$({ ...this.#writeOf(key, version, undefined), ...contents }).pipe(filter(Boolean), throwIfEmpty())
     return defer(() => this.rows.load$(key)).pipe(
       switchMap(({ version, isDelivered }) => (isDelivered === true ? of(false) : save$(version))),
-      this.#retryWithBackoff(),
+      retry(withBackoff(saveBackoff, this.context)),
     )
-  }
-
-  #retryWithBackoff<T>(): MonoTypeOperatorFunction<T> {
-    const { scheduler, random } = this.context
-    return retry({ delay: (_, failures) => timer(backoffMs(failures, saveBackoff, random), scheduler) })
   }
 
   /** Yields to the event loop first, because a store may answer synchronously. */
   #resultOf<T>(call$: Observable<T>, errorIfClosed = closedDuringRead): Promise<T> {
-    // eslint-disable-next-line rxjs-x/no-ignored-default-value -- an empty stream has become an error
-    return firstValueFrom(
-      call$.pipe(subscribeOn(this.context.scheduler), takeUntil(this.closed$), throwIfEmpty(errorIfClosed)),
-    )
+    return firstOrThrow(call$.pipe(subscribeOn(this.context.scheduler), takeUntil(this.closed$)), errorIfClosed)
   }
 
   /** Each quarantined event gets a report. Other dead letters may come by the thousand, so they share one for each kind. */
@@ -205,18 +195,9 @@ const retryCommandOf = ({ event }: StoredLetter): SystemCommand =>
   event.isTimerNotice === true ? { kind: 'retry-timer', name: event.kind } : { kind: 'retry-event', event }
 
 const deadLetterOf = ({ id, event: stored, reason, error, attempts, atMs }: StoredLetter): DeadLetter => {
-  const event = stored.isTimerNotice === true ? undefined : (JSON.parse(stored.json) as EntityEvent)
-  return {
-    key: stored.key,
-    id,
-    sequence: stored.originalSequence,
-    kind: stored.kind,
-    event,
-    reason,
-    error,
-    attempts,
-    atMs,
-  }
+  const { key, kind, json, originalSequence: sequence, isTimerNotice } = stored
+  const event = isTimerNotice === true ? undefined : (JSON.parse(json) as EntityEvent)
+  return { key, id, sequence, kind, event, reason, error, attempts, atMs }
 }
 
 /** User code may throw anything. The result is always short, valid JSON. */

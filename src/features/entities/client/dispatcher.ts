@@ -1,5 +1,6 @@
-import { fromEvent, map, merge, NEVER, Observable, observeOn, share, Subject, type Subscription, timer } from 'rxjs'
-import { paced } from '../../../lib/pure/operators.js'
+import { fromEvent, Observable, observeOn, share, Subject, type Subscription } from 'rxjs'
+import { Deadlines } from '../../common/deadlines.js'
+import { memoizeByIdentity } from '../../common/memoize.js'
 import type { EntitiesContext } from '../context.js'
 import { EntityError, Refusal } from '../errors.js'
 import type { FailureDetails, Result } from '../runtime/commands.js'
@@ -34,37 +35,30 @@ export class Dispatcher {
   /** By entity id. A queue exists only while it has commands. */
   readonly #queues = new Map<string, CommandQueue>()
   readonly #numbers: BatchNumbers
-  /** These commands have the same timeout, so they are in the order of their deadlines, and can share one timer. */
-  readonly #withSharedTimer = new Set<DispatchedCommand>()
-  /** The commands with a timeout or a signal of their own. */
-  readonly #withOwnTimer = new Map<DispatchedCommand, Subscription>()
+  /** The commands without a result, each with the subscription to its signal. */
+  readonly #pending = new Map<DispatchedCommand, Subscription | undefined>()
+  readonly #timeouts: Deadlines<DispatchedCommand>
   #pendingLength = 0
-  readonly #needsSharedTimer = new Subject<void>()
+  #isClosed = false
   readonly #becameIdle = new Subject<void>()
-  readonly #sharedTimer: Subscription
 
   /** Emits when the last pending command has its result. */
   readonly becameIdle$ = this.#becameIdle.asObservable()
 
   constructor(
-    private readonly database: Database,
+    database: Database,
     private readonly counter: CommandCounter,
     private readonly context: EntitiesContext,
     private readonly maxPendingLength = defaultMaxPendingLength,
   ) {
-    const { scheduler, timeoutMs } = context
     this.#numbers = new BatchNumbers(context.clock)
-    const pauseMs = (): number => {
-      const [oldest] = this.#withSharedTimer
-      return oldest === undefined ? timeoutMs : oldest.startMs + timeoutMs - scheduler.now()
-    }
-    this.#sharedTimer = this.#needsSharedTimer
-      .pipe(paced({ delayMs: timeoutMs, pauseMs, hasWork: () => this.#withSharedTimer.size > 0 }, scheduler))
-      .subscribe(() => this.#expire())
+    this.#timeouts = new Deadlines(context.scheduler, (command) =>
+      abandon(command, timedOut(command.timeoutMs, database.client.setUpFailure, context)),
+    )
   }
 
   get isIdle(): boolean {
-    return this.#withSharedTimer.size === 0 && this.#withOwnTimer.size === 0
+    return this.#pending.size === 0
   }
 
   dispatch(
@@ -87,7 +81,7 @@ export class Dispatcher {
       const name = systemCommandName
       const fail = (failure: FailureDetails): void =>
         subscriber.error(commandError(failure, { id, name, options: undefined }))
-      if (this.#sharedTimer.closed) return fail(closed)
+      if (this.#isClosed) return fail(closed)
       const settle = (result: Result): void => {
         this.#remove(command)
         if ('code' in result) return fail(result)
@@ -103,12 +97,12 @@ export class Dispatcher {
   }
 
   close(): void {
-    this.#sharedTimer.unsubscribe()
+    this.#isClosed = true
     for (const command of this.pendingCommands()) abandon(command, closed)
   }
 
   pendingCommands(): DispatchedCommand[] {
-    return [...this.#withSharedTimer, ...this.#withOwnTimer.keys()]
+    return [...this.#pending.keys()]
   }
 
   #submit(request: CommandRequest): Promise<unknown> {
@@ -135,7 +129,7 @@ export class Dispatcher {
   #admit(request: CommandRequest): Pick<DispatchedCommand, 'json' | 'queue'> {
     try {
       const json = encodeRequest(request, this.context)
-      if (this.#sharedTimer.closed) throw commandError(closed, request)
+      if (this.#isClosed) throw commandError(closed, request)
       if (request.options?.signal?.aborted === true) throw commandError(aborted, request)
       return { json, queue: this.#queueWithRoomFor(request) }
     } catch (error) {
@@ -161,38 +155,19 @@ export class Dispatcher {
   }
 
   #add(command: DispatchedCommand, signal: AbortSignal | undefined): void {
-    const { context } = this
-    const { timeoutMs } = command
-    if (signal === undefined && timeoutMs === context.timeoutMs) {
-      this.#withSharedTimer.add(command)
-      if (this.#withSharedTimer.size === 1) this.#needsSharedTimer.next()
-    } else {
-      const timeout$ = timer(timeoutMs, context.scheduler).pipe(
-        map(() => timedOut(timeoutMs, this.database.client.setUpFailure, context)),
-      )
-      const subscription = merge(timeout$, abortOf$(signal)).subscribe((failure) => abandon(command, failure))
-      this.#withOwnTimer.set(command, subscription)
-    }
+    const abort = signal && abortOf$(signal).subscribe(() => abandon(command, aborted))
+    this.#pending.set(command, abort)
+    this.#timeouts.add(command, command.timeoutMs)
     this.#pendingLength += command.json.length + overheadLength
     command.queue.add(command)
   }
 
   #remove(command: DispatchedCommand): void {
-    const hadSharedTimer = this.#withSharedTimer.delete(command)
-    if (!hadSharedTimer) {
-      this.#withOwnTimer.get(command)?.unsubscribe()
-      this.#withOwnTimer.delete(command)
-    }
+    this.#pending.get(command)?.unsubscribe()
+    this.#pending.delete(command)
+    this.#timeouts.cancel(command, command.timeoutMs)
     this.#pendingLength -= command.json.length + overheadLength
     if (this.isIdle) this.#becameIdle.next()
-  }
-
-  #expire(): void {
-    const nowMs = this.context.scheduler.now()
-    for (const command of this.#withSharedTimer) {
-      if (command.startMs + command.timeoutMs > nowMs) break
-      abandon(command, timedOut(command.timeoutMs, this.database.client.setUpFailure, this.context))
-    }
   }
 }
 
@@ -206,14 +181,7 @@ const abandon = (command: DispatchedCommand, { code, cause }: LocalFailure): voi
   )
 
 /** Commands with the same signal share one listener, because Node warns of a leak at the eleventh. */
-const aborts = new WeakMap<AbortSignal, Observable<LocalFailure>>()
-
-const abortOf$ = (signal: AbortSignal | undefined): Observable<LocalFailure> => {
-  if (signal === undefined) return NEVER
-  const abort$ = aborts.get(signal) ?? fromEvent(signal, 'abort', () => aborted).pipe(share())
-  aborts.set(signal, abort$)
-  return abort$
-}
+const abortOf$ = memoizeByIdentity((signal: AbortSignal) => fromEvent(signal, 'abort').pipe(share()))
 
 const codeOf = (result: Result): CommandResult => {
   if ('code' in result) return result.code

@@ -1,4 +1,4 @@
-import { auditTime, filter, mergeMap, Observable, Subject, type Subscriber } from 'rxjs'
+import { Observable, type Subscriber } from 'rxjs'
 import { perform } from '../../../lib/pure/operators.js'
 import type { StoreRow } from '../../storage/for-features.js'
 import type { EntitiesContext } from '../context.js'
@@ -7,6 +7,7 @@ import { isRetryMisdated } from '../runtime/outbox/events.js'
 import { firstDueMs } from '../runtime/record.js'
 import { type Database, pageSize } from '../rows/database.js'
 import { decodeRow, type Row } from '../rows/row.js'
+import { BatchQueue } from '../rows/batch-queue.js'
 
 /** While these loads wait for the store, reads accumulate for the next one. */
 const maxLoads = 2
@@ -21,9 +22,7 @@ interface PendingRead {
  * load that has begun, so it includes each command that was committed before it.
  */
 export class LocalReads {
-  readonly #waiting = new Set<PendingRead>()
-  readonly #changed = new Subject<void>()
-  #loads = 0
+  readonly #queue = new BatchQueue<PendingRead>(maxLoads)
   /** Until this time of the scheduler, all reads go to the owners. */
   #pausedUntilMs = -Infinity
 
@@ -37,19 +36,15 @@ export class LocalReads {
     return new Observable((subscriber) => {
       if (!this.#canRead) return subscriber.complete()
       const read = { id, subscriber }
-      this.#waiting.add(read)
-      this.#planLoad()
-      return () => this.#waiting.delete(read)
+      this.#queue.add(read)
+      return () => this.#queue.waiting.delete(read)
     })
   }
 
-  /** Loads rows while it has a subscriber. A load starts in the next tick, so that it includes all reads of the current one. */
+  /** Loads rows while it has a subscriber. */
   work$(): Observable<never> {
-    return this.#changed.pipe(
-      auditTime(0, this.context.scheduler),
-      filter(() => this.#canLoad),
-      mergeMap(() => this.#load$()),
-    )
+    const load$ = (reads: readonly PendingRead[]) => this.#load$(reads)
+    return this.#queue.work$(() => pageSize, load$, this.context.scheduler)
   }
 
   get #canRead(): boolean {
@@ -59,36 +54,13 @@ export class LocalReads {
     return placement.isSelfLive && sharesStore && scheduler.now() >= this.#pausedUntilMs
   }
 
-  get #canLoad(): boolean {
-    return this.#waiting.size > 0 && this.#loads < maxLoads
-  }
-
-  #planLoad(): void {
-    if (this.#canLoad) this.#changed.next()
-  }
-
-  #load$(): Observable<never> {
-    const reads = this.#takeBatch()
-    this.#loads += 1
-    this.#planLoad()
+  #load$(reads: readonly PendingRead[]): Observable<never> {
     return this.database.load$([...new Set(reads.map(({ id }) => id))]).pipe(
       perform((reply) => {
-        this.#loads -= 1
         if (reply.kind === 'store-failed') this.#pause(reads)
         else for (const read of reads) this.#answer(read, reply.value.rows.get(read.id))
-        this.#planLoad()
       }),
     )
-  }
-
-  #takeBatch(): PendingRead[] {
-    const reads: PendingRead[] = []
-    for (const read of this.#waiting) {
-      this.#waiting.delete(read)
-      reads.push(read)
-      if (reads.length === pageSize) break
-    }
-    return reads
   }
 
   #answer({ id, subscriber }: PendingRead, stored: StoreRow | undefined): void {
@@ -114,6 +86,6 @@ export class LocalReads {
   #pause(failed: readonly PendingRead[]): void {
     const { scheduler, timeoutMs } = this.context
     this.#pausedUntilMs = scheduler.now() + timeoutMs
-    for (const { subscriber } of [...failed, ...this.#waiting]) subscriber.complete()
+    for (const { subscriber } of [...failed, ...this.#queue.waiting]) subscriber.complete()
   }
 }

@@ -5,7 +5,6 @@ import {
   distinctUntilChanged,
   EMPTY,
   filter,
-  firstValueFrom,
   map,
   merge,
   type Observable,
@@ -15,11 +14,11 @@ import {
   switchMap,
   takeUntil,
   throwError,
-  throwIfEmpty,
   timeout,
   timer,
 } from 'rxjs'
 import { inContextOfSubscriber } from '../../../lib/async-context.js'
+import { firstOrThrow } from '../../common/waits.js'
 import type { EntitiesContext } from '../context.js'
 import type { LocalReads } from './local-reads.js'
 import { type Emit, handle } from '../../../lib/pure/operators.js'
@@ -151,16 +150,10 @@ export class Reader {
   }
 
   #firstInTime<T>(answer$: Observable<T>, call: string, id: string | undefined): Promise<T> {
-    const { context } = this
-    const timedOut$ = throwError(() => errorOf(timedOut(context.timeoutMs, this.#recentFailure, context), call, id))
-    // eslint-disable-next-line rxjs-x/no-ignored-default-value -- an empty stream has become an error
-    return firstValueFrom(
-      answer$.pipe(
-        timeout({ first: context.timeoutMs, with: () => timedOut$, scheduler: context.scheduler }),
-        takeUntil(this.closed$),
-        throwIfEmpty(() => errorOf(closed, call, id)),
-      ),
-    )
+    const { timeoutMs, scheduler } = this.context
+    const timedOut$ = throwError(() => errorOf(timedOut(timeoutMs, this.#recentFailure, this.context), call, id))
+    const inTime$ = answer$.pipe(timeout({ first: timeoutMs, with: () => timedOut$, scheduler }))
+    return firstOrThrow(inTime$.pipe(takeUntil(this.closed$)), () => errorOf(closed, call, id))
   }
 }
 

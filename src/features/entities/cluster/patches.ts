@@ -6,22 +6,20 @@ import { createHash } from 'node:crypto'
 import * as t from 'io-ts'
 
 /** A part of the earlier string: where it begins, and its length. */
-type Span = readonly [from: number, length: number]
+const Span = t.readonly(t.tuple([t.number, t.number]))
+type Span = t.TypeOf<typeof Span>
 
 /** A string as a sequence of literal strings and of spans that are copied from the previous string. */
-export interface Patch {
-  readonly parts: readonly (string | Span)[]
+const Patch = t.type({
+  parts: t.readonlyArray(t.union([t.string, Span])),
   /** A hash of the new string. It lets the receiver detect that it has applied the patch to the wrong string. */
-  readonly digest: string
-}
+  digest: t.string,
+})
+export type Patch = t.TypeOf<typeof Patch>
 
 /** A whole string, a patch of the one before, or `null` for an entity that does not exist. */
-export type StateUpdate = string | Patch | null
-export const StateUpdate = t.union([
-  t.string,
-  t.null,
-  t.type({ parts: t.readonlyArray(t.union([t.string, t.readonly(t.tuple([t.number, t.number]))])), digest: t.string }),
-])
+export const StateUpdate = t.union([t.string, Patch, t.null])
+export type StateUpdate = t.TypeOf<typeof StateUpdate>
 
 /** A state with fewer characters is sent in full. */
 const minPatchedLength = 1024

@@ -1,7 +1,8 @@
 import {
-  AsyncSubject,
+  BehaviorSubject,
   catchError,
   EMPTY,
+  first,
   from,
   interval,
   map,
@@ -35,11 +36,10 @@ export class PeerClocks {
   /** The peers with an open request. A change of the members leaves it running. */
   readonly #asked = new Set<PeerName>()
   readonly #clusterClock: ClusterClock
-  readonly #compared = new AsyncSubject<void>()
-  #isCompared = false
+  readonly #isCompared = new BehaviorSubject(false)
 
   /** Emits when a peer has confirmed the clock of this node, or all peers have had their time to answer. */
-  readonly compared$ = this.#compared.asObservable()
+  readonly compared$ = this.#isCompared.pipe(first(Boolean))
   /** Asks the peers while it has a subscriber. Subscribe once the node knows the members. */
   readonly work$: Observable<never>
 
@@ -48,7 +48,7 @@ export class PeerClocks {
     private readonly namespace: Namespace,
   ) {
     this.#clusterClock = new ClusterClock(namespace, {
-      isCurrent: () => this.#isCompared,
+      isCurrent: () => this.#isCompared.value,
       offsetsMs: () => [...this.#offsetsMs.values()],
     })
     messages.answer(timeTopic, () => namespace.clock().wallMs)
@@ -79,7 +79,7 @@ export class PeerClocks {
       return asking$.pipe(tap({ complete: end, unsubscribe: end }))
     }
     const complete = (): void => {
-      if (this.#asked.size === 0) this.#endComparison()
+      if (this.#asked.size === 0) this.#isCompared.next(true)
     }
     return from(wanted).pipe(mergeMap(askOnce$), tap({ complete }))
   }
@@ -94,15 +94,9 @@ export class PeerClocks {
         const agrees = Math.abs(peerMs - wallMs) <= clockToleranceMs
         if (!agrees && roundTripMs > maxRoundTripMs) return this.#ask$(peer)
         this.#offsetsMs.set(peer, peerMs - monotonicMs)
-        if (agrees) this.#endComparison()
+        if (agrees) this.#isCompared.next(true)
         return EMPTY
       }),
     )
-  }
-
-  #endComparison(): void {
-    this.#isCompared = true
-    this.#compared.next()
-    this.#compared.complete()
   }
 }

@@ -9,35 +9,23 @@ import {
   type RequestHandler,
   type StreamHandler,
 } from '../../messages/for-features.js'
+import { memoizeByIdentity } from '../../common/memoize.js'
 import { PeerClocks } from './peer-clocks.js'
 import type { Topic } from './rpcs.js'
 
 export const messagesNamespace = 'entities'
 
 /** The `Messages` instance that all entity types of one node share. It closes with the node. */
-interface SharedMessages {
-  readonly messages: Messages
-  readonly peerClocks: PeerClocks
-  readonly types: Set<string>
-}
-
-const sharedByNode = new WeakMap<Gossip, SharedMessages>()
-
-const sharedOf = (gossip: Gossip): SharedMessages => {
-  const known = sharedByNode.get(gossip)
-  if (known !== undefined) return known
+const sharedOf = memoizeByIdentity((gossip: Gossip) => {
   const messages = createFeatureMessages(gossip, { namespace: messagesNamespace, maxPayloadBytes: maxEnvelopeBytes })
-  const peerClocks = new PeerClocks(messages, gossip.namespace('entities'))
-  const shared = { messages, peerClocks, types: new Set<string>() }
-  sharedByNode.set(gossip, shared)
-  return shared
-}
+  return { messages, peerClocks: new PeerClocks(messages, gossip.namespace('entities')), types: new Set<string>() }
+})
 
 export const peerClocksOf = (gossip: Gossip): PeerClocks => sharedOf(gossip).peerClocks
 
 /** The topics of one entity type. All types share the connections of their node, so another type costs no socket. */
 export class TypeMessages {
-  readonly #shared: SharedMessages
+  readonly #shared: Messages
   readonly #handlers = new Subscription()
 
   /** @throws `LifecycleError` if the node has this type already. */
@@ -47,8 +35,8 @@ export class TypeMessages {
     /** Is called for a payload that does not match its topic. */
     readonly reportUnreadable: (peer: PeerName, name: string) => void,
   ) {
-    this.#shared = sharedOf(gossip)
-    const { types } = this.#shared
+    const { messages, types } = sharedOf(gossip)
+    this.#shared = messages
     if (types.has(type))
       throw new LifecycleError(`this node has the entities ${show(type)} already: use that object, or close it first`)
     types.add(type)
@@ -57,29 +45,29 @@ export class TypeMessages {
 
   /** The live peers that have entities of any type. */
   get peers$(): Messages['peers$'] {
-    return this.#shared.messages.peers$
+    return this.#shared.peers$
   }
 
   ready(): Promise<void> {
-    return this.#shared.messages.ready()
+    return this.#shared.ready()
   }
 
   request$<Q, R>(peer: PeerName, topic: Topic<Q, R>, request: NoInfer<Q>, timeoutMs: number): Observable<R> {
-    const response$ = this.#shared.messages.request(peer, this.#fullNameOf(topic), request, { timeoutMs })
+    const response$ = this.#shared.request(peer, this.#fullNameOf(topic), request, { timeoutMs })
     return response$.pipe(map((json) => (topic.response.is(json) ? json : this.#reject(peer, topic))))
   }
 
   stream$<Q, R>(peer: PeerName, topic: Topic<Q, R>, request: NoInfer<Q>): Observable<R> {
-    const responses$ = this.#shared.messages.stream(peer, this.#fullNameOf(topic), request)
+    const responses$ = this.#shared.stream(peer, this.#fullNameOf(topic), request)
     return responses$.pipe(map((json) => (topic.response.is(json) ? json : this.#reject(peer, topic))))
   }
 
   answer<Q, R>(topic: Topic<Q, R>, handler: NoInfer<RequestHandler<Q, R>>): void {
-    this.#handlers.add(this.#shared.messages.answer(this.#fullNameOf(topic), this.#guarded(topic, handler)))
+    this.#handlers.add(this.#shared.answer(this.#fullNameOf(topic), this.#guarded(topic, handler)))
   }
 
   answerStream<Q, R>(topic: Topic<Q, R>, handler: NoInfer<StreamHandler<Q, R>>): void {
-    this.#handlers.add(this.#shared.messages.answerStream(this.#fullNameOf(topic), this.#guarded(topic, handler)))
+    this.#handlers.add(this.#shared.answerStream(this.#fullNameOf(topic), this.#guarded(topic, handler)))
   }
 
   /** Removes the handlers, and frees the name of the type. */

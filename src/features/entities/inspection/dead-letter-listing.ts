@@ -1,11 +1,10 @@
 /** Lists dead letters for the command line and the dashboard. */
-import { exhaustMap, type Observable, Subject } from 'rxjs'
+import { exhaustMap, map, type Observable, takeWhile } from 'rxjs'
 import type { Gossip } from '../../../gossip/index.js'
-import type { Channel, ChannelEvents } from '../../../gossip/for-features.js'
+import { serveObservers$ } from '../../common/observers.js'
 import type { DeadLetter, DeadLetters } from '../dead-letter-types.js'
 import type { EntityError } from '../errors.js'
 import { deadLetterService, type DeadLetterSummary, type SummaryPage } from './dead-letter-summary.js'
-import { serveObservers$ } from './observers.js'
 
 export const pageSize = 100
 
@@ -34,14 +33,11 @@ const summaryOf = ({ key, id, event, kind, reason, attempts, atMs }: DeadLetter)
 
 /** Answers observers while it has a subscriber. Each request gets the next page. */
 export const serveDeadLetters$ = (gossip: Gossip, type: string, deadLetters: DeadLetters): Observable<never> =>
-  serveObservers$(gossip, deadLetterService(type), (channel) => acceptObserver(channel, deadLetters))
-
-const acceptObserver = (channel: Channel, deadLetters: DeadLetters): ChannelEvents => {
-  const pages = summaryPages(deadLetters.list())
-  const requests = new Subject<void>()
-  const answering = requests.pipe(exhaustMap(() => pages.next())).subscribe(({ value: page }) => {
-    if (page === undefined) channel.end()
-    else channel.write(Buffer.from(JSON.stringify(page)))
+  serveObservers$(gossip, deadLetterService(type), (requests$) => {
+    const pages = summaryPages(deadLetters.list())
+    return requests$.pipe(
+      exhaustMap(() => pages.next()),
+      takeWhile(({ done }) => done !== true),
+      map(({ value: page }) => JSON.stringify(page)),
+    )
   })
-  return { received: () => requests.next(), drained: () => undefined, closed: () => answering.unsubscribe() }
-}

@@ -1,19 +1,7 @@
-import {
-  catchError,
-  defaultIfEmpty,
-  defer,
-  forkJoin,
-  map,
-  type Observable,
-  of,
-  type Subscription,
-  switchMap,
-  take,
-  timeout,
-} from 'rxjs'
+import { catchError, defaultIfEmpty, defer, forkJoin, map, type Observable, of, switchMap, take, timeout } from 'rxjs'
 import type { Gossip, PeerName } from '../../../gossip/index.js'
 import { RequestError } from '../../messages/for-features.js'
-import type { Channel, ChannelEvents } from '../../../gossip/for-features.js'
+import { serveObservers$ } from '../../common/observers.js'
 import type { Dispatcher } from '../client/dispatcher.js'
 import type { EntitiesContext } from '../context.js'
 import type { Database } from '../rows/database.js'
@@ -29,7 +17,6 @@ import {
   type RecordSummary,
 } from './entity-status.js'
 import { nameOf } from '../cluster/process.js'
-import { serveObservers$ } from './observers.js'
 
 type RowStatus = Pick<EntityReport, 'loadMs' | 'contents'>
 
@@ -55,7 +42,9 @@ export class LookUp {
   serve$(): Observable<never> {
     const { messages, type } = this.context
     messages.answer(queueTopic, (id) => this.#queueOf(id))
-    return serveObservers$(this.gossip, lookUpService(type), (channel) => this.#acceptObserver(channel))
+    // The first frame is the id. The channel ends after the report, or without one.
+    const answer$ = (frame: Buffer) => this.report$(frame.toString()).pipe(map((report) => JSON.stringify(report)))
+    return serveObservers$(this.gossip, lookUpService(type), (frames$) => frames$.pipe(take(1), switchMap(answer$)))
   }
 
   /** Emits once, within `lookUpTimeoutMs`. Errors with an `EntityError` for an invalid id. */
@@ -68,19 +57,6 @@ export class LookUp {
       switchMap((requests) => forkJoin({ replies: forkJoin(requests), row: this.#readRow$(id) })),
       map(({ replies, row }) => this.#reportOf(id, row, replies)),
     )
-  }
-
-  /** The first frame is the id. The channel ends after the report, or without one. */
-  #acceptObserver(channel: Channel): ChannelEvents {
-    let answering: Subscription | undefined
-    const received = (frame: Buffer): void => {
-      answering ??= this.report$(frame.toString()).subscribe({
-        next: (report) => channel.write(Buffer.from(JSON.stringify(report))),
-        error: () => channel.end(),
-        complete: () => channel.end(),
-      })
-    }
-    return { received, drained: () => undefined, closed: () => answering?.unsubscribe() }
   }
 
   #ask$(member: PeerName, id: string): Observable<QueueReply> {

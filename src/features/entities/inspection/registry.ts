@@ -1,5 +1,6 @@
 import type { Observable } from 'rxjs'
 import type { Gossip } from '../../../gossip/index.js'
+import { memoizeByIdentity } from '../../common/memoize.js'
 import type { CommandCounter } from '../client/command-counter.js'
 import type { EntityReport } from './entity-status.js'
 import type { DeadLetterQueue } from '../client/dead-letter-queue.js'
@@ -25,10 +26,8 @@ export interface OpenType {
   oldestAges(): { readonly eventMs: number; readonly timerMs: number }
 }
 
-const registries = new WeakMap<Gossip, EntityTypeRegistry>()
-
-export const registryOf = (gossip: Gossip): EntityTypeRegistry => {
-  const registry = registries.get(gossip) ?? { counters: new Map(), effectCounters: new Map(), openTypes: new Map() }
-  registries.set(gossip, registry)
-  return registry
-}
+export const registryOf = memoizeByIdentity<Gossip, EntityTypeRegistry>(() => ({
+  counters: new Map(),
+  effectCounters: new Map(),
+  openTypes: new Map(),
+}))

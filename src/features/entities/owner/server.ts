@@ -16,8 +16,8 @@ import {
 import { tickMs } from '../../../lib/pure/clock.js'
 import { KeyedSubject } from '../../../lib/pure/keyed-subject.js'
 import { perform } from '../../../lib/pure/operators.js'
+import { Alarms } from '../../common/alarms.js'
 import type { EntitiesContext } from '../context.js'
-import { Alarms } from './alarms.js'
 import type { Respond } from '../cluster/rpc-batcher.js'
 import { updateBetween } from '../cluster/patches.js'
 import {

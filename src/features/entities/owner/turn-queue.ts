@@ -1,8 +1,8 @@
-import { auditTime, finalize, mergeMap, type Observable, Subject } from 'rxjs'
-import { handle } from '../../../lib/pure/operators.js'
+import { type Observable, tap } from 'rxjs'
 import type { Submission } from '../cluster/rpcs.js'
 import type { EntitiesContext } from '../context.js'
 import { type Database, pageSize } from '../rows/database.js'
+import { BatchQueue } from '../rows/batch-queue.js'
 import { type CacheEntry, failRequest, type TurnRequest } from './cache-entry.js'
 import { notSaved, Turn, type TurnListener } from './turn.js'
 
@@ -30,9 +30,7 @@ const targetLatencyShare = 0.6
 
 /** The entities that wait for a turn, in the order of their arrival. */
 export class TurnQueue {
-  readonly #waiting = new Set<CacheEntry>()
-  readonly #changed = new Subject<void>()
-  #turns = 0
+  readonly #queue: BatchQueue<CacheEntry>
   /** How many entities the next turn may have. Like the congestion window of TCP, it starts small and follows the latency. */
   #window: number
   /** When a turn has last succeeded, in the time of the scheduler. */
@@ -44,23 +42,23 @@ export class TurnQueue {
     private readonly listener: TurnListener,
     private readonly context: EntitiesContext,
   ) {
+    this.#queue = new BatchQueue(limits.maxTurns)
     this.#window = limits.initialWindow
   }
 
   /** The entity must have requests, and must not be in a turn or in another queue. */
   add(entry: CacheEntry): void {
-    this.#waiting.add(entry)
-    this.#planTurns()
+    this.#queue.add(entry)
   }
 
   /** Returns whether the entity has waited here. */
   remove(entry: CacheEntry): boolean {
-    return this.#waiting.delete(entry)
+    return this.#queue.waiting.delete(entry)
   }
 
   /** Returns the requests that have waited too long to their callers, and resets the window of an empty queue. */
   expire(): void {
-    if (this.#waiting.size === 0) this.#window = this.limits.initialWindow
+    if (this.#queue.waiting.size === 0) this.#window = this.limits.initialWindow
     const { timeoutMs } = this.database
     const nowMs = this.context.scheduler.now()
     const isExpired = (request: TurnRequest): boolean => {
@@ -68,13 +66,13 @@ export class TurnQueue {
       return nowMs - request.sinceMs > maxWaitMs
     }
     const reason = 'the store is so slow that calls wait too long before they begin'
-    for (const entry of this.#waiting) {
+    for (const entry of this.#queue.waiting) {
       const expired = entry.requests.filter(isExpired)
       if (expired.length === 0) continue
       this.context.reports.warn('store-failed', reason, 'queue')
       entry.requests = entry.requests.filter((request) => !isExpired(request))
       const isEmpty = entry.requests.length === 0
-      if (isEmpty) this.#waiting.delete(entry)
+      if (isEmpty) this.#queue.waiting.delete(entry)
       for (const request of expired) {
         if (this.#isOnlyDelayed(request)) request.respond({ kind: 'busy' })
         else failRequest(request, notSaved(reason))
@@ -83,23 +81,13 @@ export class TurnQueue {
     }
   }
 
-  /**
-   * Runs turns while it has a subscriber. A turn starts in the next tick, so that it includes all requests of the
-   * current one.
-   */
+  /** Runs turns while it has a subscriber. */
   work$(): Observable<never> {
-    return this.#changed.pipe(
-      auditTime(0, this.context.scheduler),
-      handle<unknown, Turn>((_, emit) => {
-        if (this.#canBegin) emit(this.#begin())
-        this.#planTurns()
-      }),
-      mergeMap((turn) => turn.run$().pipe(finalize(() => this.#finish(turn)))),
-    )
-  }
-
-  get #canBegin(): boolean {
-    return this.#waiting.size > 0 && this.#turns < this.limits.maxTurns
+    const run$ = (entries: readonly CacheEntry[]): Observable<never> => {
+      const turn = new Turn(entries, this.database, this.listener, this.context)
+      return turn.run$().pipe(tap({ complete: () => this.#finish(turn) }))
+    }
+    return this.#queue.work$(() => Math.floor(this.#window), run$, this.context.scheduler)
   }
 
   /** Whether this is an unapplied batch, and the store has served others while it waited. */
@@ -107,25 +95,10 @@ export class TurnQueue {
     return request.batch !== undefined && request.isInDoubt !== true && request.sinceMs < this.#succeededMs
   }
 
-  #planTurns(): void {
-    if (this.#canBegin) this.#changed.next()
-  }
-
-  #begin(): Turn {
-    const entries: CacheEntry[] = []
-    for (const entry of this.#waiting) {
-      this.#waiting.delete(entry)
-      entries.push(entry)
-      if (entries.length === Math.floor(this.#window)) break
-    }
-    this.#turns += 1
-    return new Turn(entries, this.database, this.listener, this.context)
-  }
-
   #windowAfter({ hasFailed, entityCount, longestCallMs }: Turn): number {
     const { minWindow, growth } = this.limits
     if (hasFailed) return minWindow
-    if (this.#waiting.size === 0) return this.#window
+    if (this.#queue.waiting.size === 0) return this.#window
     const affordable = (entityCount * targetLatencyShare * this.database.timeoutMs) / longestCallMs
     return Math.max(minWindow, Math.min(this.#window + growth * entityCount, affordable, pageSize))
   }
@@ -133,7 +106,5 @@ export class TurnQueue {
   #finish(turn: Turn): void {
     if (!turn.hasFailed) this.#succeededMs = this.context.scheduler.now()
     this.#window = this.#windowAfter(turn)
-    this.#turns -= 1
-    this.#planTurns()
   }
 }

@@ -8,7 +8,6 @@ import {
   type StoreReply,
   type StoreWrite,
 } from '../../storage/for-features.js'
-import { type PolledType, type SharedPoll, sharedPollOf } from './shared-poll.js'
 
 /** The most rows or ids in one call of the store. */
 export const pageSize = 500
@@ -33,7 +32,6 @@ export class Database {
   readonly client: StoreClient
   /** How long a call may take. */
   readonly timeoutMs: number
-  readonly #poll: SharedPoll
 
   constructor(
     gossip: Gossip,
@@ -41,7 +39,6 @@ export class Database {
     private readonly type: string,
     commandTimeoutMs: number,
   ) {
-    this.#poll = sharedPollOf(gossip, store)
     this.timeoutMs = callTimeoutMsOf(commandTimeoutMs)
     this.client = new StoreClient(gossip, store, {
       subject: `the entities ${show(type)}`,
@@ -64,11 +61,6 @@ export class Database {
     const { timeoutMs } = this
     const unusedMs = Math.floor(2 * timeoutMs - waitedMs - answerTransitMs)
     return this.client.save$(this.type, writes, timeoutMs + Math.max(0, Math.min(timeoutMs, unusedMs)))
-  }
-
-  /** Passes the due rows to the poller while it has a subscriber. */
-  poll$(poller: PolledType): Observable<never> {
-    return this.#poll.join$({ type: this.type, poller, client: this.client })
   }
 
   list$(afterId: string): Observable<StoreReply<ReadonlySet<string>>> {

@@ -1,11 +1,12 @@
 import * as t from 'io-ts'
 import { map, type Observable } from 'rxjs'
 import { versionOf } from '../../../gossip/for-features.js'
+import { parseJson } from '../../../lib/pure/json.js'
 import { neverDue, type StoreClient, type StoreReply, type StoreRow } from '../../storage/for-features.js'
 import type { EntitiesContext } from '../context.js'
 import { struct } from '../cluster/rpcs.js'
 import { NewEvent } from '../runtime/record.js'
-import { parsed, rowFormat } from './row.js'
+import { rowFormat } from './row.js'
 import { errorOf } from '../runtime/commands.js'
 
 export const pageSize = 100
@@ -61,7 +62,7 @@ export class DeadLetterRows {
       map(([row]) => ({
         version: row?.version ?? 0,
         letter: row && this.#decode(row),
-        isDelivered: row?.state === null && DeliveredMeta.is(parsed(row.meta)),
+        isDelivered: row?.state === null && DeliveredMeta.is(parseJson(row.meta)),
       })),
     )
   }
@@ -91,7 +92,7 @@ export class DeadLetterRows {
   /** Returns `undefined` for a tombstone, and throws for a row that this release cannot read. */
   #decode({ state, meta }: StoreRow): StoredLetter | undefined {
     if (state === null) return undefined
-    const json = parsed(meta)
+    const json = parseJson(meta)
     if (Meta.is(json)) return json.letter
     const cause = this.context.reports.noteUnreadableRow(rowFormat, versionOf(json))
     throw errorOf({ code: 'STORE_FAILED', cause }, subject, undefined)

@@ -1,6 +1,7 @@
 /** Encodes an entity as a row of the store. docs/internals/protocol.md describes the format. */
 import * as t from 'io-ts'
 import { Format, versionOf } from '../../../gossip/for-features.js'
+import { parseJson } from '../../../lib/pure/json.js'
 import { struct } from '../cluster/rpcs.js'
 import { UsedKeys } from '../runtime/idempotency.js'
 import { absent, DeliveryState, type EntityRecord, PoisonTimer, WaitingEvent } from '../runtime/record.js'
@@ -116,9 +117,9 @@ export type DecodedRow =
 export const decodeRow = (stored: StoreRow | undefined): DecodedRow => {
   if (stored === undefined) return { kind: 'row', row: noRow }
   const { version, state, dueMs } = stored
-  const json = parsed(stored.meta)
+  const json = parseJson(stored.meta)
   const hasValidColumns =
-    Number.isSafeInteger(version) && version > 0 && (state === null || parsed(state) !== undefined)
+    Number.isSafeInteger(version) && version > 0 && (state === null || parseJson(state) !== undefined)
   if (!hasValidColumns || !meta.is(json)) return { kind: 'unreadable', format: versionOf(json) }
   const { revision = 0, watermark = 0, deduplicationRecords = noRow.deduplicationRecords } = json
   const record = {
@@ -132,13 +133,4 @@ export const decodeRow = (stored: StoreRow | undefined): DecodedRow => {
     usedKeys: json.usedKeys ?? absent.usedKeys,
   }
   return { kind: 'row', row: { version, revision, dueMs, record, watermark, deduplicationRecords } }
-}
-
-/** `undefined` unless the value is a string with valid JSON. */
-export const parsed = (json: unknown): unknown => {
-  try {
-    return typeof json === 'string' ? JSON.parse(json) : undefined
-  } catch {
-    return undefined
-  }
 }

@@ -16,6 +16,7 @@ import {
 } from 'rxjs'
 import type { Gossip, Namespace } from '../../../gossip/index.js'
 import type { DueRow, Store, StoreClient } from '../../storage/for-features.js'
+import { memoizeByIdentity } from '../../common/memoize.js'
 import { peerClocksOf } from '../cluster/type-messages.js'
 
 const pollMs = 1000
@@ -75,12 +76,8 @@ export class SharedPoll {
   }
 }
 
-const polls = new WeakMap<Gossip, WeakMap<Store, SharedPoll>>()
-
-export const sharedPollOf = (gossip: Gossip, store: Store): SharedPoll => {
-  const byStore = polls.get(gossip) ?? new WeakMap<Store, SharedPoll>()
+/** A node has one poll for each store. */
+export const sharedPollsOf = memoizeByIdentity((gossip: Gossip) => {
   const { scheduler } = gossip.namespace('entities')
-  const poll = byStore.get(store) ?? new SharedPoll({ scheduler, clock: peerClocksOf(gossip).clock })
-  polls.set(gossip, byStore.set(store, poll))
-  return poll
-}
+  return memoizeByIdentity<Store, SharedPoll>(() => new SharedPoll({ scheduler, clock: peerClocksOf(gossip).clock }))
+})

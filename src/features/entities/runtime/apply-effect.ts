@@ -1,5 +1,5 @@
 /** How the outcome of a command or a timer changes a record. */
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import type { EntitiesContext } from '../context.js'
 import type { CommandContext } from '../types.js'
 import { appendEvents, lengthOfEvents } from './outbox/events.js'
@@ -17,10 +17,7 @@ export const keysFrom = (...seed: readonly (string | number)[]): (() => string) 
   let count = 0
   return () => {
     count += 1
-    return createHash('sha256')
-      .update(JSON.stringify([seed, count]))
-      .digest('hex')
-      .slice(0, 24)
+    return hash('sha256', JSON.stringify([seed, count]), 'hex').slice(0, 24)
   }
 }
 

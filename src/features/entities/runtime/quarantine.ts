@@ -3,16 +3,11 @@
  * begun. Work that has met several crashes runs in isolation, so the last crash counts only against the culprit.
  */
 import type { Gossip } from '../../../gossip/index.js'
+import { memoizeByIdentity } from '../../common/memoize.js'
 import { Semaphore } from './semaphore.js'
 
 /** Work that has met this many crashes is not run again until an operator retries it. */
 export const quarantineAfterCrashes = 4
 
-const isolations = new WeakMap<Gossip, Semaphore>()
-
 /** Lets one possible poison event or timer run at a time. All entity types of a node share it, because they crash together. */
-export const isolationOf = (gossip: Gossip): Semaphore => {
-  const isolation = isolations.get(gossip) ?? new Semaphore(() => 1)
-  isolations.set(gossip, isolation)
-  return isolation
-}
+export const isolationOf = memoizeByIdentity<Gossip, Semaphore>(() => new Semaphore(() => 1))

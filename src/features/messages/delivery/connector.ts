@@ -12,12 +12,6 @@ import { maxFrameBytes } from './frame.js'
 
 type Accept = ChannelOptions['accept']
 
-interface Destination {
-  readonly peer: PeerName
-  readonly address: Address
-  readonly isMultiplexed: boolean
-}
-
 interface Listener {
   readonly dedicated: Channels
   readonly multiplexed: Channels | undefined
@@ -49,7 +43,7 @@ export class Connector {
   }
 
   /** Call it only after `listen`. */
-  connect({ peer, address, isMultiplexed }: Destination, events: DialledChannelEvents): Channel {
+  connect(peer: PeerName, address: Address, isMultiplexed: boolean, events: DialledChannelEvents): Channel {
     if (this.#listener === undefined) throw new Error('the messages send before they listen')
     const { dedicated, multiplexed = dedicated, accept } = this.#listener
     if (peer === this.context.gossip.name) return this.#connectLocally(events, accept)

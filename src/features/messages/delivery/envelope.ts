@@ -4,6 +4,7 @@
  *
  * A later release may add kinds, and fields at the end of a list. This one skips both.
  */
+import { isCount } from '../../common/guards.js'
 import type { MessageHeaders } from '../types.js'
 
 /** A value and its headers, as they travel. JSON has no `undefined`, so the property is absent then. */
@@ -126,83 +127,65 @@ export const toFields = (envelope: Envelope): readonly unknown[] => {
 export const fromFields = (fields: unknown): ReceivedEnvelope => {
   if (!Array.isArray(fields)) throw new Error('an envelope must be a list')
   const kind = fields[0] as Envelope['kind']
-  const read = new FieldReader(fields)
+  const read = readerOf(fields)
   switch (kind) {
     case 'message':
     case 'broadcast':
-      return { kind, topic: read.string(), body: read.body() }
+      return { kind, topic: read(isString), body: read(isBody) }
     case 'request':
-      return { kind, id: read.count(), topic: read.string(), body: read.body(), timeoutMs: read.count() }
+      return { kind, id: read(isCount), topic: read(isString), body: read(isBody), timeoutMs: read(isCount) }
     case 'stream':
-      return { kind, id: read.count(), topic: read.string(), body: read.body(), timeoutMs: undefined }
+      return { kind, id: read(isCount), topic: read(isString), body: read(isBody), timeoutMs: undefined }
     case 'next':
-      return { kind, id: read.count(), body: read.body() }
+      return { kind, id: read(isCount), body: read(isBody) }
     case 'complete':
     case 'running':
     case 'cancel':
     case 'check':
-      return { kind, id: read.count() }
+      return { kind, id: read(isCount) }
     case 'error':
       return {
         kind,
-        id: read.count(),
-        code: read.string(),
-        detail: read.string(),
-        hasRun: read.boolean(),
-        body: read.body(),
+        id: read(isCount),
+        code: read(isString),
+        detail: read(isString),
+        hasRun: read(isBoolean),
+        body: read(isBody),
       }
     case 'reset':
-      return { kind, lastId: read.count() }
+      return { kind, lastId: read(isCount) }
     case 'skip':
-      return { kind, number: read.count(), messagesBefore: read.count(), broadcastsBefore: read.count() }
+      return { kind, number: read(isCount), messagesBefore: read(isCount), broadcastsBefore: read(isCount) }
     case 'hello':
-      return { kind, from: read.id(), to: read.id(), queueId: read.count(), host: read.string(), port: read.count() }
+      return {
+        kind,
+        from: read(isEndpointId),
+        to: read(isEndpointId),
+        queueId: read(isCount),
+        host: read(isString),
+        port: read(isCount),
+      }
     case 'ack':
-      return { kind, number: read.count() }
+      return { kind, number: read(isCount) }
     default:
       return { kind: 'unknown' }
   }
 }
 
 /** Takes the fields after the kind, one with each call. Throws if the next field has another type. */
-class FieldReader {
-  #index = 0
-
-  constructor(private readonly fields: readonly unknown[]) {}
-
-  string(): string {
-    return this.#next(isString)
-  }
-
-  boolean(): boolean {
-    return this.#next(isBoolean)
-  }
-
-  count(): number {
-    return this.#next(isCount)
-  }
-
-  id(): string {
-    return this.#next(isEndpointId)
-  }
-
-  body(): Body {
-    return this.#next(isBody)
-  }
-
-  #next<T>(isValid: (field: unknown) => field is T): T {
-    this.#index += 1
-    const field = this.fields[this.#index]
+const readerOf = (fields: readonly unknown[]) => {
+  let index = 0
+  return <T>(isValid: (field: unknown) => field is T): T => {
+    index += 1
+    const field = fields[index]
     if (isValid(field)) return field
-    throw new Error(`an envelope of the kind "${String(this.fields[0])}" has an invalid field`)
+    throw new Error(`an envelope of the kind "${String(fields[0])}" has an invalid field`)
   }
 }
 
 const isString = (field: unknown): field is string => typeof field === 'string'
 
 const isBoolean = (field: unknown): field is boolean => typeof field === 'boolean'
-
-export const isCount = (field: unknown): field is number => Number.isSafeInteger(field) && (field as number) >= 0
 
 export const isEndpointId = (field: unknown): field is string => isString(field) && field.length <= 64
 

@@ -5,12 +5,12 @@
 import { types } from 'node:util'
 import { copyJson } from '../../../lib/pure/json.js'
 import { show } from '../../../lib/show.js'
+import { isCount } from '../../common/guards.js'
 import type { MessageHeaders } from '../types.js'
 import {
   type Body,
   type Envelope,
   fromFields,
-  isCount,
   isHeaders,
   maxEnvelopeBytes,
   type ReceivedEnvelope,

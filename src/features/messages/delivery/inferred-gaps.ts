@@ -96,15 +96,7 @@ export const inferredGaps$ = (context: MessagesContext, inbox: Inbox, longAbsenc
     filterMap(({ interval }) => (interval >= longAbsenceMs ? possibleGap(undefined) : undefined)),
   )
   const known = [...directory.views].map(([peer, now]): PeerViewChange => ({ peer, before: undefined, now }))
-  const changes$ = directory.viewChanges$.pipe(
-    mergeMap((change) =>
-      merge(
-        afterDeregistration$(change),
-        withoutDeregistration$(change),
-        duringFailure$(change),
-        ofOtherFormat$(change),
-      ),
-    ),
-  )
+  const rules = [afterDeregistration$, withoutDeregistration$, duringFailure$, ofOtherFormat$]
+  const changes$ = directory.viewChanges$.pipe(mergeMap((change) => merge(...rules.map((gaps$) => gaps$(change)))))
   return merge(ownPauses$, ...known.map(duringFailure$), ...known.map(ofOtherFormat$), changes$)
 }

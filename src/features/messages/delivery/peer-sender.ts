@@ -205,8 +205,7 @@ export class PeerSender {
         gossip.suspect(peer)
       }
       const isMultiplexed = connector.canMultiplex(peer, this.queue.bytes)
-      const destination = { peer, address, isMultiplexed }
-      const channel = connector.connect(destination, {
+      const channel = connector.connect(peer, address, isMultiplexed, {
         opened: () => {
           const { host, port } = gossip.address
           const hello = encode({ kind: 'hello', from: directory.endpointId, to: endpointId, queueId, host, port })

@@ -1,7 +1,8 @@
 import * as t from 'io-ts'
 import { Format, versionOf } from '../../../gossip/for-features.js'
 import { memoizeByIdentity } from '../../common/memoize.js'
-import { isCount, isEndpointId } from './envelope.js'
+import { isCount } from '../../common/guards.js'
+import { isEndpointId } from './envelope.js'
 
 /** Covers the registration, the keys of topics, the frames and the envelopes. */
 export const messagesFormat = new Format('messages', 1)

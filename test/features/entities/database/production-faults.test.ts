@@ -1,7 +1,7 @@
 // What happens to real databases and their clients: failovers, resent saves, restored backups, outages and wrong connection strings.
 import { memoryStore } from 'grapevine-rx/testing'
 import { timer } from 'rxjs'
-import { versionAfter } from '../../../../src/features/storage/row-version.js'
+import { versionAfter } from '../../../../src/features/storage/versions.js'
 import { commands, type Game } from '../games.js'
 import { StoredGames } from './stored-games.js'
 

@@ -3,8 +3,8 @@ import { toJsonString } from '../../../../src/features/entities/runtime/json-str
 import { appendEvents } from '../../../../src/features/entities/runtime/outbox/events.js'
 import { absent, type EntityRecord, hasEffect, isSameRecord } from '../../../../src/features/entities/runtime/record.js'
 import { decodeRow, encodeRow, noRow } from '../../../../src/features/entities/rows/row.js'
-import { Alarms } from '../../../../src/features/entities/owner/alarms.js'
 import type { CommandOutcome } from '../../../../src/features/entities/types.js'
+import { Alarms } from '../../../../src/features/common/alarms.js'
 import { callOf, self, TestRuntime } from './test-runtime.js'
 
 type Times = { readonly a?: number; readonly b?: number }

@@ -31,6 +31,5 @@ const maxClockSkewMs = 10_000
 /** Whether a retry is further away than the policy allows. A clock that was ahead has set it, so it is due now. */
 export const isRetryMisdated = ({ delivery }: EntityRecord, nowMs: number, retry: RetryPolicy): boolean => {
   const { retryAtMs, failures = 1 } = delivery
-  const withoutJitter = (): number => 0
-  return retryAtMs !== undefined && retryAtMs - nowMs > retry.delayMs(failures, withoutJitter) + maxClockSkewMs
+  return retryAtMs !== undefined && retryAtMs - nowMs > retry.delayMs(failures) + maxClockSkewMs
 }

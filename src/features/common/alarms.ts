@@ -1,6 +1,6 @@
 import { EMPTY, type Observable, startWith, Subject, switchMap, take, timer } from 'rxjs'
-import { LazyDeletionHeap } from '../../../lib/pure/heap.js'
-import type { EntitiesContext } from '../context.js'
+import { LazyDeletionHeap } from '../../lib/pure/heap.js'
+import type { Namespace } from '../../gossip/index.js'
 
 interface Alarm {
   readonly id: string
@@ -8,19 +8,19 @@ interface Alarm {
   readonly dueMs: number
 }
 
-/** Timers follow the wall clock, which may jump, so a long wait checks the clock again at this interval. */
+/** Alarms follow the wall clock, which may jump, so a long wait checks the clock again at this interval. */
 const maxWaitMs = 10_000
 
-/** A priority queue of the times at which entities need their next turn. One timeout serves all entities. */
+/** A priority queue of times on the wall clock, at most one for each id. One timeout serves all of them. */
 export class Alarms {
   readonly #byId = new Map<string, Alarm>()
   readonly #heap = new LazyDeletionHeap<Alarm>(
-    (a, b) => a.dueMs < b.dueMs,
+    (a, b) => (a.dueMs === b.dueMs ? a.id < b.id : a.dueMs < b.dueMs),
     (alarm) => this.#byId.get(alarm.id) === alarm,
   )
   readonly #becameEarlier = new Subject<void>()
 
-  constructor(private readonly context: Pick<EntitiesContext, 'clock' | 'scheduler'>) {}
+  constructor(private readonly context: Pick<Namespace, 'clock' | 'scheduler'>) {}
 
   /** `Infinity` removes the alarm. */
   set(id: string, dueMs: number): void {
@@ -33,7 +33,7 @@ export class Alarms {
     if (this.#heap.firstCurrent() === alarm) this.#becameEarlier.next()
   }
 
-  /** Removes the alarm that has been due for longest, and returns its entity. */
+  /** Removes the alarm that has been due for longest, and returns its id. */
   takeDue(): string | undefined {
     const first = this.#heap.firstCurrent()
     if (first === undefined || first.dueMs > this.context.clock().wallMs) return undefined
