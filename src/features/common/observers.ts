@@ -15,7 +15,7 @@ export const serveObservers$ = (gossip: Gossip, service: string, answer$: Operat
   new Observable<never>(() => {
     const accept = (channel: Channel): ChannelEvents => {
       const requests = new Subject<Buffer>()
-      const answers = requests.pipe(answer$).subscribe({
+      const answers = answer$(requests).subscribe({
         next: (response) => channel.write(Buffer.from(response)),
         error: () => channel.end(),
         complete: () => channel.end(),

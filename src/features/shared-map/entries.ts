@@ -25,25 +25,12 @@ export interface MapEntry {
   readonly visibleUntil?: number
 }
 
-/** The input of `entryOf`. Without a value, the entry is a deletion. A value expires only if `expiresAt` is finite. */
-interface EntryFields extends Pick<MapEntry, 'key' | 'stamp' | 'writerId'> {
-  readonly value?: Json | undefined
-  readonly expiresAt?: number | undefined
-  readonly visibleUntil?: number
-}
-
-export const entryOf = ({
+export const deletionOf = (key: string, stamp: number, writerId: number): MapEntry => ({
   key,
   stamp,
   writerId,
-  value,
-  expiresAt = Infinity,
-  visibleUntil = expiresAt,
-}: EntryFields): MapEntry => {
-  if (value === undefined) return { key, stamp, writerId, expiresAt: Math.floor(stamp / 1000) }
-  if (expiresAt === Infinity) return { key, stamp, writerId, value }
-  return { key, stamp, writerId, value, expiresAt, visibleUntil }
-}
+  expiresAt: Math.floor(stamp / 1000),
+})
 
 /** `undefined` if there is no entry, or it is a deletion or has expired. */
 export const valueAt = (entry: MapEntry | undefined, wallMs: number): Json | undefined =>
@@ -96,10 +83,11 @@ const decodeEntry = (
   [key, stamp, writerId, value, expiresAt, visibleForMs]: EncodedEntry,
   fromMs: number,
 ): MapEntry => {
-  if (expiresAt === undefined) return entryOf({ key, stamp, writerId, value })
+  if (value === undefined) return deletionOf(key, stamp, writerId)
+  if (expiresAt === undefined) return { key, stamp, writerId, value }
   if (visibleForMs === undefined) return erased({ key, stamp, writerId, expiresAt })
   const visibleUntil = Math.min(Math.floor(fromMs) + visibleForMs, Number.MAX_SAFE_INTEGER)
-  return entryOf({ key, stamp, writerId, value, expiresAt, visibleUntil })
+  return { key, stamp, writerId, value, expiresAt, visibleUntil }
 }
 
 const encodeEntry = (entry: MapEntry, fromMs: number): EncodedEntry => {
@@ -118,7 +106,7 @@ export const stringifyEntries = (entries: readonly MapEntry[], fromMs: number): 
 export const entriesOf = (json: unknown, fromMs: number): MapEntry[] | undefined =>
   Array.isArray(json) && json.every(isEncodedEntry) ? json.map((encoded) => decodeEntry(encoded, fromMs)) : undefined
 
-/** A list of entries inside a message or a row. */
+/** A list of entries inside a message or a row. `wallMs` turns the expiry of an entry into a duration, and back. */
 export const entriesCodecOf = (wallMs: () => number) =>
   new t.Type<readonly MapEntry[], readonly EncodedEntry[]>(
     'a list of entries',

@@ -3,13 +3,8 @@ import { type MapEntry, takeSlice } from './entries.js'
 import type { MapRequests } from './requests.js'
 import { bucketOf, type EntryTable } from './entry-table.js'
 
-export interface EntryPage {
-  readonly entries: readonly MapEntry[]
-  /** The first key that did not fit. The last page has none. */
-  readonly next?: string
-}
-
-export const pageFor = (table: EntryTable, request: PageRequest): EntryPage => {
+/** `next` is the first key that did not fit. The last page has none. */
+export const pageFor = (table: EntryTable, request: PageRequest): { entries: MapEntry[]; next?: string } => {
   const unsent = entriesFor(table, request)
   const entries = takeSlice(unsent)
   const next = unsent.next().value

@@ -35,7 +35,7 @@ import { firstOrThrow } from '../common/waits.js'
 import { CatchUp } from './catch-up.js'
 import { type MapContext, mapNamespaceOf } from './context.js'
 import { type DurableStorage, handoverSaveMs } from './durable-storage.js'
-import { bytesOf, type MapEntry, entryOf } from './entries.js'
+import { bytesOf, deletionOf, type MapEntry } from './entries.js'
 import { MapRpc } from './rpc.js'
 import { type RemoteReplica, MapReplicaSet } from './replica-set.js'
 import { MapFile } from './map-file.js'
@@ -148,12 +148,15 @@ export class MapReplica implements MapContext {
    */
   write(key: string, value: Json, expiresAt: number, nowMs?: number): void {
     const aheadMs = nowMs === undefined ? 0 : this.namespace.clock().wallMs - nowMs
-    const expiry = { expiresAt: Math.ceil(expiresAt), visibleUntil: Math.ceil(expiresAt + aheadMs) }
-    this.#applyOwnWrite(entryOf({ key, stamp: this.#nextStamp(key), writerId: this.id, value, ...expiry }))
+    const expiry = expiresAt !== Infinity && {
+      expiresAt: Math.ceil(expiresAt),
+      visibleUntil: Math.ceil(expiresAt + aheadMs),
+    }
+    this.#applyOwnWrite({ key, stamp: this.#nextStamp(key), writerId: this.id, value, ...expiry })
   }
 
   delete(key: string): void {
-    this.#applyOwnWrite(entryOf({ key, stamp: this.#nextStamp(key), writerId: this.id }))
+    this.#applyOwnWrite(deletionOf(key, this.#nextStamp(key), this.id))
   }
 
   /**

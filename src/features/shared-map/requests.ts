@@ -1,7 +1,7 @@
 import * as t from 'io-ts'
 import type { TopicsOf } from '../messages/for-features.js'
 import { listOf } from '../common/guards.js'
-import { entriesCodecOf } from './entries.js'
+import type { entriesCodecOf } from './entries.js'
 import { buckets } from './entry-table.js'
 
 type EntriesCodec = ReturnType<typeof entriesCodecOf>
@@ -19,7 +19,7 @@ const response = <P extends t.Props>(props: P) => t.intersection([responder, t.p
 const writes = (entries: EntriesCodec) => t.intersection([t.type({ entries }), t.partial({ storeId: t.string })])
 
 /** The RPCs between the replicas of a map. All of them are idempotent. */
-const schemaWith = (entriesCodec: EntriesCodec) => ({
+export const requestSchemaOf = (entriesCodec: EntriesCodec) => ({
   compare: {
     /** A node that catches up sends its `id`, which adds it to the replica set of the responder. */
     request: t.intersection([t.type({ root: t.number }), t.partial({ id: t.number, storeId: t.string })]),
@@ -53,9 +53,6 @@ const schemaWith = (entriesCodec: EntriesCodec) => ({
   /** The request is the id of the caller. The replica compares with the caller, and then responds with its own id. */
   fetch: { request: t.number, response: t.number },
 })
-
-/** @param wallMs The clock that turns the expiry of an entry into a duration, and back. */
-export const requestSchemaOf = (wallMs: () => number) => schemaWith(entriesCodecOf(wallMs))
 
 export type MapRequests = TopicsOf<ReturnType<typeof requestSchemaOf>>
 export type Responder = t.TypeOf<typeof responder>

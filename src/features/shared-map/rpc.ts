@@ -28,7 +28,7 @@ import { clockToleranceMs } from '../common/cluster-clock.js'
 import { nextTurn$ } from '../common/slices.js'
 import { createFeatureMessages, type RequestOptions, type TypedMessages } from '../messages/for-features.js'
 import { handoverSaveMs } from './durable-storage.js'
-import { type MapEntry, takeSlice, valueAt } from './entries.js'
+import { entriesCodecOf, type MapEntry, takeSlice, valueAt } from './entries.js'
 import type { RemoteReplica, MapReplicaSet, JoinerSource } from './replica-set.js'
 import { completeBuckets, pageFor, type WantedBucket } from './pages.js'
 import { type MapRequests, requestSchemaOf, type Responder } from './requests.js'
@@ -86,7 +86,7 @@ export class MapRpc {
     private readonly replicaSet: MapReplicaSet,
   ) {
     const { gossip, name, namespace, id: ownId, table } = context
-    const schema = requestSchemaOf(() => namespace.clock().wallMs)
+    const schema = requestSchemaOf(entriesCodecOf(() => namespace.clock().wallMs))
     this.#messages = createFeatureMessages(gossip, { namespace: `map:${name}`, schema })
     this.#nextTurn$ = nextTurn$(1, namespace.scheduler)
     this.#messages.answer('pull', (request) => this.#nextTurn$.pipe(map(() => this.#response(pageFor(table, request)))))

@@ -5,7 +5,7 @@ import { reasonOf } from '../../lib/show.js'
 import { withBackoff } from '../common/waits.js'
 import { GuardedStore, type LoadedRows } from './guarded-store.js'
 import { IdentityCheck, type IdentityVerdict, ifAccepted$ } from './identity.js'
-import { type DueRow, NotSavedError, type Store, type StoreWrite } from './store.js'
+import { type DueRow, NotSavedError, type Store } from './store.js'
 import { versionAfter } from './versions.js'
 
 /** The feature that uses a store. */
@@ -110,21 +110,13 @@ export class StoreClient {
     return versionAfter(expectedVersion, this.#node)
   }
 
-  load$(
-    type: string,
-    ids: readonly string[],
-    knownVersions?: ReadonlyMap<string, number>,
-  ): Observable<StoreReply<LoadedRows>> {
-    return this.#reply$('load', this.#store.load$(type, ids, knownVersions))
+  load$(...args: Parameters<GuardedStore['load$']>): Observable<StoreReply<LoadedRows>> {
+    return this.#reply$('load', this.#store.load$(...args))
   }
 
   /** Emits the ids of the rows that are committed. */
-  save$(
-    type: string,
-    writes: readonly StoreWrite[],
-    timeoutMs = this.timeoutMs,
-  ): Observable<StoreReply<ReadonlySet<string>>> {
-    return this.#reply$('save', this.#store.save$(type, writes, timeoutMs))
+  save$(...args: Parameters<GuardedStore['save$']>): Observable<StoreReply<ReadonlySet<string>>> {
+    return this.#reply$('save', this.#store.save$(...args))
   }
 
   /** Emits up to `limit` rows of each queue, the earliest first. */

@@ -2,7 +2,7 @@ import {
   BehaviorSubject,
   catchError,
   EMPTY,
-  first,
+  filter,
   from,
   interval,
   map,
@@ -11,6 +11,7 @@ import {
   share,
   startWith,
   switchMap,
+  take,
   takeUntil,
   tap,
   timeInterval,
@@ -39,7 +40,7 @@ export class PeerClocks {
   readonly #isCompared = new BehaviorSubject(false)
 
   /** Emits when a peer has confirmed the clock of this node, or all peers have had their time to answer. */
-  readonly compared$ = this.#isCompared.pipe(first(Boolean))
+  readonly compared$ = this.#isCompared.pipe(filter(Boolean), take(1))
   /** Asks the peers while it has a subscriber. Subscribe once the node knows the members. */
   readonly work$: Observable<never>
 

@@ -2,6 +2,7 @@ import * as t from 'io-ts'
 import { bindCallback, Observable, type SchedulerLike, Subscription } from 'rxjs'
 import type { PeerName } from '../../../gossip/index.js'
 import { RequestError } from '../../messages/for-features.js'
+import { takeUpTo } from '../../common/slices.js'
 import { nameOf, type Process } from './process.js'
 import {
   type Answer,
@@ -125,20 +126,16 @@ export class RpcBatcher {
     this.#inFlight.set(key, batch)
     this.messages.request$(nameOf(to), batchTopic, { to, kind: rpc.name, requests }, this.timeoutMs).subscribe({
       next: (answers) => this.#handleAnswers(batch, answers),
-      error: (error: unknown) =>
-        this.#handleAnswers(
-          batch,
-          requests.map(() => answerFor(error)),
-        ),
+      error: (error: unknown) => this.#handleAnswers(batch, [], answerFor(error)),
     })
   }
 
-  #handleAnswers(batch: RpcBatch, answers: ResponseOf<typeof batchTopic>): void {
+  #handleAnswers(batch: RpcBatch, answers: ResponseOf<typeof batchTopic>, ifMissing = inDoubt): void {
     const { key, callbacks } = batch
     const isLast = this.#inFlight.get(key) === batch
     const waiting = isLast ? this.#open.get(key) : undefined
     if (isLast) this.#inFlight.delete(key)
-    callbacks.forEach((respond, i) => respond(this.#checked((answers[i] ?? inDoubt) as Answer<unknown>, batch)))
+    callbacks.forEach((respond, i) => respond(this.#checked((answers[i] ?? ifMissing) as Answer<unknown>, batch)))
     if (waiting !== undefined) this.#sendAfter(0, waiting)
   }
 
@@ -166,18 +163,12 @@ const answersTo$ = (requests: readonly unknown[], handler: RpcHandler<Topic>) =>
         answers[i] = answer
         unanswered -= 1
         if (unanswered > 0) return
-        subscriber.next(withinLimit(answers))
+        // Results that do not fit are omitted. The sender treats a missing answer as `inDoubt`, and retries.
+        subscriber.next(takeUpTo(maxResultsLength, answers.values(), lengthOfResults))
         subscriber.complete()
       })
     })
   })
 
-/** Omits the command results that do not fit into one response. The sender treats a missing answer as `inDoubt`, and retries. */
-const withinLimit = (answers: readonly Answer<unknown>[]): readonly Answer<unknown>[] => {
-  let length = 0
-  for (const [i, answer] of answers.entries()) {
-    if (answer.kind === 'done') length += (answer.response as { results?: string }).results?.length ?? 0
-    if (length >= maxResultsLength) return answers.slice(0, i + 1)
-  }
-  return answers
-}
+const lengthOfResults = (answer: Answer<unknown>): number =>
+  answer.kind === 'done' ? ((answer.response as { results?: string }).results?.length ?? 0) : 0

@@ -3,14 +3,13 @@ import { noRow, type Row } from '../rows/row.js'
 import type { SystemCommand } from '../runtime/system-commands.js'
 
 /** The cached row and the request queue of one entity on this process. The row in the store is authoritative. */
-export interface CacheEntry {
-  readonly id: string
+export class CacheEntry {
   /** The row as this process has last seen it. Another process may have changed it since. */
   row: Row | undefined
   /** The row as this process has last saved it, or `noRow`. Only that version is known to be durable. */
-  savedRow: Pick<Row, 'version' | 'revision'>
+  savedRow: Pick<Row, 'version' | 'revision'> = noRow
   /** The requests for the next turn. */
-  requests: TurnRequest[]
+  requests: TurnRequest[] = []
   /**
    * The method of the store that has failed for this entity and has not succeeded since. The row may be the cause, so
    * the entity is kept apart from healthy ones.
@@ -19,24 +18,14 @@ export interface CacheEntry {
   /** Set while the database refuses the due work of the row. Polls cause no turn before `untilMs`, a time of the scheduler. */
   backoff: { readonly failures: number; readonly untilMs: number } | undefined
   /** Whether the entity has had a command. Only commands profit from the cache, because each read checks the store. */
-  hasHadCommand: boolean
+  hasHadCommand = false
   /** The last committed state, which all subscribers have. */
-  publishedState: string | null
+  publishedState: string | null = null
   /** When the last request arrived, in the time of the scheduler. */
-  usedMs: number
-}
+  usedMs = 0
 
-export const newCacheEntry = (id: string): CacheEntry => ({
-  id,
-  row: undefined,
-  savedRow: noRow,
-  requests: [],
-  failingIn: undefined,
-  backoff: undefined,
-  hasHadCommand: false,
-  publishedState: null,
-  usedMs: 0,
-})
+  constructor(readonly id: string) {}
+}
 
 /** A request for a turn. Without a command it is a read, which runs the due timers and checks that the row is current. */
 export interface TurnRequest {

@@ -32,13 +32,7 @@ import {
 } from '../cluster/rpcs.js'
 import type { Database } from '../rows/database.js'
 import { isClaimQueue, noRow, type Row } from '../rows/row.js'
-import {
-  type TurnRequest,
-  type TurnResponse,
-  type ReadResponse,
-  newCacheEntry,
-  type CacheEntry,
-} from './cache-entry.js'
+import { CacheEntry, type ReadResponse, type TurnRequest, type TurnResponse } from './cache-entry.js'
 import type { TurnListener } from './turn.js'
 import { loneTurns, sharedTurns, TurnQueue } from './turn-queue.js'
 import { isRetryMisdated, nextRetryMs } from '../runtime/outbox/events.js'
@@ -195,7 +189,7 @@ export class Server implements TurnListener {
   }
 
   #use(id: string): CacheEntry {
-    const entry = this.#entries.get(id) ?? newCacheEntry(id)
+    const entry = this.#entries.get(id) ?? new CacheEntry(id)
     this.#entries.set(id, entry)
     entry.usedMs = this.context.scheduler.now()
     return entry

@@ -12,24 +12,21 @@ export const endpointKey = 'endpoint'
 
 export const topicKey = (topic: string): string => `answers/${topic}`
 
-/** What an endpoint publishes through gossip. All but `broadcasts` mean the same in every version. */
-export type EndpointRegistration = {
-  readonly format: unknown
-  readonly endpointId: string
-  /** The number of its broadcasts. It is `null` from the first one until the node drains or closes, to spare the gossip. */
-  readonly broadcasts: number | null
-  readonly isClosed: boolean
-  /** Set by the reader if it does not understand the messages of this endpoint. */
-  readonly isUnreadable?: true
-}
-
 const endpointIdCodec = t.refinement(t.string, isEndpointId)
 const registrationCodec = t.type({
   format: t.literal(messagesFormat.version),
   endpointId: endpointIdCodec,
+  /** The number of its broadcasts. It is `null` from the first one until the node drains or closes, to spare the gossip. */
   broadcasts: t.union([t.refinement(t.number, isCount), t.null]),
   isClosed: t.boolean,
 })
+
+/** What an endpoint publishes through gossip. All but `broadcasts` mean the same in every version. */
+export type EndpointRegistration = Readonly<Omit<t.TypeOf<typeof registrationCodec>, 'format'>> & {
+  readonly format: unknown
+  /** Set by the reader if it does not understand the messages of this endpoint. */
+  readonly isUnreadable?: true
+}
 
 /** The fields that this release can read in a registration of any version. */
 const withEndpointId = t.type({ endpointId: endpointIdCodec })

@@ -1,6 +1,6 @@
 import { of, Subject } from 'rxjs'
 import { BatchNumbers, type BatchResponse, EntityRoute } from '../../../../src/features/entities/client/entity-route.js'
-import { newCacheEntry } from '../../../../src/features/entities/owner/cache-entry.js'
+import { CacheEntry } from '../../../../src/features/entities/owner/cache-entry.js'
 import { Poller } from '../../../../src/features/entities/owner/poller.js'
 import { encodeRow, noRow, type Row } from '../../../../src/features/entities/rows/row.js'
 import type { Submission, SubmitResponse, WakeOutcome } from '../../../../src/features/entities/cluster/rpcs.js'
@@ -199,7 +199,9 @@ test('a turn queue starts with two turns of 50 entities, and fails a request tha
   const queue = new TurnQueue(sharedTurns, { load$, timeoutMs: 100 } as never, listener, runtime.context)
   queue.work$().subscribe()
   for (let i = 0; i < 101; i++)
-    queue.add({ ...newCacheEntry(String(i)), requests: [{ batch: undefined, respond, sinceMs: 0, conflicts: 0 }] })
+    queue.add(
+      Object.assign(new CacheEntry(String(i)), { requests: [{ batch: undefined, respond, sinceMs: 0, conflicts: 0 }] }),
+    )
   runtime.advanceBy(100)
   queue.expire()
   expect([load$.mock.calls.map(([ids]) => ids.length), respond.mock.calls]).toEqual([[50, 50], []])

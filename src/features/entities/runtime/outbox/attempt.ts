@@ -60,7 +60,7 @@ export const isQuarantined = (event: WaitingEvent, crashes: number): boolean =>
 export const attempt$ = (attempt: Attempt, context: RuntimeContext): Observable<AttemptResult> =>
   defer(() => {
     const { id, event, failures, crashes } = attempt
-    const { retry, random, reports, addDeadLetter$, effectCounter } = context
+    const { retry, random, reports, addDeadLetter$, effectCounter, tracing, type } = context
     const totals = effectCounter.of(event.kind)
     const abandon$ = (abandonment: Abandonment): Observable<AttemptResult> => {
       totals.deadLetters += 1
@@ -98,8 +98,10 @@ export const attempt$ = (attempt: Attempt, context: RuntimeContext): Observable<
       }
       return context.handlers.get(event.kind)?.(JSON.parse(event.json) as EntityEvent, about)
     }
+    const run$ = withTimeout$(call, report, context)
+    const span = { type, id, kind: event.kind, key: event.key, attempt: attempts, traceparent: event.traceparent }
     totals.running += 1
-    return inHandlerContext$(withSpan$(withTimeout$(call, report, context), attempt, context), attempt).pipe(
+    return inHandlerContext$(tracing?.handler$(span, run$) ?? run$, attempt).pipe(
       tap(() => {
         totals.succeeded += 1
       }),
@@ -110,12 +112,6 @@ export const attempt$ = (attempt: Attempt, context: RuntimeContext): Observable<
       catchError(handleFailure$),
     )
   })
-
-const withSpan$ = (
-  run$: Observable<unknown>,
-  { id, event: { kind, key, traceparent }, failures }: Attempt,
-  { tracing, type }: RuntimeContext,
-): Observable<unknown> => tracing?.handler$({ type, id, kind, key, attempt: failures + 1, traceparent }, run$) ?? run$
 
 const inHandlerContext$ = <T>(run$: Observable<T>, { isOutboxHalfFull }: Attempt): Observable<T> =>
   new Observable((subscriber) => {
