@@ -1,10 +1,10 @@
 import { isRight } from 'fp-ts/lib/Either.js'
-import { parse } from 'fp-ts/lib/Json.js'
 import * as t from 'io-ts'
 import { type RecordedStep, recordingFormat } from '../../../gossip/node/record.js'
 import { checkValue, where, wholeNumberIn } from '../../../lib/arguments.js'
 import { ConfigError } from '../../../lib/errors.js'
 import { versionOf } from '../../../gossip/node/contract/format.js'
+import { parseJson } from '../../../lib/pure/json.js'
 import { show } from '../../../lib/show.js'
 
 export type Recording = readonly [first: RecordedStep, ...later: RecordedStep[]]
@@ -63,7 +63,7 @@ type Step = t.TypeOf<typeof Step>
 export const readRecording = (text: string): Recording => {
   checkValue('a recording', text, where(`a string, as from readFileSync(file, 'utf8')`, t.string.is))
   const texts = text.split('\n')
-  const lines = texts.map(parse).map((json) => (isRight(json) ? json.right : undefined))
+  const lines = texts.map(parseJson)
   if (lines.at(-1) === undefined) lines.pop()
   const version = versionOf(lines[0])
   if (version === undefined) throw new ConfigError('line 1 does not begin a recording; pass all lines of record()')
