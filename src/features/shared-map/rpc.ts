@@ -40,10 +40,12 @@ const bucketsPerPull = 128
 /** A joiner needs a probe of its own, because the failure detector does not cover a peer that gossip has never shown. */
 const probeTimeoutMs = 2000
 /**
- * The timeout for comparisons and transfers is long, because retrying a slow one would only add load to a busy link. Such a
+ * The timeout for requests that carry entries is long, because retrying a slow transfer would only add load to a busy link. Such a
  * request fails much earlier if its peer has gone or stops acknowledging.
  */
 const transferOptions: RequestOptions = { timeoutMs: 300_000 }
+/** A start that is short of CPU exceeds the default timeout, and retries would add to its load. */
+const compareTimeoutMs = 30_000
 /** A stamp that is further ahead of the wall clock is reported. */
 const maxAheadMs = 60_000
 
@@ -162,7 +164,7 @@ export class MapRpc {
     const request = registers ? this.#withStoreId({ root: table.root, id }) : { root: table.root }
     // This reads the current value, because an earlier subscriber may have begun the next large pull.
     const noLargePull$ = this.#hasLargePull.pipe(first(() => !this.#hasLargePull.value, false))
-    return this.#messages.request(replica.name, 'compare', request, transferOptions).pipe(
+    return this.#messages.request(replica.name, 'compare', request, { timeoutMs: compareTimeoutMs }).pipe(
       this.#taking(replica),
       tap((response) => {
         for (const other of response.replicas ?? []) this.#addJoiner(other, 'indirect')

@@ -74,7 +74,8 @@ export const stuckConnections = (
   // A slower probe may have waited for the end of a partition or a pause. The ack timeout is no measure, because such faults raise it.
   const promptMs = (): number => Math.max(settings.probeTimeoutMs, newConnectionRoundTrips * roundTrips.medianMs)
   // While answers take seconds, the transport may have closed a connection that only waited for a busy peer.
-  const isOverloaded = (): boolean => Math.max(promptMs(), roundTrips.timeoutMs) >= settings.exchangeTimeoutMs
+  const isOverloaded = (): boolean =>
+    roundTrips.isOverloaded || Math.max(promptMs(), roundTrips.timeoutMs) >= settings.exchangeTimeoutMs
   const watch$ = ({ request }: Outcome): Observable<CoreDiagnostic> => {
     const later$ = outcomes$.pipe(filter((outcome) => outcome.request.peer === request.peer))
     const isBypassed$ = later$.pipe(

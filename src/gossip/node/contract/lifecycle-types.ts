@@ -103,7 +103,7 @@ export interface GossipLifecycle {
    * Gives up ownership and readiness for good. The node keeps all communication: values, messages and requests. Its status becomes
    * `draining`, and its peers see `isDraining`. Idempotent.
    *
-   * Resolves when the peers have had time to learn of it: after 250 ms, later if network or CPU are slow, and at once without a live peer.
+   * Resolves when the peers have had time to learn of it: after 250 ms, later on a slow network, and at once without a live peer.
    *
    * @example
    * await gossip.drain()

@@ -41,7 +41,7 @@ export class RoundTripTimes {
   #round = 0
   /** The last time before those of the latest peer. It does not age, because a node at rest may contact only one peer for minutes. */
   #ofPreviousPeer: Sample | undefined
-  /** An ack that takes longer is overdue, whichever peer sends it. */
+  /** The ack timeout of the slowest peer, from measured times alone. */
   timeoutMs: number
   /** A typical round trip of the last rounds; 0 if they had none. */
   medianMs = 0
@@ -111,7 +111,7 @@ export class RoundTripTimes {
     this.medianMs = recent[Math.floor(recent.length / 2)]?.ms ?? 0
     const [, lagMs = 0] = this.#lagsMs.toSorted((a, b) => b - a)
     this.overloadedMs = Math.min(this.usualMs, waitsPerExchange * lagMs)
-    this.timeoutMs = this.#timeoutFor(Math.max(longestMs(this.#times), this.overloadedMs))
+    this.timeoutMs = this.#timeoutFor(longestMs(this.#times))
   }
 
   /** Returns the shortest time first. The times of an only peer are all that the node knows about the network, so they stay. */

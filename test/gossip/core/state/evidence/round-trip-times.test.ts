@@ -109,5 +109,6 @@ describe('late timers of the node itself', () => {
   ])('%s', (_, lagsMs, ackMs, indirectMs) => {
     const roundTrips = afterLags(...lagsMs)
     expect([roundTrips.timeoutMsAt('other:1'), roundTrips.indirectTimeoutMs]).toEqual([ackMs, indirectMs])
+    expect(roundTrips.timeoutMs).toBe(250) // `drain()` waits this long
   })
 })
