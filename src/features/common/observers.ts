@@ -11,19 +11,20 @@ const maxFrameBytes = 4096
  *
  * @param answer$ Turns the requests of one channel into its responses. The channel ends with those.
  */
-export const serveObservers$ = (gossip: Gossip, service: string, answer$: OperatorFunction<Buffer, string>) =>
-  new Observable<never>(() => {
-    const accept = (channel: Channel): ChannelEvents => {
-      const requests = new Subject<Buffer>()
-      const answers = answer$(requests).subscribe({
-        next: (response) => channel.write(Buffer.from(response)),
-        error: () => channel.end(),
-        complete: () => channel.end(),
-      })
-      const received = (frame: Buffer): void => requests.next(frame)
-      return { received, drained: () => undefined, closed: () => answers.unsubscribe() }
-    }
+export const serveObservers$ = (gossip: Gossip, service: string, answer$: OperatorFunction<Buffer, string>) => {
+  const accept = (channel: Channel): ChannelEvents => {
+    const requests = new Subject<Buffer>()
+    const answers = answer$(requests).subscribe({
+      next: (response) => channel.write(Buffer.from(response)),
+      error: () => channel.end(),
+      complete: () => channel.end(),
+    })
+    const received = (frame: Buffer): void => requests.next(frame)
+    return { received, drained: () => undefined, closed: () => answers.unsubscribe() }
+  }
+  return new Observable<never>(() => {
     const channels = hostFor(gossip).openChannels({ service, maxFrameBytes, accept })
     channels.listening.catch(() => undefined)
     return channels.close
   }).pipe(catchError(() => EMPTY))
+}
