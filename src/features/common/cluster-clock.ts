@@ -6,7 +6,6 @@ export const clockToleranceMs = 5000
 /** While the peers overrule a node, it asks them again at this interval, because NTP may correct their clocks. */
 export const clockRefreshMs = 10_000
 
-/** What a node knows about the clocks of its live peers. */
 interface PeerTimes {
   /** Whether the offsets can be trusted. */
   isCurrent(): boolean

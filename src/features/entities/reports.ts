@@ -4,8 +4,6 @@ import type { Diagnostic, Namespace, PeerName } from '../../gossip/index.js'
 import { show, stackOf } from '../../lib/show.js'
 import { entitiesFormat } from './cluster/registration.js'
 
-type Kind = Diagnostic['kind']
-
 const warningIntervalMs = 60_000
 
 /** The diagnostics of one entity type. Many entities tend to have the same problem, so most reports are rate limited. */
@@ -18,7 +16,7 @@ export class Reports {
   ) {}
 
   /** Reports a lasting condition, at most once a minute for each kind and cause. */
-  warn(kind: Kind, detail: string, cause = ''): void {
+  warn(kind: Diagnostic['kind'], detail: string, cause = ''): void {
     if (this.#warnings.tryAcquire(kind + cause, this.node.scheduler.now())) this.report(kind, detail)
   }
 
@@ -55,7 +53,7 @@ export class Reports {
   }
 
   /** Reports a problem without a rate limit. */
-  report(kind: Kind, detail: string): void {
+  report(kind: Diagnostic['kind'], detail: string): void {
     this.node.report({ kind, key: this.type, message: `the entities ${show(this.type)}: ${detail}` })
   }
 }

@@ -41,7 +41,6 @@ export interface JobBackend {
   failOnRefusal$(job: Job): Observable<never>
 }
 
-/** What all jobs of a node share. */
 export interface JobContext {
   readonly gossip: Pick<Gossip, 'name' | 'status' | 'status$' | 'peers' | 'peers$' | 'members' | 'owners'>
   /** Provides the local clock, the scheduler, random numbers and diagnostics. */

@@ -76,7 +76,6 @@ export const reopened = ({ error: _error, failedAtMs: _failedAtMs, ...failed }: 
   interruptions: 0,
 })
 
-/** The `predecessors` of a claim that follows this record. */
 export const predecessorsAfter = ({ round, processId, atMs, predecessors }: RunRecord): RunRecord['predecessors'] => {
   if (round === 0) return []
   const others = predecessors.filter((predecessor) => predecessor.processId !== processId)

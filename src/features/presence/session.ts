@@ -7,14 +7,12 @@ import { slices$ } from '../common/slices.js'
 import { presenceFormat, versionOfKey } from './keys.js'
 import type { IndexedEntry, TopicIndex } from './topics.js'
 
-/** The state that all parts of a presence share. */
 export interface PresenceContext {
   readonly namespace: Namespace
   readonly topics: TopicIndex
   readonly codec: ValueCodec
 }
 
-/** An entry that a session lists. */
 interface SessionEntry extends IndexedEntry {
   readonly json: Json
   /** The latest session that has found the entry. */

@@ -28,7 +28,6 @@ const metaCodec = t.type({ format: t.literal(rowFormat.version), entries: entrie
 
 export const rowTypeOf = (mapName: string): string => `grapevine-rx:map:${mapName}`
 
-/** What a save has done with the row of one bucket. */
 export type SaveOutcome =
   | { readonly kind: 'committed' | 'conflict'; readonly bucket: number }
   | { readonly kind: 'refused'; readonly bucket: number; readonly reason: string }

@@ -98,7 +98,6 @@ const encodeEntry = (entry: MapEntry, fromMs: number): EncodedEntry => {
   return [key, stamp, writerId, value, expiresAt, Math.max(0, visibleUntil - Math.floor(fromMs))]
 }
 
-/** Encodes a list of entries as a JSON string. */
 export const stringifyEntries = (entries: readonly MapEntry[], fromMs: number): string =>
   JSON.stringify(entries.map((entry) => encodeEntry(entry, fromMs)))
 

@@ -90,7 +90,6 @@ export class EntryTable {
     return this.hashes.readInt32LE(4 * bucket)
   }
 
-  /** The buckets whose hashes differ from the `hashes` of another table. */
   bucketsDifferingFrom(hashes: Buffer): number[] {
     if (hashes.equals(this.hashes)) return []
     return buckets.filter((bucket) => hashes.readInt32LE(4 * bucket) !== this.hash(bucket))

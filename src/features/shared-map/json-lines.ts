@@ -2,7 +2,6 @@ import { closeSync, openSync, readSync } from 'node:fs'
 import { parseJson } from '../../lib/pure/json.js'
 import { sliceBytes } from './entries.js'
 
-/** A complete line of a file. */
 export interface Line {
   /** `undefined` if the line is no JSON. */
   readonly json: unknown

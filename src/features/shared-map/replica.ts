@@ -77,7 +77,6 @@ export class MapReplica implements MapContext {
   readonly storage: DurableStorage | undefined
   readonly replicaSet: MapReplicaSet
   readonly ownWrites: OwnWrites
-  /** Emits the value of `isCurrent`, and then each change. */
   readonly isCurrent$: Observable<boolean>
   /** Emits once, when the replica is current. If it closes before, the stream errors with `refusal`, or completes without one. */
   readonly ready$: Observable<unknown>

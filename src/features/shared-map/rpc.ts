@@ -49,7 +49,6 @@ const compareTimeoutMs = 30_000
 /** A stamp that is further ahead of the wall clock is reported. */
 const maxAheadMs = 60_000
 
-/** The result of a comparison. */
 export interface Comparison {
   /** Whether the remote replica has a full copy and has caught up. It reports that only if the comparison registers this node. */
   readonly isCurrent: boolean

@@ -8,7 +8,6 @@ import { IdentityCheck, type IdentityVerdict, ifAccepted$ } from './identity.js'
 import { type DueRow, NotSavedError, type Store } from './store.js'
 import { versionAfter } from './versions.js'
 
-/** The feature that uses a store. */
 export interface StoreUser {
   /** Names it in diagnostics, such as `the map "flags"`. */
   readonly subject: string
@@ -18,7 +17,6 @@ export interface StoreUser {
   readonly timeoutMs?: number
 }
 
-/** How a call of the store has ended. */
 export type StoreReply<T> = { readonly kind: 'value'; readonly value: T } | FailedCall
 
 export interface FailedCall {

@@ -21,7 +21,6 @@ import { type Stats, statsOf } from './stats.js'
 
 /** A node as `environment.watch` sees it. */
 export interface WatchedNode {
-  /** The name under which peers know the node. */
   readonly name: PeerName
   /** The address to which peers send. */
   readonly address: Address
@@ -38,7 +37,6 @@ export class GossipNode implements WatchedNode {
   readonly isObserver: boolean
   readonly own: OwnPeer
   readonly peers: PeerTable
-  /** The application's writes, published or waiting. */
   readonly writes: WriteThrottle
   readonly roundTrips: NodeState['roundTrips']
   readonly #state: NodeState

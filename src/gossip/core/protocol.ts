@@ -34,18 +34,10 @@ import { answers, pullAnswers } from './replication/answers.js'
 import { broadcast } from './replication/broadcast.js'
 import { indirectReportChecks, missedGoodbyeChecks, requestedExchanges } from './replication/extra-exchanges.js'
 import { goodbyes, pushes, throttling } from './replication/pushes.js'
-import type { Merged } from './replication/incoming-deltas.js'
 import { pulls } from './replication/pulls.js'
 import { roundAfterJoin, rumorPushes, rumorsOfNews } from './replication/rumors.js'
 import { heartbeatTicks, resyncMerges, upkeep } from './replication/upkeep.js'
-import {
-  askThrough,
-  type Exchange,
-  exchangeOver,
-  type Outcome,
-  pendingExchanges,
-  type Request,
-} from './rounds/exchange.js'
+import { askThrough, type Exchange, exchangeOver, pendingExchanges, type Request } from './rounds/exchange.js'
 import { gossipRounds, roundTimes } from './rounds/gossip-rounds.js'
 import type { CoreDiagnostic } from './state/events.js'
 import type { Effect } from './state/journal.js'
@@ -61,13 +53,10 @@ export interface ProtocolSources {
 }
 
 /** What all parts may listen to. `Reception` explains `merged$`, `control$` and `outcomes$`, and the order among them. */
-interface ProtocolStreams extends ProtocolSources {
+interface ProtocolStreams extends ProtocolSources, Pick<Reception, 'merged$' | 'control$' | 'outcomes$'> {
   readonly admitted$: Observable<Admitted>
   readonly newSeeds$: Observable<unknown>
   readonly heartbeats$: Observable<unknown>
-  readonly merged$: Observable<Merged>
-  readonly control$: Observable<Merged>
-  readonly outcomes$: Observable<Outcome>
   readonly ask: Exchange
 }
 
@@ -226,7 +215,6 @@ const membership = (
   return { outputs$, requests$, prompts$ }
 }
 
-/** The protocol of a node that only watches the cluster. */
 export const observerProtocol = (
   sources: ProtocolSources,
   state: NodeState,

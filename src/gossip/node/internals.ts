@@ -4,7 +4,6 @@ import type { AnyValues, Gossip } from './contract/types.js'
 
 type InternalMember = 'changedKeys$' | 'config' | 'decode' | 'node' | 'steps$'
 
-/** A node with the members that its public type leaves out. */
 export type NodeInternals = Gossip<AnyValues> & Pick<GossipInstance<AnyValues>, InternalMember>
 
 /** Every `Gossip` is a `GossipInstance`, because only `createGossip` and `SimulatedCluster` make nodes. */

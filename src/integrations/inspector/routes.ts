@@ -30,7 +30,6 @@ export interface InspectedMap extends MapFeedOptions {
   }
 }
 
-/** What the routes of one inspector serve. */
 export interface Inspected {
   readonly gossip: Gossip
   readonly registry: Registry

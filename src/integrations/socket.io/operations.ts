@@ -200,7 +200,6 @@ export class Operations {
   }
 }
 
-/** Whether a command has an effect on a socket that is in these rooms. */
 const wouldChange = (command: SocketCommand, rooms: ReadonlySet<Room>): boolean => {
   if (command.kind === 'disconnect') return true
   return command.rooms.some((room) => (command.kind === 'join' ? !rooms.has(room) : rooms.has(room)))

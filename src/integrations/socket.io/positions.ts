@@ -72,5 +72,4 @@ export const numberOf = (id: string): number => parseInt(id.slice(senderLength),
 export const isBehind = (vector: VersionVector, other: VersionVector): boolean =>
   Object.entries(other).some(([sender, number]) => (vector[sender] ?? number) < number)
 
-/** Whether the event with this id comes after a vector. */
 export const isAfter = (id: string, vector: VersionVector): boolean => numberOf(id) > (vector[senderOf(id)] ?? 0)

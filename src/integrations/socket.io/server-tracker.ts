@@ -11,15 +11,14 @@ export interface ServerProcess {
 }
 
 /** A server that is no longer live and is not known to have left. It may have emitted events that no other server has received. */
-export interface MissingServer extends ServerProcess {
+interface MissingServer extends ServerProcess {
   /** For how long it still prevents recoveries. */
   readonly remainingMs: number
   /** For how long a recovery still waits for its return, instead of failing at once. */
   readonly waitMs: number
 }
 
-/** A server that has left. */
-export interface Departure extends ServerProcess {
+interface Departure extends ServerProcess {
   /** The id of its last event. It is unknown if no server has received its leave announcement. */
   readonly lastId?: string | undefined
   /** The time since it began to leave. */

@@ -24,9 +24,7 @@ const defaultMaxPendingLength = 256 * 1024 * 1024
 /** An estimate of the memory that a pending command needs in addition to its JSON. */
 const overheadLength = 200
 
-interface DispatchedCommand extends PendingCommand {
-  readonly id: string
-  readonly name: string
+interface DispatchedCommand extends PendingCommand, Pick<CommandRequest, 'id' | 'name'> {
   readonly queue: CommandQueue
 }
 

@@ -15,7 +15,6 @@ export const registrationPrefix = 'process/'
 const Registration = struct({ process: Process, isClosing: t.boolean, storeId: t.string })
 export type Registration = t.TypeOf<typeof Registration>
 
-/** The decoded value of a member's registration key. */
 export type RegistrationStatus =
   | { readonly kind: 'registration'; readonly registration: Registration }
   /** The registration has an unknown format, so this process cannot work with the member. */

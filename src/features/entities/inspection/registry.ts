@@ -6,15 +6,6 @@ import type { EntityReport } from './entity-status.js'
 import type { DeadLetterQueue } from '../client/dead-letter-queue.js'
 import type { EffectCounter } from '../runtime/outbox/effect-counter.js'
 
-/** Lets the metrics and the inspector find a node's entity types without importing the implementation of entities. */
-export interface EntityTypeRegistry {
-  /** A counter outlives the `close` of its entities, so its totals only rise. */
-  readonly counters: Map<string, CommandCounter>
-  readonly effectCounters: Map<string, EffectCounter>
-  readonly openTypes: Map<string, OpenType>
-}
-
-/** An entity type that has not been closed. */
 export interface OpenType {
   readonly lookUp: { report$(id: string): Observable<EntityReport> }
   readonly handlerConcurrency: number
@@ -26,8 +17,10 @@ export interface OpenType {
   oldestAges(): { readonly eventMs: number; readonly timerMs: number }
 }
 
-export const registryOf = memoizeByIdentity<Gossip, EntityTypeRegistry>(() => ({
-  counters: new Map(),
-  effectCounters: new Map(),
-  openTypes: new Map(),
+/** Lets the metrics and the inspector find a node's entity types without importing the implementation of entities. */
+export const registryOf = memoizeByIdentity((_node: Gossip) => ({
+  /** A counter outlives the `close` of its entities, so its totals only rise. */
+  counters: new Map<string, CommandCounter>(),
+  effectCounters: new Map<string, EffectCounter>(),
+  openTypes: new Map<string, OpenType>(),
 }))

@@ -19,7 +19,6 @@ const maxConflicts = 8
 const maxLength = 4 * 1024 * 1024
 const refusalBackoff = { firstMs: 10_000, maxMs: 60_000 }
 
-/** Receives the result of a turn for each of its entities. */
 export interface TurnListener {
   /**
    * The store holds this row, or has held it during the turn. The requests get their responses afterwards.

@@ -6,7 +6,6 @@ import type { RemoteError } from '../../../lib/call-error.js'
 import { EntityError, type Refusal } from '../errors.js'
 import { toJsonString } from './json-string.js'
 
-/** One command for one entity. */
 export interface CommandCall {
   readonly id: string
   readonly name: string

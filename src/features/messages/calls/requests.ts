@@ -17,8 +17,6 @@ import { CallsByPeer } from './calls-by-peer.js'
 import type { RemoteError } from '../../../lib/call-error.js'
 import type { RequestError } from './request-error.js'
 
-type Code = RequestError['code']
-
 const defaultTimeoutMs = 10_000
 /** How often `requestAny` looks again while no node is available. */
 const routingIntervalMs = 100
@@ -27,7 +25,7 @@ const checkIntervalMs = 5000
 const maxQuietMs = 35_000
 const maxBalancedTopics = 1000
 
-const remoteCodes: readonly Code[] = ['UNAVAILABLE', 'INVALID_INPUT', 'NO_HANDLER', 'OVERLOADED']
+const remoteCodes: readonly RequestError['code'][] = ['UNAVAILABLE', 'INVALID_INPUT', 'NO_HANDLER', 'OVERLOADED']
 
 /** The statistics count the calls of the application. Other entry points expect theirs to fail during a deploy, and repeat them. */
 const countedServices: readonly string[] = ['messages', 'messages:nestjs']
@@ -209,7 +207,7 @@ export class Requests {
     this.#tell(call, 'check')
   }
 
-  #refuse(call: Call, code: Code, detail: string): void {
+  #refuse(call: Call, code: RequestError['code'], detail: string): void {
     this.#fail(call, call.errorOf(code, detail))
   }
 

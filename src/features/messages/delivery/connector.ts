@@ -10,12 +10,10 @@ import {
 import type { MessagesContext } from '../context.js'
 import { maxFrameBytes } from './frame.js'
 
-type Accept = ChannelOptions['accept']
-
 interface Listener {
   readonly dedicated: Channels
   readonly multiplexed: Channels | undefined
-  readonly accept: Accept
+  readonly accept: ChannelOptions['accept']
 }
 
 /** Opens and accepts the channels of one node's messages: to its peers over the network, and to itself in memory. */
@@ -29,7 +27,7 @@ export class Connector {
   }
 
   /** Throws or rejects if the node cannot have channels. */
-  listen(accept: Accept): Promise<unknown> {
+  listen(accept: ChannelOptions['accept']): Promise<unknown> {
     const { host, service, isMultiplexed } = this.context
     const dedicated = host.openChannels({ service, maxFrameBytes, accept })
     const multiplexed = isMultiplexed ? host.openMultiplexedChannels({ service, accept }) : undefined
@@ -56,7 +54,7 @@ export class Connector {
   }
 
   /** With a channel, what a node sends to itself has the same order, limits and encoding as everything else. */
-  #connectLocally(dialler: DialledChannelEvents, accept: Accept): Channel {
+  #connectLocally(dialler: DialledChannelEvents, accept: ChannelOptions['accept']): Channel {
     const { scheduler, gossip } = this.context
     let isOpen = true
     const later = (event: () => void): void => {

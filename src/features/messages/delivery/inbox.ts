@@ -12,7 +12,6 @@ import { type Endpoint, maxRememberedEndpoints } from './directory.js'
 import type { CallEnvelope, MessageEnvelope, ReceivedEnvelope, Skip } from './envelope.js'
 import { encode, envelopesIn, frameOf, fullFrameBytes } from './frame.js'
 
-/** Receives the envelopes of requests and streams from the inbox. */
 export interface CallReceiver {
   receive(peer: PeerName, envelope: CallEnvelope): void
   /** The peer has emptied its queue for this node, so envelopes of calls may be missing. */

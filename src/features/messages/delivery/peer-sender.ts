@@ -20,7 +20,6 @@ export type DeliveryEvent =
   /** The endpoint is gone, and its queue with it. */
   | { readonly kind: 'ended'; readonly peer: PeerName; readonly detail: string }
 
-/** The state that all senders of one node share. */
 export interface SenderContext {
   readonly connector: Connector
   /** A sender removes itself at its end. */

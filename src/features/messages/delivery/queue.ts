@@ -1,4 +1,4 @@
-import type { Envelope } from './envelope.js'
+import type { Envelope, Skip } from './envelope.js'
 import { encode, type EncodedEnvelope, fullFrameBytes } from './frame.js'
 
 /** An encoded envelope. For a broadcast, the queues of all peers share one such object. */
@@ -13,14 +13,8 @@ export interface OutgoingEnvelope {
   refCount: number
 }
 
-/** A place in a queue. */
-interface Position {
-  readonly number: number
-  readonly messagesBefore: number
-  readonly broadcastsBefore: number
-}
+type Position = Omit<Skip, 'kind'>
 
-/** An envelope at its position in one queue. */
 export interface QueueEntry extends Position {
   readonly queue: SendQueue
   /** `undefined` once it is acknowledged or dropped. */

@@ -7,7 +7,6 @@ import { isEndpointId } from './envelope.js'
 /** Covers the registration, the keys of topics, the frames and the envelopes. */
 export const messagesFormat = new Format('messages', 1)
 
-/** The gossip key of the registration. */
 export const endpointKey = 'endpoint'
 
 export const topicKey = (topic: string): string => `answers/${topic}`

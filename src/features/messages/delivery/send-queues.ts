@@ -48,7 +48,6 @@ export class SendQueues {
 
   /** How many broadcasts this node has made. */
   broadcasts = 0
-  /** The delivery events of all peers that have a sender. */
   readonly events$: Observable<DeliveryEvent>
 
   constructor(

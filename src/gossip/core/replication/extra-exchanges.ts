@@ -73,7 +73,6 @@ export const missedGoodbyeChecks = (
 /** Two attempts usually suffice. More are needed if messages are lost, or if the peer has a large state. */
 const maxAttempts = 4
 
-/** What one exchange has shown. */
 interface ExchangeResult {
   /** Whether this node now has the values of the peer, and knows all its peers. */
   readonly hasPeerState: boolean

@@ -40,7 +40,6 @@ export interface Request {
   readonly isForRumor?: boolean
 }
 
-/** What ends an exchange. */
 export type ExchangeAnswer =
   | ({ readonly kind: 'replied' } & Incoming<ReplyMessage>)
   | ({ readonly kind: 'refused' } & Incoming<RefusalMessage>)

@@ -31,6 +31,5 @@ export const awaitedPeers = ({ joining, peers }: State<'joining' | 'peers'>): Pe
 export const isFetching = (state: State<'joining' | 'peers'>): boolean =>
   !state.joining.hasJoined && knowsMember(state) && awaitedPeers(state).length > 0
 
-/** Whether this node may tell the cluster about itself. */
 export const mayAnnounce = (state: State<'joining' | 'peers' | 'claim'>): boolean =>
   state.claim.incumbent === undefined && !isFetching(state)

@@ -70,7 +70,6 @@ export const list = <A>(item: t.Type<A, unknown>): t.Type<readonly A[], unknown>
   return compound('a list', validate, t.readonlyArray(item).encode)
 }
 
-/** The values of a tuple's parts. */
 type TupleValues<Parts> = Parts extends readonly [infer First extends t.Mixed, ...infer Rest]
   ? undefined extends t.TypeOf<First>
     ? readonly [t.TypeOf<First>?, ...TupleValues<Rest>]

@@ -1,6 +1,7 @@
 import type { Observable } from 'rxjs'
 import type { Json } from '../../../lib/pure/json.js'
 import type { PeerName } from '../../core/state/messages/message.js'
+import type { Settings } from '../../core/state/settings.js'
 import type { ChannelOptions, Channels } from '../../network/channels/channel.js'
 import type { MultiplexedService } from '../../network/channels/multiplexer.js'
 import type { Diagnostic } from './diagnostic.js'
@@ -40,14 +41,10 @@ export interface Host {
   countRequest(result: RequestResult): void
 }
 
-interface HostSettings {
+interface HostSettings extends Pick<Settings, 'cluster' | 'pauseToleranceMs' | 'suspectPhi' | 'maxStateBytes'> {
   /** The option `name`. Without it, the node gets its name at the start. */
   readonly name: PeerName | undefined
-  readonly cluster: string
   readonly isObserver: boolean
-  readonly pauseToleranceMs: number
-  readonly suspectPhi: number
-  readonly maxStateBytes: number
   /** For how long gossip tells of a peer that has failed or left. */
   readonly goneGossipMs: number
 }

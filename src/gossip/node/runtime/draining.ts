@@ -33,7 +33,6 @@ export const isTimeout = (timeoutMs: unknown): boolean => typeof timeoutMs === '
 export const invalidTimeout = (timeoutMs: unknown): ValueError =>
   new ValueError(`"timeoutMs" must be 0 or more milliseconds, not ${show(timeoutMs)}`)
 
-/** One call of `delayLeave`. */
 interface LeaveDelay {
   readonly name: string
   readonly isHandover: boolean

@@ -32,7 +32,6 @@ interface Follower {
 /** A published value of a peer or of this node has changed. */
 type KeyChange = Update<UnknownValues> | Extract<Effect, { kind: 'own-update' }>
 
-/** The entries that a peer had at one moment. */
 export interface PeerSnapshot {
   readonly peer: string
   readonly entries: EntrySnapshot

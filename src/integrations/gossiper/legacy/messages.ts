@@ -9,7 +9,6 @@ import { guard, integer } from '../../../gossip/network/wire/combinators.js'
 /** The `type` of each of the three messages of an exchange. */
 export const types = { request: 0, answer: 1, completion: 2 } as const
 
-/** The key under which a peer counts its heartbeats. */
 export const heartbeatKey = '__heartbeat__'
 
 /** The start of each line. No line of the new protocol starts like this. */

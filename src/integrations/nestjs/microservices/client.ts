@@ -10,8 +10,6 @@ import { type GossipFeatureOptions, optionsToken } from '../options.js'
 import { GossipService } from '../services.js'
 import { type GossipStatus, type Broker, brokerOf, queueTopic, rpcErrorCode, writePacket } from './broker.js'
 
-type Pattern = Parameters<ClientProxy['normalizePattern']>[0]
-
 /** As long as a call waits for a handler. */
 const connectTimeoutMs = 10_000
 
@@ -112,7 +110,7 @@ export class GossipClient extends ClientProxy<Record<GossipStatus, () => void>, 
   }
 
   #encode({ pattern, data }: ReadPacket<unknown>): { subject: string; json: string } {
-    const subject = this.normalizePattern(pattern as Pattern)
+    const subject = this.normalizePattern(pattern as Parameters<ClientProxy['normalizePattern']>[0])
     return { subject, json: writePacket(subject, data) }
   }
 

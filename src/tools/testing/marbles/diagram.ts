@@ -59,7 +59,6 @@ const parserFor = (columnMs: number): typeof TestScheduler => {
 interface Comparison {
   readonly expected: readonly Moment[]
   readonly received: readonly Moment[]
-  /** The name of the stream in error messages. */
   readonly label: string
   /** How late an event may be. */
   readonly withinMs: number

@@ -16,7 +16,6 @@ const commitBackoff = { firstMs: 100, maxMs: 5000 }
 
 const released: ClaimEnd = { kind: 'released' }
 
-/** What a delivery needs from the outbox of its process. */
 export interface DeliveryHost {
   readonly capacity: Capacity
   readonly starts: StartQueue

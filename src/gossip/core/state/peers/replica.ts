@@ -279,7 +279,6 @@ export class Replica implements PeerState {
  * that the node waits for one version. When that version arrives, the node waits for the highest one that it has heard of.
  */
 export class Lag {
-  /** The highest version that any node is known to have. */
   heardVersion: number
   #heardMs: number
   #awaitedVersion: number

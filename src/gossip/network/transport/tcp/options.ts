@@ -68,7 +68,6 @@ export interface NssocketTransportOptions {
   readonly random: Random
 }
 
-/** The defaults of {@link NssocketTransportOptions}. */
 export const nssocketDefaults: NssocketTransportOptions = {
   connectTimeoutMs: process.platform === 'win32' ? 2_500 : 2_000,
   idleTimeoutMs: 6_000,

@@ -55,7 +55,6 @@ const attempt = <T>(fault: string, make: () => T): T => {
   }
 }
 
-/** The certificate that the other side presented. */
 export interface PeerCertificate {
   /** The DNS names, IP addresses and URIs that it was issued for (its subject alternative names). */
   readonly names: readonly string[]

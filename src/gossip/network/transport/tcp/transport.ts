@@ -98,7 +98,6 @@ interface Outbound extends Pooled {
   gossip?: GossipConnection
 }
 
-/** Sends gossip, and opens the connections for it. */
 class GossipSender {
   readonly #pool: ConnectionPool<Outbound>
 
