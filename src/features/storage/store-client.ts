@@ -8,6 +8,7 @@ import { IdentityCheck, type IdentityVerdict, ifAccepted$ } from './identity.js'
 import { type DueRow, NotSavedError, type Store } from './store.js'
 import { versionAfter } from './versions.js'
 
+/** The feature that uses a store. */
 export interface StoreUser {
   /** Names it in diagnostics, such as `the map "flags"`. */
   readonly subject: string
