@@ -8,7 +8,7 @@ const patched = `(${nssocketPatches.files.join('|')})$`
 // Jest starts its workers with the flags of this process. The simulations make much short-lived garbage, and the workers
 // already use all cores, so a worker collects rarely and on one thread.
 process.execArgv.push('--min-semi-space-size=64', '--max-semi-space-size=64', '--single-threaded-gc')
-// Inlining costs the compiler more than it saves in a test.
+// Inlining costs the compiler more than it saves in a short test.
 process.execArgv.push('--no-turbo-inlining')
 
 /** @type {import('jest').Config} */
@@ -40,16 +40,7 @@ export default {
   transform: {
     // Jest adapts the slashes of its other patterns to Windows, but not these.
     [`/node_modules/${patched}`.replaceAll('/', '[/\\\\]')]: `${import.meta.dirname}/scripts/nssocket-patches.cjs`,
-    // Types are checked apart, by `npm run typecheck`.
-    '\\.ts$': [
-      '@swc/jest',
-      {
-        swcrc: false,
-        jsc: { parser: { syntax: 'typescript' }, target: 'es2022' },
-        module: { type: 'commonjs' },
-        sourceMaps: 'inline',
-      },
-    ],
+    '\\.ts$': `${import.meta.dirname}/test/suites/transformer.cjs`,
   },
   collectCoverageFrom: ['src/**/*.ts', '!src/**/*.d.ts'],
 }

@@ -3,12 +3,17 @@ import { availableParallelism } from 'node:os'
 import base from '../../jest.config.js'
 import { simulatedFiles } from './slow-files.js'
 
+// These workers run the same sources for minutes, so inlining pays.
+process.execArgv.push('--turbo-inlining')
+
 /** @type {import('jest').Config} */
 export default {
   ...base,
   rootDir: '../..',
   maxWorkers: availableParallelism(),
   workerIdleMemoryLimit: '2GB',
+  // Only this suite has these, because a package that declares such a name at its top level would not load.
+  sandboxInjectedGlobals: [...base.sandboxInjectedGlobals, 'Error', 'Promise', 'Set', 'Uint8Array'],
   testMatch: simulatedFiles,
   testEnvironment: '<rootDir>/test/suites/simulations-environment.js',
   runtime: '<rootDir>/test/suites/shared-runtime.js',

@@ -1,0 +1,21 @@
+// Compiles TypeScript for Jest. Types are checked apart, by `npm run typecheck`.
+const { join, sep } = require('node:path')
+
+const swc = require('@swc/jest').createTransformer({
+  swcrc: false,
+  jsc: { parser: { syntax: 'typescript' }, target: 'es2022' },
+  module: { type: 'commonjs' },
+  sourceMaps: 'inline',
+})
+
+const sources = join(module.path, '../../src', sep)
+
+/** swc exports each name through a getter, which costs a call at each use. The sources have no cycles and reassign no export. */
+const plainExports = "\nmodule.exports = Object.defineProperty({ ...exports }, '__esModule', { value: true })\n"
+
+exports.process = (source, path, options) => {
+  const { code, map } = swc.process(source, path, options)
+  return { code: path.startsWith(sources) ? code + plainExports : code, map }
+}
+
+exports.getCacheKey = (source, path, options) => swc.getCacheKey(source + plainExports, path, options)
