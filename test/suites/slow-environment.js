@@ -8,6 +8,7 @@ const exitTimeoutMs = 500
 const pollMs = 20
 
 // Node opens these pipes at their first use, for which a test file would get the blame.
+void process.stdin
 void process.stdout
 void process.stderr
 
