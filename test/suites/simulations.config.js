@@ -12,6 +12,8 @@ export default {
   rootDir: '../..',
   maxWorkers: availableParallelism(),
   workerIdleMemoryLimit: '2GB',
+  // A worker with such a heap needs more than Jest's 500 ms to exit. The environment reports what a file leaves open.
+  workerGracefulExitTimeout: 30_000,
   // Only this suite has these, because a package that declares such a name at its top level would not load.
   sandboxInjectedGlobals: [...base.sandboxInjectedGlobals, 'Error', 'Promise', 'Set', 'Uint8Array'],
   testMatch: simulatedFiles,

@@ -3,7 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { disableStorages } from './async-storages.js'
 import { keepSuite } from './slow-tag.js'
 
-/** Jest waits this long for a worker to exit. */
+/** By default, Jest waits this long for a worker to exit. */
 const exitTimeoutMs = 500
 const pollMs = 20
 
