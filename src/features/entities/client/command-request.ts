@@ -10,7 +10,7 @@ import { aTimeout, type EntitySettings } from '../settings.js'
 import type { DispatchOptions } from '../types.js'
 
 /** Whether a command comes from the `dispatch` in the context of an event handler. */
-type CommandOrigin = 'application' | 'handler'
+export type CommandOrigin = 'application' | 'handler'
 
 /** The arguments of one call of `dispatch`, before validation. */
 export interface CommandRequest {

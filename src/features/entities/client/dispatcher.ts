@@ -9,7 +9,13 @@ import type { DispatchOptions } from '../types.js'
 import type { CommandCounter, CommandResult } from './command-counter.js'
 import { CommandQueue } from './command-queue.js'
 import { BatchNumbers } from './entity-route.js'
-import { commandError, type CommandRequest, encodeRequest, type PendingCommand } from './command-request.js'
+import {
+  commandError,
+  type CommandRequest,
+  encodeRequest,
+  type CommandOrigin,
+  type PendingCommand,
+} from './command-request.js'
 import { aborted, closed, type LocalFailure, overloaded, timedOut } from './failures.js'
 import { encodeSystemCall, type SystemCommand, systemCommandName } from '../runtime/system-commands.js'
 
@@ -58,7 +64,7 @@ export class Dispatcher {
     name: string,
     input: unknown,
     options?: DispatchOptions,
-    origin: CommandRequest['origin'] = 'application',
+    origin: CommandOrigin = 'application',
   ): Promise<unknown> {
     const { tracing, type } = this.context
     const request = { id, name, input, options, origin }

@@ -1,7 +1,13 @@
 import type { Observable } from 'rxjs'
 import type { Gossip } from '../../../gossip/index.js'
 import { show } from '../../../lib/show.js'
-import { type Store, StoreClient, type StoreReply, type StoreWrite } from '../../storage/for-features.js'
+import {
+  type LoadedRows,
+  type Store,
+  StoreClient,
+  type StoreReply,
+  type StoreWrite,
+} from '../../storage/for-features.js'
 
 /** The most rows or ids in one call of the store. */
 export const pageSize = 500
@@ -41,7 +47,7 @@ export class Database {
     })
   }
 
-  load$(ids: readonly string[], knownVersions?: ReadonlyMap<string, number>) {
+  load$(ids: readonly string[], knownVersions?: ReadonlyMap<string, number>): Observable<StoreReply<LoadedRows>> {
     return this.client.load$(this.type, ids, knownVersions)
   }
 

@@ -10,6 +10,7 @@ export class HandlerRun implements Caller {
   readonly kind: CallKind
   readonly topic: string
   readonly headers: MessageHeaders
+  /** `undefined` for a stream. */
   readonly timeoutMs: number | undefined
   /** Whether the handler was called. */
   hasStarted = false

@@ -2,7 +2,14 @@ import { BehaviorSubject, type SchedulerLike, Subject, Subscription } from 'rxjs
 import { hostFor, liveUpdatesOf$, type Unreadable } from '../../../gossip/for-features.js'
 import { isSameAddress } from '../../../lib/pure/address.js'
 import { BoundedMap } from '../../../lib/pure/bounded-map.js'
-import { type Gossip, LifecycleError, type Namespace, type Peer, type PeerName } from '../../../gossip/index.js'
+import {
+  type Address,
+  type Gossip,
+  LifecycleError,
+  type Namespace,
+  type Peer,
+  type PeerName,
+} from '../../../gossip/index.js'
 import { randomId } from '../../../lib/random.js'
 import { messageOf, show } from '../../../lib/show.js'
 import {
@@ -15,9 +22,10 @@ import {
 } from './registration.js'
 
 /** One instance of `createMessages`, as its peers know it. */
-export interface Endpoint extends Pick<Peer, 'address'> {
+export interface Endpoint {
   /** Random. Another process may get the same name later, and a running process may get another address or generation. */
   readonly endpointId: string
+  readonly address: Address
   /** `false` while the peer counts as failed. It may still recover. */
   readonly isAlive: boolean
   /** Set if its messages have a format that this release does not read. Such an endpoint is never dialled. */

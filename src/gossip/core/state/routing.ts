@@ -1,6 +1,14 @@
 import type { Address } from '../../../lib/pure/address.js'
 import { type PeerState, senderOf } from './maps/peer-state.js'
-import type { DigestMessage, InnerMessage, Message, RefusalMessage, RumorMessage, Sender } from './messages/message.js'
+import type {
+  Delta,
+  DigestMessage,
+  InnerMessage,
+  Message,
+  RefusalMessage,
+  RumorMessage,
+  Sender,
+} from './messages/message.js'
 import type { Sizes } from './messages/codec.js'
 import type { Settings } from './settings.js'
 
@@ -60,7 +68,7 @@ type SenderState = { readonly settings: Settings; readonly sizes: Sizes; readonl
 
 export const envelopeOf = ({ settings, own }: SenderState) => ({ cluster: settings.cluster, sender: senderOf(own) })
 
-export const rumorWith = (state: SenderState, deltas: RumorMessage['deltas']): RumorMessage => ({
+export const rumorWith = (state: SenderState, deltas: readonly Delta[]): RumorMessage => ({
   type: 'rumor',
   ...envelopeOf(state),
   deltas,

@@ -1,11 +1,14 @@
-import { catchError, EMPTY, Subject, Subscription, switchMap, timer } from 'rxjs'
+import * as t from 'io-ts'
+import { catchError, defer, EMPTY, type Observable, repeat, Subject, Subscription, switchMap, take, timer } from 'rxjs'
+import { type Emit, handle } from '../../../../lib/pure/operators.js'
+import type { Answer, Topic } from '../../cluster/rpcs.js'
 import type { Claim, EntityRecord } from '../record.js'
 import { isQuarantined } from './attempt.js'
 import { Capacity } from './capacity.js'
-import { endOfClaim$, holdsClaimRpc, isLeasedByOtherCluster } from './claim-check.js'
 import { Delivery, type DeliveryHost } from './delivery.js'
 import type { RuntimeContext } from '../context.js'
 import { isRetryMisdated } from './events.js'
+import type { ClaimEnd } from './progress.js'
 import { StartQueue } from './start-queue.js'
 
 /** The successes of fast handlers are collected for this long. A commit for each would cost more than the handlers. */
@@ -177,3 +180,52 @@ export class OutboxRelay implements DeliveryHost {
     check.add(released$.subscribe({ complete: () => check.unsubscribe() }))
   }
 }
+
+/** Asks a runner whether it holds the claim with this id. After `false`, it will never start an event under that claim. */
+const holdsClaimRpc = { name: 'holdsClaim', request: t.string, response: t.boolean } satisfies Topic
+
+const askEveryMs = 500
+/** A runner that this node does not know may have just joined, or may have ended before this node started. */
+const maxSilenceMs = 3000
+/** The length of a lease, in handler timeouts. It is long because a claimed event may wait behind 1,000 others. */
+const leaseTimeouts = 30
+
+/**
+ * A runner in another cluster cannot be asked, so its claim is a lease. If that runner crashes, its own peers release the
+ * claim. An event waits for the end of the lease only if that whole cluster is lost.
+ */
+const isLeasedByOtherCluster = (claim: Claim, nowMs: number, context: RuntimeContext): boolean =>
+  claim.guestCluster !== context.guestCluster && nowMs < claim.atMs + leaseTimeouts * context.handlerTimeoutMs
+
+/**
+ * Asks the runner until it no longer holds the claim or is lost. Then it emits how the claim has ended.
+ *
+ * @param mayBeCutOff Whether the runner probably works although it does not answer. It then gets the time for one attempt.
+ */
+const endOfClaim$ = (
+  { id, runner }: Claim,
+  mayBeCutOff: () => boolean,
+  context: RuntimeContext,
+): Observable<ClaimEnd> =>
+  defer(() => {
+    const { rpcs, placement, scheduler, handlerTimeoutMs } = context
+    const isLostAfter = (silenceMs: number): boolean =>
+      mayBeCutOff()
+        ? silenceMs >= 2 * handlerTimeoutMs + maxSilenceMs
+        : placement.isGone(runner) || silenceMs >= maxSilenceMs
+    // The time counts from the first failure, because a pause of this process may have delayed that one.
+    let failingSinceMs = Infinity
+    const handleAnswer = (answer: Answer<boolean>, emit: Emit<ClaimEnd>): void => {
+      failingSinceMs = answer.kind === 'done' ? Infinity : Math.min(failingSinceMs, scheduler.now())
+      if (answer.kind === 'done') {
+        if (!answer.response) emit({ kind: 'released' })
+      } else if (isLostAfter(scheduler.now() - failingSinceMs)) {
+        emit({ kind: 'crashed' })
+      }
+    }
+    return defer(() => rpcs.ask$(runner, holdsClaimRpc, id)).pipe(
+      repeat({ delay: () => timer(askEveryMs, scheduler) }),
+      handle(handleAnswer),
+      take(1),
+    )
+  })

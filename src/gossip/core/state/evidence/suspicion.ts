@@ -6,7 +6,9 @@ import { maxReporters, unreachableQuorum } from '../tuning.js'
 export class Suspicion {
   /** Only a heartbeat above this one refutes the suspicion. */
   heartbeat = 0
+  /** Nodes whose probes the peer did not answer. */
   unansweredBy: readonly PeerName[] = []
+  /** Nodes that could not connect to the peer. */
   unreachableFrom: readonly PeerName[] = []
   /** When this node heard of the suspicion, in awake time. */
   sinceMs = -Infinity
