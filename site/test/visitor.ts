@@ -39,6 +39,8 @@ export const useSite = (): Visit => {
   return async (path, options = {}) => {
     const page = await browser.newPage({ viewport: { width: 1360, height: 900 }, baseURL: origin, ...options })
     page.setDefaultTimeout(60_000)
+    // The server would compress each file again for each visit, with Brotli at its slowest level.
+    await page.setExtraHTTPHeaders({ 'Accept-Encoding': 'identity' })
     page.on('pageerror', ({ message }) => complaints.push(message))
     page.on('console', (message) => {
       if (message.type() === 'error') complaints.push(message.text())
