@@ -74,6 +74,8 @@ interface Lockout {
 interface Reset extends Lockout {
   readonly caller: Process
   readonly resolvedMs: number
+  /** How long the hit after the reset has waited for its answer. */
+  hitWaitMs: number
 }
 
 /** Each user is locked out, gets a reset from any process, and then tries once more. */
@@ -112,8 +114,10 @@ export class ResetChecker {
     }
     await store.resetKey(locked.user)
     history.trace(process, `has reset ${locked.user}`)
-    this.#resets.push({ ...locked, caller: process, resolvedMs: history.nowMs })
+    const reset = { ...locked, caller: process, resolvedMs: history.nowMs, hitWaitMs: Infinity }
+    this.#resets.push(reset)
     await store.increment(locked.user)
+    reset.hitWaitMs = history.nowMs - reset.resolvedMs
   }
 
   async check(faults: readonly Fault[]): Promise<void> {
@@ -140,9 +144,20 @@ export class ResetChecker {
       else history.violate('a hit after a reset counts', user)
       return
     }
+    if (totalHits === 2 && fault !== undefined && this.#mayCountTwice(reset, fault)) {
+      history.count('hits after a reset that a partition has repeated')
+      return
+    }
     const excuse = fault && this.#excuseFor(reset, fault)
     if (excuse === undefined) history.violate('a reset takes effect', `${user} has ${totalHits} hits`)
     else history.count(excuse)
+  }
+
+  /** The guide's case: a partition begins within the round trip of a hit, and the owner is declared failed within `timeoutMs`. */
+  #mayCountTwice({ resolvedMs, hitWaitMs }: Reset, { kind, fromMs }: Fault): boolean {
+    const roundTripMs = 2.2 * this.history.plan.latencyMs
+    const hasLostAnswer = kind === 'partition' && resolvedMs <= fromMs && fromMs <= resolvedMs + roundTripMs
+    return hasLostAnswer && hitWaitMs > transitMs(this.history) && hitWaitMs < this.options.timeoutMs
   }
 
   /** Why the guide allows earlier hits to outlast a reset during this fault, if it does. */
