@@ -21,6 +21,7 @@ import { type Stats, statsOf } from './stats.js'
 
 /** A node as `environment.watch` sees it. */
 export interface WatchedNode {
+  /** The name under which peers know the node. */
   readonly name: PeerName
   /** The address to which peers send. */
   readonly address: Address
