@@ -63,6 +63,7 @@ const whenUnlocked = <T>(work: () => T): Promise<T> => {
   return firstValueFrom(defer(() => of(work())).pipe(retry({ count: maxLockRetries, delay: pause$ })))
 }
 
+/** A connection with its prepared statements. */
 class Connection {
   /** A statement is prepared at its first use, because the table may not exist before. */
   readonly #statements = new Map<string, ReturnType<SqliteDatabase['prepare']>>()

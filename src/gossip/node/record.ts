@@ -105,6 +105,7 @@ const linesWithin$ = (maxBytes: number, steps$: Observable<RecordedStep>): Obser
   )
 }
 
+/** Makes the steps of one recording. */
 class Recorder {
   /** The JSON of each peer as it was last recorded. */
   #peers = new Map<string, string>()

@@ -120,11 +120,9 @@ export class GossipPubSub<E extends object = Record<string, unknown>> extends Pu
     const names = [triggers].flat()
     const events$ = merge(...names.map((trigger) => this.#events.of$(trigger)))
     const losses$ = this.#losses.pipe(filter(({ trigger }) => trigger === undefined || names.includes(trigger)))
-    const end$ = concat(
-      losses$.pipe(mergeMap(() => throwError(() => new MissedEventsError()))),
-      throwError(closedError),
-    )
-    const iterator = new EventIterator(merge(events$, end$))
+    const missed$ = losses$.pipe(mergeMap(() => throwError(() => new MissedEventsError())))
+    const closed$ = throwError(() => closedError())
+    const iterator = new EventIterator(merge(events$, concat(missed$, closed$)))
     return iterator as unknown as LibraryIterator<T> // the library's type has private members
   }
 

@@ -98,6 +98,7 @@ interface Outbound extends Pooled {
   gossip?: GossipConnection
 }
 
+/** Sends gossip, and opens the connections for it. */
 class GossipSender {
   readonly #pool: ConnectionPool<Outbound>
 
