@@ -60,7 +60,7 @@ interface IdentityRow {
 export type IdentityVerdict =
   { readonly kind: 'accepted'; readonly storeId: string } | { readonly kind: 'refused'; readonly error: ConfigError }
 
-/** Does the work after the verdict, or errors with the refusal. */
+/** Subscribes to `work$` once the identity check has accepted the store. Otherwise it fails with the error of that check. */
 export const ifAccepted$ = <T>(verdict$: Observable<IdentityVerdict>, work$: Observable<T>): Observable<T> =>
   verdict$.pipe(switchMap((verdict) => (verdict.kind === 'accepted' ? work$ : throwError(() => verdict.error))))
 
