@@ -9,7 +9,7 @@ import type { State } from '../state/node-state.js'
 import type { Replica } from '../state/peers/replica.js'
 import { maxHoldMs, renewalCheckFanout, renewalCheckIntervalMs, renewalMarginMs } from '../state/tuning.js'
 
-type CheckState = State<'own' | 'peers' | 'budget' | 'deadlines'>
+type CheckState = State<'own' | 'peers' | 'budget' | 'deadlines' | 'roundTrips'>
 
 interface CheckSources {
   readonly steps$: Observable<unknown>
@@ -72,8 +72,8 @@ const writersOfEndingValues = ({ peers, deadlines, now }: State<'peers' | 'deadl
 
 /** Decides when the node asks for renewals, and which peers. */
 class RenewalChecker {
-  /** The peers that may still answer in time. They get no further request, so a slow cluster gets little more load. */
-  readonly #awaited = new Set<Replica>()
+  /** Until this awake time, a peer may still answer and gets no further request. So a slow cluster gets little more load. */
+  readonly #awaitedUntilMs = new WeakMap<Replica, number>()
   #lastCheckMs = -Infinity
   #lastOverdue = new Set<Replica>()
 
@@ -114,7 +114,8 @@ class RenewalChecker {
   }
 
   #pick(peers: readonly Replica[]): Replica[] {
-    const idle = peers.filter((peer) => peer.status === 'alive' && !this.#awaited.has(peer))
+    const isAwaited = (peer: Replica): boolean => this.state.now.awakeMs < (this.#awaitedUntilMs.get(peer) ?? -Infinity)
+    const idle = peers.filter((peer) => peer.status === 'alive' && !isAwaited(peer))
     return pickSome(this.state.random, idle, renewalCheckFanout)
   }
 
@@ -129,11 +130,12 @@ class RenewalChecker {
 
   /** A missing reply is no evidence against the peer. All readers ask a writer that hangs, and a few probers are enough. */
   #reply$(peer: Replica, writers: readonly Replica[]): Observable<ExchangeReply> {
-    this.#awaited.add(peer)
+    // Pauses lengthen the ack timeout beyond `maxHoldMs`, so only measured round trips count here.
+    this.#awaitedUntilMs.set(peer, this.state.now.awakeMs + this.state.roundTrips.timeoutMs)
     return this.ask({ purpose: 'probe', to: peer.address, digest: digestOf(this.state, writers) }).pipe(
       // The request may have entered a connection that had closed during a pause, so a late peer is asked again.
       tap(({ after }) => {
-        if (after === undefined) this.#awaited.delete(peer)
+        if (after === undefined) this.#awaitedUntilMs.delete(peer)
       }),
       takeWhile(({ kind }) => kind !== 'timed-out'),
       ofKind('replied'),

@@ -1,11 +1,11 @@
 import { timer } from 'rxjs'
 import { SimulatedCluster } from '../../../../src/tools/testing/simulated-cluster.js'
 
-/** A worker renews a lease of 3 s each second. `ends` has the kinds of the ends that the gateway sees. */
-const fleet = (others = ['relay']) => {
+/** A worker renews a lease. `ends` has the kinds of the ends that the gateway sees. */
+const fleet = (others = ['relay'], { renewalMs = 1000, ttlMs = 3000 } = {}) => {
   const cluster = new SimulatedCluster()
   const [gateway, worker] = cluster.startMany(['gateway', 'worker', ...others])
-  const renewals = timer(0, 1000, cluster.time('worker')).subscribe(worker.sink('lease', { ttlMs: 3000 }))
+  const renewals = timer(0, renewalMs, cluster.time('worker')).subscribe(worker.sink('lease', { ttlMs }))
   const endsAt = (node: typeof gateway): string[] => {
     const ends: string[] = []
     node.updates$.subscribe(({ kind }) => kind === 'set' || ends.push(kind))
@@ -41,6 +41,18 @@ describe('the lease of a healthy worker', () => {
 
   it('survives a pause in which the connections of its reader were reset', () => {
     const { cluster, ends, block } = fleet([])
+    cluster.pause('gateway')
+    cluster.advanceBy(3000)
+    cluster.resetConnections('worker')
+    block('gateway', 300)
+    cluster.advanceBy(2000)
+    expect(ends).toEqual([])
+  })
+
+  it('survives such a reset after an earlier pause has lengthened the timeouts of its reader', () => {
+    const { cluster, ends, block } = fleet([], { renewalMs: 2000, ttlMs: 5000 })
+    block('gateway', 1200)
+    cluster.advanceBy(800)
     cluster.pause('gateway')
     cluster.advanceBy(3000)
     cluster.resetConnections('worker')
