@@ -2,7 +2,7 @@ import { NEVER } from 'rxjs'
 import { catchUps } from '../../../../src/gossip/core/failure-detection/catch-ups.js'
 import { inFramesOf } from '../support/scene.js'
 import { meet } from '../support/state.js'
-import { measureRoundTrip } from '../support/round-trips.js'
+import { lagTwice, measureRoundTrip } from '../support/round-trips.js'
 
 const silence = { merged$: NEVER, outcomes$: NEVER, probeMessages$: NEVER }
 
@@ -32,4 +32,13 @@ test('a catch-up asks again soon after the round trips have fallen', () =>
     act(roundTrips, { f: () => [1, 1].forEach((ms) => measureRoundTrip(state.roundTrips, ms)) })
     see(catchUps(hot('p', peers('p')), silence, ask, state, scheduler), '----------')
     see(asked$, expected)
+  }))
+
+test('a catch-up asks less often while the timers of the node are late', () =>
+  inFramesOf(500, ({ state, scheduler, peers, network, hot, see }) => {
+    const { ask, asked$ } = network()
+    lagTwice(state.roundTrips, 250)
+
+    see(catchUps(hot('p', peers('p')), silence, ask, state, scheduler), '----------')
+    see(asked$, 'p---p---p-')
   }))

@@ -11,7 +11,7 @@ import type { IndirectProbe, RumorMessage } from '../../../../src/gossip/core/st
 import { failedProbesOf } from '../../../../src/gossip/core/state/peers/phi-of-peer.js'
 import { inFramesOf, rumor, type Scene } from '../support/scene.js'
 import { generationAt } from '../support/settings.js'
-import { measureRoundTrip } from '../support/round-trips.js'
+import { lagTwice, measureRoundTrip } from '../support/round-trips.js'
 
 const probe = (sender: string, result: IndirectProbe['result'], generation = generationAt(0)) =>
   rumor(sender, { probes: [{ name: 'p', generation, result, version: 0 }] })
@@ -59,9 +59,7 @@ describe('a node whose probe of p has failed', () => {
     inFramesOf(250, (scene) => {
       const { lossRate, roundTrips } = scene.state
       for (let i = 0; i < 200; i++) lossRate.record(i % 10 < 8)
-      roundTrips.lagged(300)
-      roundTrips.round(16)
-      roundTrips.lagged(300)
+      lagTwice(roundTrips, 300)
 
       const requests$ = probing(scene, 'abcdefghijklmno', 'unanswered', 'h').pipe(ofKind('send'))
       scene.see(scene.counts(requests$), 'n', { n: 3 })
@@ -130,6 +128,20 @@ describe('a helper', () => {
       see(merge(asked$, results$), expected, { p: 'p', k: 'ack', u: 'unreachable' })
     }),
   )
+
+  test('dials a new connection, unless its own timers are late', () =>
+    inFramesOf(100, ({ state, scheduler, peers, receive, network, act, see }) => {
+      peers('p')
+      const { ask, outcomes$ } = network({ p: '-r' })
+      const requests = 'a---a-'
+      const overload = '--l---'
+      const expected = '-n---o'
+
+      act(overload, { l: () => lagTwice(state.roundTrips, 300) })
+      const messages$ = probeMessages(receive(requests, { a: probe('a', undefined) }), state)
+      help(messages$, outcomes$, ask, state, scheduler).subscribe()
+      see(outcomes$.pipe(map(({ request }) => request.route ?? 'open')), expected, { n: 'new', o: 'open' })
+    }))
 
   test('asks no helpers itself for 2 s', () =>
     inFramesOf(250, ({ state, scheduler, peers, receive, network, hot, see }) => {

@@ -7,3 +7,10 @@ export const measureRoundTrip = (roundTrips: RoundTripTimes, ms: number): void =
   replies += 1
   roundTrips.measured(ms, `peer-${replies}:1`)
 }
+
+/** Makes the timers of a node this late in two rounds, so that it counts as overloaded. */
+export const lagTwice = (roundTrips: RoundTripTimes, lagMs: number): void => {
+  roundTrips.lagged(lagMs)
+  roundTrips.round(16)
+  roundTrips.lagged(lagMs)
+}
