@@ -1,6 +1,7 @@
 /** The objects and values of Socket.IO 4. `socket.io-adapter` declares the objects as `any`, and `socket.io` is not a dependency. */
 import { createHash } from 'node:crypto'
 import type { Adapter, Room } from 'socket.io-adapter'
+import { memoizeByIdentity } from '../../features/common/memoize.js'
 import { isWithinDepth } from '../../lib/pure/json.js'
 import { randomId } from '../../lib/random.js'
 
@@ -85,15 +86,13 @@ export const shorten = (name: string): string => {
 }
 
 /** Socket.IO compares rooms by identity, so two objects are different rooms even if they look equal. */
-const objectIds = new WeakMap<object, string>()
+const idOf = memoizeByIdentity<object, string>(() => randomId())
 
 const uniqueTextOf = (name: unknown): string => {
   // JSON escapes lone surrogates, which are all equal in UTF-8.
   if (typeof name === 'string') return JSON.stringify(name)
   if (typeof name !== 'object' || name === null) return String(name)
-  const id = objectIds.get(name) ?? randomId()
-  objectIds.set(name, id)
-  return id
+  return idOf(name)
 }
 
 /** Whether a value that a client may have chosen is small enough to send to other servers. */
