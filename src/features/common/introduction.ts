@@ -10,17 +10,17 @@ import {
   type Observable,
   take,
   takeUntil,
-  timer,
 } from 'rxjs'
 import type { Gossip, Namespace, PeerName } from '../../gossip/index.js'
+import { afterSteps$ } from './waits.js'
 
-/** A start waits at most this long for the peers, so a cluster that cannot be reached does not block it. */
-export const startTimeoutMs = 5000
+/** A start waits 5 s for the peers, so an unreachable cluster does not block it. A process that is short of CPU waits longer. */
+export const startTimeout$ = ({ scheduler }: Namespace): Observable<unknown> => afterSteps$(20, 250, scheduler)
 
 /**
  * Waits for the join, and then gossips once with each live peer, including those that it learns of meanwhile. Afterwards both sides
  * have each other's current registrations. Before that, a peer that appears to have no messages or no broadcasts may just have begun.
- * It gives up after `startTimeoutMs`.
+ * It gives up at `startTimeout$`.
  *
  * @param isKnown Skips the peers that the caller contacts in another way.
  */
@@ -44,6 +44,6 @@ export const introduce$ = (
     return joined$.pipe(
       expand<unknown, Observable<unknown>>(() => (gossip.status === 'stopped' ? EMPTY : askOthers$())),
       ignoreElements(),
-      takeUntil(timer(startTimeoutMs, namespace.scheduler)),
+      takeUntil(startTimeout$(namespace)),
     )
   })

@@ -25,12 +25,12 @@ import { Directory } from './delivery/directory.js'
 import { Inbox } from './delivery/inbox.js'
 import { Losses } from './delivery/losses.js'
 import { SendQueues } from './delivery/send-queues.js'
-import { introduce$ } from '../common/introduction.js'
+import { introduce$, startTimeout$ } from '../common/introduction.js'
 
 /** How long `close` waits for the peers to acknowledge the last messages. */
 const closeTimeoutMs = 500
 /**
- * How long the start and the end of a node wait for a peer that does not reply. What the peer sends later is reported if it is lost.
+ * How long a node that ends waits for a peer that does not reply. What the peer sends later is reported if it is lost.
  * A first contact takes more than five round trips.
  */
 const silentPeerMs = 5000
@@ -141,9 +141,9 @@ export class MessageNode {
 
   #open(): void {
     if (this.#subscriptions.closed) return
-    const { gossip, namespace, scheduler, asksSilentPeers } = this.context
+    const { gossip, namespace, asksSilentPeers } = this.context
     const asked$ = asksSilentPeers ? introduce$(gossip, namespace, (peer) => this.inbox.expectsOffset(peer)) : EMPTY
-    const offsetsKnown$ = race(concat(asked$, this.inbox.offsetsKnown$()), timer(silentPeerMs, scheduler))
+    const offsetsKnown$ = race(concat(asked$, this.inbox.offsetsKnown$()), startTimeout$(namespace))
     this.#subscriptions.add(offsetsKnown$.pipe(take(1)).subscribe(() => this.#becomeReady()))
     this.context.phase.next('open')
   }

@@ -1,11 +1,12 @@
 import { createHash } from 'node:crypto'
 import * as t from 'io-ts'
-import { firstValueFrom, interval, race, skip, Subject } from 'rxjs'
+import { firstValueFrom, race, Subject } from 'rxjs'
 import type { Gossip, Namespace } from '../../gossip/index.js'
 import { Format, versionOf } from '../../gossip/for-features.js'
 import { fnv, mixed } from '../../lib/pure/hash.js'
 import { randomId } from '../../lib/random.js'
 import { show } from '../../lib/show.js'
+import { startTimeout$ } from '../../features/common/introduction.js'
 import { createSharedMap, type SharedMap } from '../../features/shared-map/index.js'
 
 /** With durations, Next.js serves a stale entry for up to `expire` seconds while it makes a new one. */
@@ -21,8 +22,7 @@ export interface TagHandler {
 /** Next.js gives this tag to every entry of the App Router. `revalidatePath('/', 'layout')` revalidates it. */
 export const everything = '_N_T_/layout'
 
-/** How long a starting instance waits for the tags of the cluster, and a revalidation for the other instances. */
-const startTimeoutMs = 5000
+/** How long a revalidation waits for the other instances. */
 const replicationTimeoutMs = 1000
 
 /** How far the clock of the build machine may be ahead of the clocks of the instances. */
@@ -95,10 +95,9 @@ export class SharedTags {
       if (kind !== 'joined') this.#hasLostPeer = true
     })
     const ready = this.#map.ready().then(() => this.#readMap())
-    // The timeout counts ticks, so it excludes the time in which Next.js blocks the event loop to load the application.
-    const timeout$ = interval(startTimeoutMs / 50, this.#namespace.scheduler).pipe(skip(49))
     const settled = ready.catch(() => undefined)
-    this.#started = firstValueFrom(race(settled, timeout$), { defaultValue: undefined })
+    // The timeout counts ticks, so it excludes the time in which Next.js blocks the event loop to load the application.
+    this.#started = firstValueFrom(race(settled, startTimeout$(this.#namespace)), { defaultValue: undefined })
   }
 
   /**

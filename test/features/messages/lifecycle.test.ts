@@ -21,6 +21,23 @@ describe('a node that has just started', () => {
     expect([outcome, newcomer.received]).toEqual([['pong'], ['welcome']])
   })
 
+  test('reports no gap for earlier broadcasts if it gets hardly any CPU time', () => {
+    const { cluster, a } = startThree()
+    a.broadcast('x', 1)
+    cluster.advanceBy(1000)
+    const gossip = cluster.start('d')
+    cluster.runUntil(() => gossip.status === 'ready', 5000, 1)
+    const gaps = outcomeOf(createMessages(gossip).gaps$)
+    for (let turn = 0; turn < 3; turn++) {
+      cluster.advanceBy(1)
+      cluster.pause('d')
+      cluster.advanceBy(2000)
+      cluster.resume('d')
+    }
+    cluster.advanceBy(10_000)
+    expect(gaps).toEqual([])
+  })
+
   test('answers a request that was made shortly before its createMessages', async () => {
     const { cluster, a } = startThree()
     const { name } = cluster.start('d')
