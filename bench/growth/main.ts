@@ -14,7 +14,7 @@ const largeHeap = ['--max-old-space-size=8192', '--max-semi-space-size=128']
 const defaultSizes: Record<ClusterKind, readonly number[]> = {
   core: [10, 30, 100, 300, 1000],
   features: [10, 30, 100],
-  processes: [10, 15],
+  processes: [10, 30],
 }
 
 /** `--write` saves each result at once, and keeps those of other clusters and sizes. The long runs can therefore run separately. */
