@@ -5,7 +5,7 @@ import {
   isFromFarFuture,
   makeGeneration,
   generationAfter,
-} from '../../../src/gossip/core/state/generation.js'
+} from '../../../../src/gossip/core/state/generation.js'
 
 const nowMs = 1_700_000_000_000
 
