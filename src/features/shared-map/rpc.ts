@@ -272,10 +272,10 @@ export class MapRpc {
         checkId(replica, response.id)
         this.#checkStore(replica.name, response.storeId)
         const { wallMs, monotonicMs } = clock()
-        // The time in a slow response may just be old, so it shows neither a wrong clock nor a right one.
+        // The time in a slow response is old, and must not look like a wrong clock.
         const behindMs = wallMs - response.wallMs
         const isOnlyOld = behindMs > clockToleranceMs && behindMs <= roundTripMs + clockToleranceMs
-        if (!isOnlyOld) replica.clockOffsetMs = response.wallMs - monotonicMs
+        replica.clockOffsetMs = (isOnlyOld ? wallMs : response.wallMs) - monotonicMs
         this.#merge(response.entries ?? [], replica.name)
         return response
       }),
