@@ -21,7 +21,7 @@ const shared = globalThis as { [nodeKey]?: SharedTags | undefined }
  * Wraps a cache handler of Next.js 16, so that `revalidateTag`, `updateTag` and `revalidatePath` on one instance reach the caches of
  * all instances, also of those that start later. Only tags travel, not cache entries.
  *
- * Resolves when the handler knows the earlier revalidations, or has expired everything in their place: after 5 s at the latest.
+ * Resolves when the handler knows the earlier revalidations, or has expired everything in their place: normally within 5 s.
  * Next.js answers no request before that. In `next build`, in `next dev` and in the edge runtime, it returns the handler as it is.
  *
  * Rejects with a `ConfigError` for invalid options. Other problems are warnings of the process.
