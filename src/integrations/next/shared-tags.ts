@@ -96,7 +96,6 @@ export class SharedTags {
     })
     const ready = this.#map.ready().then(() => this.#readMap())
     const settled = ready.catch(() => undefined)
-    // The timeout counts ticks, so it excludes the time in which Next.js blocks the event loop to load the application.
     this.#started = firstValueFrom(race(settled, startTimeout$(this.#namespace)), { defaultValue: undefined })
   }
 

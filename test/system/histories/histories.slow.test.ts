@@ -14,7 +14,7 @@ import { storedSeeds } from './workloads/stored-seeds.js'
 // The one for rate limits adds a partition.
 const all = together(workloads.filter(({ name }) => !name.startsWith('stored-') && name !== rateLimits.name))
 
-// `npm run histories` runs more seeds, and each workload alone.
+// `npm run histories` runs more seeds, and each workload alone. In seed 5, the only relay takes an offer that its peer has withdrawn.
 test.each(faultKinds.map((_, i) => drawPlan(i + 1)))(
   'all entry points keep their promises through a deploy with the fault "$fault.kind"',
   async ({ seed }) => {
