@@ -29,10 +29,7 @@ import { introduce$, startTimeout$ } from '../common/introduction.js'
 
 /** How long `close` waits for the peers to acknowledge the last messages. */
 const closeTimeoutMs = 500
-/**
- * How long a node that ends waits for a peer that does not reply. What the peer sends later is reported if it is lost.
- * A first contact takes more than five round trips.
- */
+/** How long a node that ends waits for a peer that does not reply. A first contact takes more than five round trips. */
 const silentPeerMs = 5000
 
 /**

@@ -109,7 +109,6 @@ export class Relay implements Service, Tunnels {
   relayed$(peer: PeerName, relay: PeerName): Observable<FrameConnection> {
     return this.#carrier$(relay).pipe(
       mergeMap((carrier) => answer$(carrier, frameOf({ kind: 'forward', to: peer }))),
-      retry(1), // the relay may have taken an offer just as the peer withdrew it
       mergeMap(({ link: carrier, frame }) =>
         defer(() => {
           const signal = readSignal(frame)

@@ -113,11 +113,15 @@ export class Routes {
     const direct$ = this.direct$(peer, at, salt).pipe(
       catchError((cause: unknown) => (route.via.value === undefined ? throwError(() => cause as Error) : EMPTY)),
     )
+    // A tunnel closes at once if it has taken an offer just as the peer withdrew it, so the node tries again.
+    const answers$ = (retries: number): Observable<Answered> => {
+      const retry$ = (): Observable<Answered> => (retries > 0 ? answers$(retries - 1) : EMPTY)
+      return this.#tunnels$(route).pipe(mergeMap((tunnel) => answer$(tunnel, salt).pipe(catchError(retry$))))
+    }
     const tunnelled$ = route.via.pipe(
       filter((via) => via !== undefined),
       take(1),
-      mergeMap(() => this.#tunnels$(route)),
-      mergeMap((tunnel) => answer$(tunnel, salt).pipe(catchError(() => EMPTY))),
+      mergeMap(() => answers$(1)),
       tap(({ link }) => route.via.next(link.via)),
       takeUntil(route.ended),
     )
