@@ -185,6 +185,19 @@ test('a relay makes the writer wait while the receiver does not read, and then d
   expect(received).toEqual(Array.from({ length: written }, (_, i) => i))
 })
 
+test('a channel opens although its relay takes an offer just as the peer withdraws it [slow]', () => {
+  const { cluster, network, dial, reach } = startCluster(['a', 'b', 'c'], { link: { latencyMs: 80 } })
+  cutAndBlock(network)
+  reach(9000)
+  // The relay takes the oldest of four offers, and each lasts 10 s. So these intervals reach the last moments of an offer.
+  const attempts = Array.from({ length: 40 }, (_, step) => {
+    cluster.advanceBy(2400 + 5 * step)
+    return dial()
+  })
+  cluster.advanceBy(5000)
+  for (const { events } of attempts) expect(events).toEqual(['opened'])
+})
+
 test('a relay limits its tunnels, and has room again when one closes [slow]', () => {
   const { cluster, network, dial, attempt, reach } = startCluster(['a', 'b', 'c'])
   cut(network)
