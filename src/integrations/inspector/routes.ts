@@ -11,6 +11,7 @@ import {
   UnknownKeyError,
   ValueError,
 } from '../../gossip/index.js'
+import { parseJson } from '../../lib/pure/json.js'
 import { messageOf, show } from '../../lib/show.js'
 import { type Access, authorize, HttpError } from './access.js'
 import type { History } from './history.js'
@@ -194,9 +195,7 @@ const jsonOf = async (body: AsyncIterable<Buffer>): Promise<unknown> => {
     if (bytes > maxValueBytes) throw new HttpError(413, `a value has at most ${maxValueBytes} bytes`)
     chunks.push(chunk)
   }
-  try {
-    return JSON.parse(Buffer.concat(chunks).toString())
-  } catch {
-    throw new HttpError(400, 'the body must be the value as JSON, for example 0.5 or "text"')
-  }
+  const value = parseJson(Buffer.concat(chunks).toString())
+  if (value === undefined) throw new HttpError(400, 'the body must be the value as JSON, for example 0.5 or "text"')
+  return value
 }

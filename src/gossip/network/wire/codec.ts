@@ -10,6 +10,7 @@ import {
 } from '../../core/state/messages/codec.js'
 import type { Message } from '../../core/state/messages/message.js'
 import { asBuffer } from '../../../lib/as-buffer.js'
+import { parseJson } from '../../../lib/pure/json.js'
 import { fitsBytes, wireLimits } from './bytes.js'
 import { converted, describe, firstError, guard, integer, line, list, object, optional, tuple } from './combinators.js'
 import { addressText, decodeRows, delta, encodeRows, name, packedRows, probe, sender, suspicion } from './peer-state.js'
@@ -138,12 +139,9 @@ const parse = (data: Encoded, maxBytes: number): Either<WireError, unknown> => {
   const text = typeof data === 'string' ? data : asBuffer(data).toString()
   if (!fitsBytes(text, maxBytes))
     return left({ kind: 'out-of-bounds', detail: `a message of more than ${maxBytes} bytes` })
-  try {
-    return right(JSON.parse(text))
-  } catch {
-    // The error of JSON.parse quotes the input, which must not reach a log.
-    return left({ kind: 'not-json', detail: `${text.length} characters that are not JSON` })
-  }
+  const json = parseJson(text)
+  if (json === undefined) return left({ kind: 'not-json', detail: `${text.length} characters that are not JSON` })
+  return right(json)
 }
 
 const protocolVersion = integer('a protocol version')
