@@ -17,6 +17,8 @@ export interface MessagesSettings {
   /** Whether gossip shows the topics that this node answers. Only `requestAny` and `streamAny` need that. */
   readonly publishesTopics: boolean
   readonly asksSilentPeers: boolean
+  /** Whether `drain` and `leave` wait for outgoing requests. They always wait for incoming ones. */
+  readonly awaitsOwnRequests: boolean
 }
 
 /** Messages and calls are `waiting` until the node has joined, because it knows no peers before. */

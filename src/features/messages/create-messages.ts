@@ -7,7 +7,6 @@ import { show } from '../../lib/show.js'
 import type { Handler } from './calls/answers.js'
 import { anyNode } from './calls/call.js'
 import type { Requests } from './calls/requests.js'
-import type { MessagesSettings } from './context.js'
 import { maxEnvelopeBytes } from './delivery/envelope.js'
 import { allPeers } from './delivery/send-queues.js'
 import { MessageNode } from './node.js'
@@ -55,7 +54,7 @@ export function createMessages<T extends object = never>(
   options?: MessagesOptions,
 ): [T] extends [never] ? Messages : TypedMessages<T>
 export function createMessages(gossip: Gossip, options: MessagesOptions = {}): object {
-  return openMessages(gossip, options, { publishesTopics: true, asksSilentPeers: false })
+  return openMessages(gossip, options, { publishesTopics: true })
 }
 
 /**
@@ -63,20 +62,22 @@ export function createMessages(gossip: Gossip, options: MessagesOptions = {}): o
  * So `requestAny` and `streamAny` find no node.
  */
 export const createFeatureMessages = ((gossip: Gossip, options: MessagesOptions = {}): object =>
-  openMessages(gossip, options, { publishesTopics: false, asksSilentPeers: false })) as typeof createMessages
+  openMessages(gossip, options)) as typeof createMessages
 
 /**
  * Like `createFeatureMessages`, for an adapter that must not miss the first broadcast of any peer. `ready` also waits for an exchange of
  * gossip with each peer that seems to have sent no broadcast, which costs a connection to that peer.
  */
 export const createAdapterMessages = ((gossip: Gossip, options: MessagesOptions = {}): object =>
-  openMessages(gossip, options, { publishesTopics: false, asksSilentPeers: true })) as typeof createMessages
+  openMessages(gossip, options, { asksSilentPeers: true })) as typeof createMessages
 
-const openMessages = (
-  gossip: Gossip,
-  options: MessagesOptions,
-  variant: Pick<MessagesSettings, 'publishesTopics' | 'asksSilentPeers'>,
-): Messages => {
+/** Like `createFeatureMessages`, but `leave` does not wait for outgoing requests, because a busy replica always has some in flight. */
+export const createReplicaMessages = ((gossip: Gossip, options: MessagesOptions = {}): object =>
+  openMessages(gossip, options, { awaitsOwnRequests: false })) as typeof createMessages
+
+const featureVariant = { publishesTopics: false, asksSilentPeers: false, awaitsOwnRequests: true }
+
+const openMessages = (gossip: Gossip, options: MessagesOptions, variant?: Partial<typeof featureVariant>): Messages => {
   checkNode('createMessages', gossip)
   checkOptions('createMessages', options, {
     namespace: stringLike('1 to 100 characters without "/"', /^[^/]{1,100}$/),
@@ -91,7 +92,7 @@ const openMessages = (
   const service = namespace === undefined ? 'messages' : `messages:${namespace}`
   const topics = new Topics(schema)
   const isMultiplexed = namespace !== undefined
-  const settings = { service, topics, maxPayloadBytes, maxUnackedBytes, isMultiplexed, ...variant }
+  const settings = { service, topics, maxPayloadBytes, maxUnackedBytes, isMultiplexed, ...featureVariant, ...variant }
   return messagesOf(new MessageNode(gossip, settings))
 }
 

@@ -75,7 +75,7 @@ export class MessageNode {
     race(this.sendQueues.whenAcked$(), timer(closeTimeoutMs, this.context.scheduler)).subscribe(() => this.#dispose())
   }
 
-  /** A node that leaves waits for its requests in both directions, for the acknowledgement of what it has sent, and for new senders. */
+  /** A node that leaves waits for `runningRequests`, for the acknowledgement of what it has sent, and for new senders. */
   #delayLeave(): void {
     const { gossip, scheduler } = this.context
     const { requests, answers, runningRequests } = this.calls

@@ -1,4 +1,4 @@
-import { EMPTY } from 'rxjs'
+import { EMPTY, interval } from 'rxjs'
 import { createJobs } from '../../../src/features/jobs/index.js'
 import { createMessages } from '../../../src/features/messages/index.js'
 import { mapNamespaceOf } from '../../../src/features/shared-map/context.js'
@@ -140,6 +140,20 @@ describe('on a link that needs longer than the usual timeout of a request', () =
     expect(cluster.runUntil(() => work.mock.calls.length === count, 120_000, 500)).toBeGreaterThan(10_000)
     expect(confirm$).toHaveBeenCalledTimes(count)
   })
+})
+
+test('a node leaves in time although its replica always has a request in flight [slow]', async () => {
+  const deployment = new MapDeployment({ link: { latencyMs: 300 } })
+  const { cluster } = deployment
+  const [a, ...peers] = deployment.joinAll('a', 'b', 'c', 'd')
+  interval(100, cluster.scheduler).subscribe((count) => a.set('count', count))
+  cluster.advanceBy(5000)
+  a.set('last', true)
+  const startMs = deployment.nowMs
+  await deployment.leave('a')
+  expect(deployment.nowMs - startMs).toBeLessThan(10_000)
+  expect(deployment.messagesOf('leave-timeout')).toEqual([])
+  for (const peer of peers) expect(peer.get('last')).toBe(true)
 })
 
 test('a full copy goes on where a pause has ended it [slow]', () => {

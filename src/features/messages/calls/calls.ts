@@ -10,7 +10,7 @@ import { Requests } from './requests.js'
 
 /** The requests and streams of one node. Routes incoming envelopes and delivery events to the RPC client and the RPC server. */
 export class Calls implements CallReceiver {
-  /** The requests in both directions. Streams do not count, because they may never end. */
+  /** The requests that `leave` waits for. Streams do not count, because they may never end. */
   readonly runningRequests = new RunningCount()
   readonly requests: Requests
   readonly answers: Answers
@@ -19,7 +19,7 @@ export class Calls implements CallReceiver {
     context: MessagesContext,
     private readonly sendQueues: SendQueues,
   ) {
-    this.requests = new Requests(context, sendQueues, this.runningRequests)
+    this.requests = new Requests(context, sendQueues, context.awaitsOwnRequests ? this.runningRequests : undefined)
     this.answers = new Answers(context, sendQueues, this.runningRequests)
     sendQueues.events$.subscribe((event) => this.#follow(event))
   }

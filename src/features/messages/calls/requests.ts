@@ -45,7 +45,7 @@ export class Requests {
   constructor(
     private readonly context: MessagesContext,
     private readonly sendQueues: SendQueues,
-    private readonly runningRequests: RunningCount,
+    private readonly runningRequests: RunningCount | undefined,
   ) {
     this.#timeouts = new Deadlines(context.scheduler, (call) => call.timeOut())
     this.#checks = new Deadlines(context.scheduler, (call) => this.#check(call))
@@ -124,7 +124,7 @@ export class Requests {
     subscriber.add(() => this.#end(call))
     if (spec.kind === 'request') {
       this.#timeouts.add(call, spec.timeoutMs)
-      this.runningRequests.started()
+      this.runningRequests?.started()
     }
     if (phase.value !== 'waiting') this.#ask(call)
     else call.waiting = phase.pipe(filter((now) => now !== 'waiting')).subscribe(() => this.#ask(call))
@@ -138,7 +138,7 @@ export class Requests {
       this.context.host.countRequest(call.result)
     if (kind === 'request') {
       this.#timeouts.cancel(call, timeoutMs)
-      this.runningRequests.ended()
+      this.runningRequests?.ended()
     }
   }
 
