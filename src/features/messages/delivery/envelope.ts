@@ -4,6 +4,7 @@
  *
  * A later release may add kinds, and fields at the end of a list. This one skips both.
  */
+import * as t from 'io-ts'
 import { isCount } from '../../common/guards.js'
 import type { MessageHeaders } from '../types.js'
 
@@ -131,11 +132,11 @@ export const fromFields = (fields: unknown): ReceivedEnvelope => {
   switch (kind) {
     case 'message':
     case 'broadcast':
-      return { kind, topic: read(isString), body: read(isBody) }
+      return { kind, topic: read(t.string.is), body: read(isBody) }
     case 'request':
-      return { kind, id: read(isCount), topic: read(isString), body: read(isBody), timeoutMs: read(isCount) }
+      return { kind, id: read(isCount), topic: read(t.string.is), body: read(isBody), timeoutMs: read(isCount) }
     case 'stream':
-      return { kind, id: read(isCount), topic: read(isString), body: read(isBody), timeoutMs: undefined }
+      return { kind, id: read(isCount), topic: read(t.string.is), body: read(isBody), timeoutMs: undefined }
     case 'next':
       return { kind, id: read(isCount), body: read(isBody) }
     case 'complete':
@@ -147,9 +148,9 @@ export const fromFields = (fields: unknown): ReceivedEnvelope => {
       return {
         kind,
         id: read(isCount),
-        code: read(isString),
-        detail: read(isString),
-        hasRun: read(isBoolean),
+        code: read(t.string.is),
+        detail: read(t.string.is),
+        hasRun: read(t.boolean.is),
         body: read(isBody),
       }
     case 'reset':
@@ -162,7 +163,7 @@ export const fromFields = (fields: unknown): ReceivedEnvelope => {
         from: read(isEndpointId),
         to: read(isEndpointId),
         queueId: read(isCount),
-        host: read(isString),
+        host: read(t.string.is),
         port: read(isCount),
       }
     case 'ack':
@@ -183,14 +184,10 @@ const readerOf = (fields: readonly unknown[]) => {
   }
 }
 
-const isString = (field: unknown): field is string => typeof field === 'string'
-
-const isBoolean = (field: unknown): field is boolean => typeof field === 'boolean'
-
-export const isEndpointId = (field: unknown): field is string => isString(field) && field.length <= 64
+export const isEndpointId = (field: unknown): field is string => t.string.is(field) && field.length <= 64
 
 export const isHeaders = (headers: unknown): boolean =>
-  Object.prototype.toString.call(headers) === '[object Object]' && Object.values(headers as object).every(isString)
+  Object.prototype.toString.call(headers) === '[object Object]' && Object.values(headers as object).every(t.string.is)
 
 const isBody = (field: unknown): field is Body =>
   typeof field === 'object' && field !== null && (!('headers' in field) || isHeaders(field.headers))
