@@ -92,6 +92,8 @@ export const seedResults = (outcomes$: Observable<Outcome>, state: SeedState): O
       if (seed === undefined) return
       const problem = recordResult(state, seed, outcome)
       if (problem !== undefined && isSearching(state)) emit(problem)
+      // A member with peers needs no seed, and DNS may still list nodes that have left. So the silence counts only once it is alone.
+      if (state.joining.hasJoined && !isSearching(state)) seed.failingSinceMs = Infinity
     }),
   )
 

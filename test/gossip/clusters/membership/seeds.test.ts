@@ -35,6 +35,21 @@ describe('a seed that does not answer', () => {
       { kind: 'unreachable', message: expect.stringMatching(words) as string, address: 's:7000' },
     ])
   })
+
+  test.each([8000, 30_000])('is reported 10 s after the last peer has left, although it left %i ms earlier', (ms) => {
+    const cluster = new RecordedCluster()
+    cluster.add('s')
+    const a = cluster.add('a')
+    cluster.add('b')
+    cluster.advanceBy(2000)
+    cluster.leave('s')
+    cluster.advanceBy(ms)
+    cluster.leave('b')
+    cluster.advanceBy(9999)
+    expect(aboutSeeds(a)).toEqual([])
+    cluster.advanceBy(10_000)
+    expect(aboutSeeds(a)).toMatchObject([{ kind: 'unreachable', address: 's:7000' }])
+  })
 })
 
 test('a seed of another cluster is reported as refusing, not as unreachable', () => {
