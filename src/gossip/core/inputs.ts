@@ -1,6 +1,7 @@
 import type { Observable } from 'rxjs'
 import type { Address, SeedAddress } from '../../lib/pure/address.js'
 import type { Json } from '../../lib/pure/json.js'
+import { expireOwn } from './expiry/expire.js'
 import type { CoreDiagnostic } from './state/events.js'
 import { drainingKey, startingKey } from './state/maps/peer-state.js'
 import type { WireError } from './state/messages/codec.js'
@@ -19,6 +20,8 @@ export type NodeCommand =
       readonly bytes?: number
     }
   | { readonly kind: 'delete'; readonly key: string }
+  /** Ends an overdue value at once, however many others wait for their expiry. */
+  | { readonly kind: 'expire'; readonly key: string }
   /** The application is starting, or has started. */
   | { readonly kind: 'starting'; readonly isOver: boolean }
   | { readonly kind: 'drain' }
@@ -53,13 +56,16 @@ export type Input =
 export type Inputs = <Kind extends Input['kind']>(kind: Kind) => Observable<Extract<Input, { kind: Kind }>>
 
 /** Carries out a write of the application. `goodbyes` handles `leave`. */
-export const write = ({ writes, now, sizes, journal }: State<'writes'>, command: NodeCommand): void => {
+export const write = (state: State<'own' | 'writes'>, command: NodeCommand): void => {
+  const { writes, now, sizes, journal } = state
   if (command.kind === 'set') {
     const { key, value, expiresInMs, bytes = sizes.entry(key, value) } = command
     writes.write({ key, value, deadlineMs: now.monotonicMs + expiresInMs, bytes })
   } else if (command.kind === 'delete') {
     const { key } = command
     writes.write({ key, value: undefined, deadlineMs: Infinity, bytes: sizes.entry(key, null) })
+  } else if (command.kind === 'expire') {
+    expireOwn(state, command.key)
   } else if (command.kind === 'starting') {
     const value = command.isOver ? undefined : true
     writes.publish({ key: startingKey, value, deadlineMs: Infinity, bytes: sizes.entry(startingKey, true) })

@@ -1,4 +1,4 @@
-import { map, merge, type Observable, Subject } from 'rxjs'
+import { merge, type Observable, Subject } from 'rxjs'
 import { withoutStaleLeases } from './expiry/stale-leases.js'
 import { recordJoinProgress } from './joining/joining.js'
 import { checkOwnName } from './joining/name-claim.js'
@@ -39,9 +39,7 @@ export class Reception {
 
   /** Steps 3 to 7, for the messages that have passed the gate, and for the replies from `takeOutcome`. */
   receive$(admitted$: Observable<Admitted>): Observable<never> {
-    const arrivals$ = merge(admitted$.pipe(filterMap(unrequested)), this.#replies).pipe(
-      map((arrival) => withoutStaleLeases(this.state, arrival)),
-    )
+    const arrivals$ = withoutStaleLeases(merge(admitted$.pipe(filterMap(unrequested)), this.#replies), this.state)
     return incomingDeltas(arrivals$, this.state).pipe(perform((merged) => this.#announce(merged)))
   }
 

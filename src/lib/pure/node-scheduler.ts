@@ -54,14 +54,18 @@ export class NodeScheduler implements SchedulerLike, NodeInstant {
     return Math.max(this.awakeMs, Math.min(monotonicMs, this.dueMs + this.toleranceMs) - this.#lostMs)
   }
 
-  /** Moves the time, and runs no timer. Returns by how many milliseconds the awake time fell behind. */
-  moveTo({ monotonicMs, wallMs }: Instant): number {
-    const lostMs = Math.max(0, monotonicMs - this.dueMs - this.toleranceMs)
-    this.#lostMs += lostMs
+  /** By how many milliseconds the awake time would fall behind in `moveTo`. */
+  lostMsAt({ monotonicMs }: Instant): number {
+    return Math.max(0, monotonicMs - this.dueMs - this.toleranceMs)
+  }
+
+  /** Moves the time, and runs no timer. */
+  moveTo(now: Instant): void {
+    const { monotonicMs, wallMs } = now
+    this.#lostMs += this.lostMsAt(now)
     this.monotonicMs = monotonicMs
     this.wallMs = wallMs
     this.awakeMs = Math.max(this.awakeMs, monotonicMs - this.#lostMs)
-    return lostMs
   }
 
   /** Runs the timers that are due, including those that they set without a delay. */

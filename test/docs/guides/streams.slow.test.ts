@@ -23,3 +23,18 @@ test('the gateway of the guide to streams requeues the job of a worker that ends
   await gateway.prints('requeue report\n')
   expect(gateway.output.match(/^(running|requeue).*\n/gm)?.join('')).toBe(blockWith(page, 'running: 1'))
 }, 120_000)
+
+test('the worker of the guide to streams stops when it has blocked beyond its lease', async () => {
+  const port = await reservePorts()
+  const blockingWork = `take(20), tap({
+    next: (step) => step === 1 && Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 3000),
+    unsubscribe: () => console.log('stopped early'),
+  })`
+  const code = blockWith(page, '// worker.mts')
+    .replaceAll('7820-7829', `${port}-${port + 9}`)
+    .replace('take(20)', blockingWork)
+    .replace('commands$.subscribe(gossip.sink())', () => blockWith(page, 'leaseEnded$'))
+  const worker = start(`import { tap } from 'rxjs'\n${code}`, ['ada', 'report'], {}, { 'leases.mts': leases })
+  await worker.prints('stopped early')
+  expect(worker.output).toContain('stopped early')
+}, 120_000)

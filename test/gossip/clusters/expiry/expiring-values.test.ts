@@ -119,7 +119,7 @@ describe('an expiring value that is sent to a paused node', () => {
     expect(c.valuesOf('a')).toEqual({ lasting: 1, lease: 2 })
   })
 
-  it('does not block a goodbye or earlier writes in the same message', () => {
+  it('arrives with the goodbye of its writer, like the other last writes', () => {
     const cluster = new RecordedCluster()
     const [a, b] = cluster.join('a', 'b')
     cluster.pause('b')
@@ -129,7 +129,7 @@ describe('an expiring value that is sent to a paused node', () => {
     cluster.advanceBy(2000)
     cluster.resume('b')
     cluster.advanceBy(10_000)
-    expect([b.eventsOf('a'), b.valuesOf('a')]).toEqual([['joined', 'left'], { lasting: 1 }])
+    expect([b.eventsOf('a'), b.valuesOf('a')]).toMatchObject([['joined', 'left'], { lasting: 1, lease: 2 }])
   })
 })
 

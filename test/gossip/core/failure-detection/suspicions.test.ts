@@ -75,7 +75,7 @@ describe('the suspicion of a peer', () => {
       const expected = '--a---b-----'
 
       const { suspects$, merged$ } = hearing(scene, messages)
-      const notices$ = suspectNotices(suspects$, merged$, scene.state).pipe(
+      const notices$ = suspectNotices(suspects$, scene.hot(''), merged$, scene.state).pipe(
         map(({ message }) => (message as RumorMessage).suspicions),
       )
       scene.see(notices$, expected, { a: [suspicion('a')], b: [suspicion('ab')] })
@@ -84,7 +84,9 @@ describe('the suspicion of a peer', () => {
   test('is sent over the connection of a rumor of the suspect, if those of its exchanges with a seed have ended', () =>
     inFramesOf(50, (scene) => {
       const { suspects$, merged$ } = hearing(scene, 'e-p-eeeee-s')
-      scene.see(suspectNotices(suspects$, merged$, scene.state), '----------n', { n: like({ origin: pooled }) })
+      scene.see(suspectNotices(suspects$, scene.hot(''), merged$, scene.state), '----------n', {
+        n: like({ origin: pooled }),
+      })
     }))
 
   test('names a heartbeat that the peer cannot have reached, if this node raises it', () =>

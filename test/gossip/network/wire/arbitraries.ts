@@ -184,6 +184,7 @@ export const message: fc.Arbitrary<Message> = fc.oneof(
       ...envelope,
       exchange: count,
       heldMs: fc.nat(),
+      awaitsMembersMs: fc.nat(),
       isJoining: fc.constant(true as const),
       declined,
       rows,

@@ -1,0 +1,92 @@
+import {
+  filter,
+  map,
+  merge,
+  mergeMap,
+  type Observable,
+  type SchedulerLike,
+  switchMap,
+  takeUntil,
+  takeWhile,
+  tap,
+  timer,
+} from 'rxjs'
+import { perform } from '../../../lib/pure/operators.js'
+import type { Merged } from '../replication/incoming-deltas.js'
+import { raiseHeartbeat } from '../replication/upkeep.js'
+import type { Request } from '../rounds/exchange.js'
+import { type DigestState, takeLargestDigest } from '../state/digests/digest.js'
+import type { State, ViewStatus } from '../state/node-state.js'
+import { type Delay, viewAfter } from './local-health.js'
+
+type ViewState = DigestState & State<'health' | 'requests'>
+
+/** How many peers a woken node asks with each heartbeat. Some of those that it knows may be gone by now. */
+const askedPeers = 3
+
+/**
+ * Keeps a node from owning keys after a pause that its peers do not tolerate. They may have declared it failed and taken its keys.
+ *
+ * The view is stale until the node completes an exchange that began after the pause. That exchange shows the responder that the node is
+ * alive, and brings the members that joined meanwhile. Emits the requests for such exchanges.
+ *
+ * If the pause may have been short enough, the view is only in doubt, and the streams do not change the owners. It becomes stale when a
+ * peer reports this node as failed, or when the first requests get no reply.
+ */
+export const viewRefreshes = (
+  delays$: Observable<Delay>,
+  merged$: Observable<Merged>,
+  state: ViewState,
+  scheduler: SchedulerLike,
+): Observable<Request> => {
+  const { peers, health, requests, settings } = state
+  const refresh$ = (): Observable<Request> => {
+    const lastBefore = requests.last
+    const refreshed$ = merged$.pipe(
+      filter(({ message, hasAllPeers }) => hasAllPeers && message.type === 'reply' && message.exchange > lastBefore),
+    )
+    // The first requests wait for a timer, too. Otherwise each late input would add to the load of an overloaded process.
+    return timer(0, settings.heartbeatIntervalMs, scheduler).pipe(
+      takeWhile(() => peers.live.size > 0),
+      tap((attempt) => {
+        if (attempt > 0) setView(state, 'stale')
+      }),
+      mergeMap(() => refreshRequests(state)),
+      takeUntil(refreshed$),
+      tap({ complete: () => setView(state, 'fresh') }),
+    )
+  }
+  const requests$ = delays$.pipe(
+    map((delay) => viewAfter(state, delay)),
+    filter((view) => view !== 'fresh'),
+    tap((view) => wake(state, view)),
+    switchMap(refresh$),
+  )
+  const declarations$ = merged$.pipe(
+    filter((merged) => health.view === 'in-doubt' && reportsOwnFailure(state, merged)),
+    perform(() => setView(state, 'stale')),
+  )
+  return merge(requests$, declarations$)
+}
+
+const wake = (state: ViewState, view: ViewStatus): void => {
+  if (state.health.view !== 'stale') setView(state, view)
+  for (const peer of state.peers.live) peer.catchUp = undefined
+  state.journal.emit({ kind: 'copies' })
+  raiseHeartbeat(state)
+}
+
+const setView = ({ health, journal }: ViewState, view: ViewStatus): void => {
+  if (view !== health.view && view !== 'in-doubt') journal.emit({ kind: 'peers' })
+  health.view = view
+}
+
+const refreshRequests = (state: ViewState): Request[] => {
+  const digest = takeLargestDigest(state)
+  return state.peers.live
+    .pick(state.random, askedPeers)
+    .map((peer) => ({ purpose: 'peer', to: peer.address, peer, digest }))
+}
+
+const reportsOwnFailure = ({ own }: ViewState, { aboutOwnName }: Merged): boolean =>
+  aboutOwnName.some(({ generation, status }) => generation === own.generation && status === 'failed')

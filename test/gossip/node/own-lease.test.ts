@@ -1,0 +1,62 @@
+import { filter, take } from 'rxjs'
+import { record, VirtualCluster } from '../../support/virtual-cluster.js'
+
+/** `block` moves the clock of the worker and runs no timer, as synchronous work does. */
+const leasing = async (otherLeases = 0) => {
+  const cluster = new VirtualCluster()
+  let blockedMs = 0
+  const clock = () => ({ monotonicMs: cluster.nowMs + blockedMs, wallMs: cluster.nowMs + blockedMs })
+  const worker = cluster.make('worker', {}, { clock })
+  await cluster.until(worker.start())
+  for (let i = 0; i < otherLeases; i++) worker.set(`other:${i}`, 1, { ttlMs: 2000 })
+  const renew = (): void => worker.set('lease:report', 'mine', { ttlMs: 3000 })
+  const block = (ms: number): void => {
+    blockedMs += ms
+  }
+  renew()
+  return { worker, renew, block }
+}
+
+describe('a worker that blocks and then renews its lease', () => {
+  test.each([
+    ['lease:report', 0],
+    ['lease:*', 0],
+    ['lease:*', 2500],
+  ])('sees the end in values$(%j), beside %i other overdue values', async (key, otherLeases) => {
+    const { worker, renew, block } = await leasing(otherLeases)
+    const sizes = record(worker.values$(key), ({ size }) => size)
+    block(3000)
+    renew()
+    expect(sizes).toEqual([1, 0, 1])
+  })
+
+  test('sees no end if the renewal is in time', async () => {
+    const { worker, renew, block } = await leasing(1)
+    const sizes = record(worker.values$('lease:report'), ({ size }) => size)
+    block(2999)
+    renew()
+    expect(sizes).toEqual([1])
+  })
+
+  test('sees the end if it works inside a subscriber', async () => {
+    const { worker, renew, block } = await leasing()
+    const sizes = record(worker.values$('lease:report'), ({ size }) => size)
+    worker.members$.pipe(take(1)).subscribe(() => {
+      block(3000)
+      renew()
+    })
+    expect(sizes).toEqual([1, 0, 1])
+  })
+
+  test('can delete the late renewal when it sees the end', async () => {
+    const { worker, renew, block } = await leasing()
+    const ended$ = worker.values$('lease:report').pipe(
+      filter(({ size }) => size === 0),
+      take(1),
+    )
+    ended$.subscribe(() => worker.delete('lease:report'))
+    block(3000)
+    renew()
+    expect(worker.get('lease:report')).toBeUndefined()
+  })
+})
