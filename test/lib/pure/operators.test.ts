@@ -1,5 +1,5 @@
 import { identity, map, range, tap, take } from 'rxjs'
-import { exhaustMapBy, filterMap, mapToMany, paced } from '../../../src/lib/pure/operators.js'
+import { exhaustMapBy, filterMap, mapToMany, paced, whenDue } from '../../../src/lib/pure/operators.js'
 import { inVirtualTime } from '../../support/virtual-time.js'
 
 test('`exhaustMapBy` ignores a value while the stream of its key runs', () =>
@@ -57,4 +57,17 @@ test('`paced` lets time pass between two turns even if the pause is 0', () =>
   inVirtualTime(({ hot, scheduler, expectObservable }) => {
     const turns$ = hot('t').pipe(paced({ delayMs: 0, pauseMs: () => 0, hasWork: () => true }, scheduler))
     expectObservable(turns$.pipe(take(3))).toBe('tt(t|)', { t: 0 })
+  }))
+
+test('`whenDue` emits at the earliest time that it has read, unless `Infinity` has cancelled that time', () =>
+  inVirtualTime(({ hot, expectObservable, scheduler }) => {
+    const times = '   847--9-n---'
+    const expected = '----x------'
+    let dueMs = Infinity
+    const triggers$ = hot(times).pipe(
+      tap((time) => {
+        dueMs = time === 'n' ? Infinity : Number(time)
+      }),
+    )
+    expectObservable(triggers$.pipe(whenDue(() => dueMs, scheduler))).toBe(expected, { x: 0 })
   }))

@@ -8,7 +8,7 @@ import { addressOf, liveMap } from '../../support/make.js'
 
 const graceMs = 1000
 
-const settings = { tombstoneGraceMs: graceMs, roundIntervalMs: 10, maxKeysPerPeer: 200_000 }
+const settings = { tombstoneGraceMs: graceMs, roundIntervalMs: 10, maxKeysPerPeer: 200_000, busyWritesPerSecond: 20 }
 
 const make = (changed: Partial<TombstoneSettings> = {}) => {
   const deadlines = new ExpiryDeadlines()

@@ -1,0 +1,105 @@
+import { defer, filter, merge, type Observable, type SchedulerLike, tap } from 'rxjs'
+import { type Emit, handle, paced } from '../../../lib/pure/operators.js'
+import type { BatchPart } from '../state/batching.js'
+import type { PeerState } from '../state/maps/peer-state.js'
+import type { PeerName } from '../state/messages/message.js'
+import type { State } from '../state/node-state.js'
+import { type Outgoing, rumorWith, sendTo } from '../state/routing.js'
+import { maxHandedBytes } from '../state/tuning.js'
+import { forwardedDelta, type ForwardQueue, isLiveMember, newsIn, spendCredit, takeDeltas } from './forwarding.js'
+import { batchMs, type HandOverState, noteReturn } from './hand-overs.js'
+import type { Merged } from './incoming-deltas.js'
+
+type BatchState = HandOverState & State<'joining'>
+type Parts = Map<PeerState, BatchPart>
+
+/**
+ * Sends the rewrites of many writers in one message, because a message costs far more than an entry in it.
+ *
+ * ```
+ * writer ─┐               ┌─ relay ─── ...
+ * writer ─┼─> collector ──┼─ relay ─── ...
+ * writer ─┘               └─ ...
+ * ```
+ *
+ * A collector sends what it is handed down its own tree: at once, and then once in each `batchMs`. Relays do not wait. Any node collects
+ * what it is handed, so the writers need not agree on a collector. Rounds and `renewalChecks` repair the losses of a relay.
+ */
+export const batches = (
+  merged$: Observable<Merged>,
+  steps$: Observable<unknown>,
+  state: BatchState,
+  scheduler: SchedulerLike,
+): Observable<Outgoing> =>
+  defer(() => {
+    const { collected } = state.batching
+    const relayed: Parts = new Map()
+    const hasWork = (): boolean => collected.size > 0
+    const send = (parts: Parts) => handle((_, emit: Emit<Outgoing>) => takeBatches(state, parts).forEach(emit))
+
+    const collecting$ = steps$.pipe(
+      filter(hasWork),
+      paced({ delayMs: 0, pauseMs: () => batchMs(state), hasWork }, scheduler),
+      send(collected),
+    )
+    const relaying$ = merged$.pipe(
+      tap((merged) => {
+        countWrites(state, merged)
+        queueParts(state, merged, relayed)
+      }),
+      filter(() => relayed.size > 0),
+      send(relayed),
+    )
+    return merge(collecting$, relaying$)
+  })
+
+const countWrites = ({ own, joining, now }: BatchState, { changes }: Merged): void => {
+  if (!joining.hasJoined) return
+  for (const { peer, fromVersion = 0 } of newsIn(changes))
+    own.rewrites.count(peer.maxVersion - fromVersion, now.monotonicMs)
+}
+
+/** The children need all parts of a hand-over or a batch, also those that this node had already. */
+const queueParts = (state: BatchState, { message }: Merged, relayed: Parts): void => {
+  if (message.type !== 'rumor' || message.via === undefined) return
+  const { own, peers, batching } = state
+  const { via, deltas } = message
+  noteReturn(state, deltas)
+  if (peers.childrenFor(via).length === 0) return
+
+  const parts = via === own.name ? batching.collected : relayed
+  for (const delta of deltas) {
+    const member = peers.stateOf(delta.name)
+    if (member?.generation !== delta.generation) continue
+    const fromVersion = Math.min(delta.fromVersion, parts.get(member)?.fromVersion ?? Infinity)
+    parts.set(member, { via, fromVersion, toVersion: delta.senderMaxVersion })
+  }
+}
+
+/** Takes the parts whose writes this node has. The others stay until it has pulled them. */
+const takeBatches = (state: BatchState, parts: Parts): Outgoing[] => {
+  const queues = new Map<PeerName, ForwardQueue>()
+  for (const [member, { via, fromVersion, toVersion }] of parts) {
+    if (member.maxVersion < toVersion && isLiveMember(state, member)) continue
+    parts.delete(member)
+    const queue = queues.get(via) ?? new Map<PeerState, number>()
+    queues.set(via, queue.set(member, fromVersion))
+  }
+  return [...queues].flatMap(([via, queue]) => sendDownTree(state, via, queue))
+}
+
+const sendDownTree = (state: BatchState, via: PeerName, queue: ForwardQueue): Outgoing[] => {
+  const messages: Outgoing[] = []
+  while (queue.size > 0) {
+    const deltas = takeDeltas(state, queue, (member, version) => forwardedDelta(state, member, version, maxHandedBytes))
+    if (deltas.length === 0) continue
+    if (via === state.own.name) noteReturn(state, deltas)
+    // The children get the same message, so that it is encoded once.
+    const batch = rumorWith(state, deltas, via)
+    for (const child of state.peers.childrenFor(via)) {
+      const covered = spendCredit(child, deltas)
+      messages.push(sendTo(child, covered === deltas ? batch : rumorWith(state, covered, via)))
+    }
+  }
+  return messages
+}

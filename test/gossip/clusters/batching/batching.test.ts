@@ -1,0 +1,83 @@
+import { timer } from 'rxjs'
+import type { Node } from '../support.js'
+import { publishing } from './publishing.js'
+
+describe('in a busy cluster', () => {
+  test.each([
+    ['6 nodes', { nodes: 6, keys: 10 }, 170, 30],
+    ['16 nodes [slow]', { nodes: 16, keys: 20 }, 200, 25],
+    ['40 nodes [slow]', { nodes: 40, keys: 1 }, 490, 9],
+  ])('a rewrite waits for at most two batches, and shares its messages, among %s', (_, load, maxMs, maxMessages) => {
+    const { observe } = publishing({ ...load, ttlMs: 3000 })
+    const seen = observe(2000)
+    expect(seen.maxDelayMs).toBeLessThanOrEqual(maxMs)
+    expect(seen.messagesPerSecond).toBeLessThan(maxMessages)
+    expect(seen.expiries).toBe(0)
+  })
+
+  test('an expiry does not make a value staler', () => {
+    expect(publishing({ ttlMs: 3000 }).observe(1000).maxDelayMs).toBe(publishing().observe(1000).maxDelayMs)
+  })
+
+  test('`maxBatchMs` bounds the time of a batch', () => {
+    const { observe, collectors } = publishing({ tuning: { maxBatchMs: 20 } })
+    expect(observe(1000).maxDelayMs).toBeLessThanOrEqual(2 * 20 + 3)
+    expect(collectors.size).toBeGreaterThan(0)
+  })
+
+  test.each<[string, boolean, string, (writer: Node, key: string) => void]>([
+    ['a rewrite needs the collector', false, 'load:0', (writer, key) => writer.set(key, 1, { ttlMs: 3000 })],
+    ['a new key leaves at once', true, 'new', (writer, key) => writer.set(key, 1, { ttlMs: 3000 })],
+    ['a deletion leaves at once', true, 'load:0', (writer, key) => writer.delete(key)],
+    [
+      'a large rewrite leaves at once',
+      true,
+      'load:0',
+      (writer, key) => writer.set(key, 'x'.repeat(5000), { ttlMs: 3000 }),
+    ],
+  ])('%s', (_, arrives, key, write) => {
+    const { cluster, load, collectors } = publishing({ ttlMs: 3000 })
+    const [writer, reader] = [...collectors.keys()].map((name) => cluster.gossip(name)) as [Node, Node]
+    load.unsubscribe()
+    cluster.advanceBy(200)
+    cluster.pause(collectors.get(writer.name)!)
+    write(writer, key)
+    cluster.advanceBy(1)
+    expect(reader.value(writer.name, key) === writer.get(key)).toBe(arrives)
+  })
+
+  test('a writer that leaves delivers the rewrites that still wait', async () => {
+    const { cluster, load, collectors } = publishing()
+    const [writer, reader] = [...collectors.keys()].map((name) => cluster.gossip(name)) as [Node, Node]
+    const values: unknown[] = []
+    reader.updates$.subscribe(({ value }) => values.push(value))
+    load.unsubscribe()
+    cluster.pause(collectors.get(writer.name)!)
+    writer.set('load:0', 'last')
+    void cluster.leave(writer.name)
+    await cluster.advanceByAsync(100)
+    expect(values).toContain('last')
+  })
+})
+
+test.each([
+  ['in a quiet cluster', { keys: 3, ttlMs: 3000 }],
+  ['if only one node changes its values', { writers: 1, keys: 40, ttlMs: 3000 }],
+  ['if `maxBatchMs` is 0', { tuning: { maxBatchMs: 0 } }],
+  ['if the old value is about to end', { ttlMs: 2050 }],
+])('no write waits %s', (_, load) => {
+  const { observe, collectors } = publishing(load)
+  expect(observe(1000).maxDelayMs).toBeLessThanOrEqual(3) // a pull renews the credit now and then
+  expect(collectors.size).toBe(0)
+})
+
+test('a sole writer batches its many renewals of equal values', () => {
+  const { cluster } = publishing({ writers: 0 })
+  timer(0, 10, cluster.scheduler).subscribe((i) =>
+    cluster.gossip('n0').set(`lease:${i % 100}`, 'mine', { ttlMs: 3000 }),
+  )
+  cluster.advanceBy(2000)
+  const before = cluster.network.traffic.messages
+  cluster.advanceBy(1000)
+  expect(cluster.network.traffic.messages - before).toBeLessThan(120) // pushes would take 500
+})

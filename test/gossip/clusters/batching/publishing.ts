@@ -1,0 +1,58 @@
+import { map, Subscription, timer } from 'rxjs'
+import type { Tuning } from '../../../../src/gossip/index.js'
+import { SimulatedCluster } from '../../../../src/tools/testing/simulated-cluster.js'
+import { hosts } from '../support.js'
+
+interface Load {
+  readonly nodes?: number
+  /** How many of the nodes write. */
+  readonly writers?: number
+  /** Of each writer, which sets each key once a second. */
+  readonly keys?: number
+  readonly ttlMs?: number
+  readonly tuning?: Tuning
+}
+
+/** A cluster whose nodes have been publishing values for 3 s. A value is the time of its write. The default load makes it busy. */
+export const publishing = ({ nodes = 6, writers = nodes, keys = 5, ttlMs, tuning }: Load = {}) => {
+  const cluster = new SimulatedCluster({ options: { tuning } })
+  const names = hosts(nodes)
+  for (const name of names) cluster.start(name, { seeds: ['n0'], options: { name } })
+  cluster.runUntilSettled()
+
+  const load = new Subscription()
+  for (const name of names.slice(0, writers)) {
+    const writes$ = timer(Math.floor(1000 * cluster.random()), 1000 / keys, cluster.time(name)).pipe(
+      map((i) => ({ key: `load:${i % keys}`, value: cluster.now(), ...(ttlMs !== undefined && { ttlMs }) })),
+    )
+    load.add(writes$.subscribe(cluster.gossip(name).sink()))
+  }
+
+  /** The collector of each writer's last hand-over. */
+  const collectors = new Map<string, string>()
+  cluster.network.tap((message, from, to) => {
+    if (message.type === 'rumor' && message.via === to.host) collectors.set(from.host, to.host)
+  })
+  cluster.advanceBy(3000)
+
+  /** Lets time pass, and returns what some nodes have seen of each other's values. */
+  const observe = (forMs: number, among = names) => {
+    const seen = { maxDelayMs: 0, updates: 0, expiries: 0 }
+    const subscriptions = among.map((name) =>
+      cluster.gossip(name).updates$.subscribe((update) => {
+        if (!among.includes(update.peer)) return
+        if (update.kind === 'expired') seen.expiries += 1
+        if (update.kind !== 'set' || update.isInitial === true) return
+        seen.updates += 1
+        seen.maxDelayMs = Math.max(seen.maxDelayMs, cluster.now() - (update.value as number))
+      }),
+    )
+    const messagesBefore = cluster.network.traffic.messages
+    cluster.advanceBy(forMs)
+    for (const subscription of subscriptions) subscription.unsubscribe()
+    expect(seen.updates).toBeGreaterThan(0)
+    return { ...seen, messagesPerSecond: (cluster.network.traffic.messages - messagesBefore) / nodes / (forMs / 1000) }
+  }
+
+  return { cluster, names, load, collectors, observe }
+}
