@@ -1,5 +1,5 @@
 import { filter, map } from 'rxjs'
-import type { Address } from '../../../lib/pure/address.js'
+import { type Address, formatAddress } from '../../../lib/pure/address.js'
 import { pickSome } from '../../../lib/pure/random.js'
 import type { GossipNode } from '../../core/node.js'
 import { ConfigError, LifecycleError } from '../../../lib/errors.js'
@@ -22,6 +22,7 @@ import { boundPorts } from '../../network/transport/tcp/tcp-port.js'
 import type { Transport } from '../../network/transport/transport.js'
 import { admissionFault } from '../runtime/admission.js'
 import { type Driver, problemInput } from '../runtime/driver.js'
+import type { Report } from '../contract/diagnostic.js'
 import { serveFigures, type TrafficCounter } from '../contract/traffic.js'
 import type { Gossip } from '../contract/types.js'
 
@@ -54,7 +55,11 @@ export class NodeChannels {
     const { connections, isProtected = false }: ChannelTransport = driver.environment.transport
     const port = boundPorts.get(bound)
     this.#isLessProtected = connections === undefined && isProtected && keyring === undefined && port?.tls === undefined
-    const overTcp = (): Connections => tcpConnections(bound, (problem) => driver.feed(problemInput(problem)))
+    const overTcp = (): Connections =>
+      tcpConnections(bound, {
+        opened: () => driver.report(extraPort(bound)),
+        problem: (problem) => driver.feed(problemInput(problem)),
+      })
     this.#context = contextOf(owner, connections ?? overTcp())
     this.multiplexer = new Multiplexer((options) => this.open(options), driver.environment.scheduler)
     this.#relay = new Relay(this.#context)
@@ -114,6 +119,13 @@ export class NodeChannels {
     return this.#listening
   }
 }
+
+const extraPort = (bound: Address): Report => ({
+  kind: 'extra-port',
+  message:
+    `this node also listens on the TCP port ${formatAddress(bound)}, because messages and the features that send them ` +
+    'cannot use a custom transport: let its peers reach that port',
+})
 
 const contextOf = (owner: ChannelOwner, connections: Connections): RoutingContext => {
   const { gossip, node, keyring, driver } = owner

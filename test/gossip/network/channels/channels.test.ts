@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { connect } from 'node:net'
 import { pipeline } from 'node:stream'
 import { setTimeout as delay } from 'node:timers/promises'
-import { BehaviorSubject, noop, ReplaySubject, Subject } from 'rxjs'
+import { BehaviorSubject, filter, noop, ReplaySubject, Subject } from 'rxjs'
 import { hostFor } from '../../../../src/gossip/node/contract/host.js'
 import {
   type Address,
@@ -60,7 +60,7 @@ const start = async (name: string, options: Partial<GossipOptions> = {}, transpo
   const channels = await open('echo')
   const reported = async (kind: Diagnostic['kind']): Promise<string> =>
     (await next(diagnostics, (one) => one.kind === kind)).message
-  return { name, address: gossip.address, gossip, channels, open, accepted, closings, reported }
+  return { name, address: gossip.address, gossip, channels, open, accepted, closings, diagnostics, reported }
 }
 
 /** `outcome` is `opened` or why the channel closed. `ask` resolves to the echo, or to why the channel closed. */
@@ -290,6 +290,18 @@ test('a node with certificates accepts no channel without TLS', async () => {
 
 test('channels without keys refuse to bypass a transport that has its own encryption', async () => {
   await expect(start('a', {}, { ...nssocketTransport(), isProtected: true })).rejects.toThrow('option "encryptionKeys"')
+})
+
+test.each<[string, () => Transport, number]>([
+  ['once beside a custom transport', custom, 1],
+  ['never beside a wrapper around TCP', () => wrapped(nssocketTransport()), 0],
+])('a node with two services reports an extra port %s', async (_, transportOf, count) => {
+  const port = await reservePorts()
+  const { open, diagnostics } = await start('a', { port }, transportOf())
+  await open('second')
+  const messages: string[] = []
+  diagnostics.pipe(filter(({ kind }) => kind === 'extra-port')).subscribe(({ message }) => messages.push(message))
+  expect(messages).toEqual(Array(count).fill(expect.stringContaining(`TCP port 127.0.0.1:${port}`)))
 })
 
 test('with a custom transport, a TCP port in use is a BindError that says why the port is needed', async () => {
