@@ -29,7 +29,10 @@ export type AsCreateGossip = [
 ]
 
 differences(new SimulatedCluster<Values>({ options: { schema } }))
-withCluster<Values>({}, ({ cluster }) => {
+// @ts-expect-error -- a column has no default duration
+withCluster({}, () => undefined)
+
+withCluster<Values>({ columnMs: 1000 }, ({ cluster }) => {
   cluster.gossip('a').set('load', 1)
   // @ts-expect-error -- a load is a number
   cluster.gossip('a').set('load', 'high')

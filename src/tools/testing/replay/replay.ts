@@ -33,7 +33,7 @@ export function replay<S extends object>(
   checkOptions('replay', setup, { options: anObject })
   if (cluster.names.length > 0)
     throw new ConfigError(
-      'replay needs a new SimulatedCluster; for marbles, then pass that to withCluster({ cluster })',
+      'replay needs a new SimulatedCluster; for marbles, then pass that to withCluster({ cluster, columnMs })',
     )
   const steps = readRecording(recording)
   const [{ at, self }] = steps

@@ -1,14 +1,15 @@
+import fc from 'fast-check'
 import { List } from '../../../../src/lib/presence-list.js'
 import { SortedMap } from '../../../../src/lib/sorted-map.js'
-import { compare, type Moment, readDiagram } from '../../../../src/tools/testing/marbles/diagram.js'
+import { compare } from '../../../../src/tools/testing/marbles/compare.js'
+import { type Moment, readDiagram } from '../../../../src/tools/testing/marbles/diagram.js'
 import { matches } from '../../../../src/tools/testing/marbles/matches.js'
 
 const next = (atMs: number, value: unknown): Moment => ({ atMs, kind: 'next', value })
 const drawn = (marbles: string, values?: Record<string, unknown>): readonly Moment[] =>
   readDiagram(marbles, 1000, values).moments
 
-const label = 'failures of b'
-const mode = 'partial'
+const inSeconds = { label: 'failures of b', mode: 'partial', columnMs: 1000, lengthMs: 0 } as const
 const a = { peer: 'a:7000' }
 const c = { peer: 'c:7000' }
 
@@ -20,13 +21,13 @@ describe('the failure message', () => {
       next(8350, { peer: 'x:7000', phi: 9 }),
       next(12_000, { ...c, phi: 9 }),
     ]
-    expect(compare({ label, mode, expected, received, withinMs: 999 })).toBe(
+    expect(compare({ ...inSeconds, expected, received, withinMs: 999 })).toBe(
       `
 failures of b: at 8.35s came { peer: 'x:7000', phi: 9 } where "g" was expected
 
-              5s  8.35s  12s  15s
-  expected  --f----------g----|----
-  received  --f---A------g---------
+  expected  -----f------g--|
+  received  -----f--A---g---
+  Each column lasts 1s.
 
   expected f = { peer: 'a:7000' }
   expected g = { peer: 'c:7000' }
@@ -40,19 +41,48 @@ failures of b: at 8.35s came { peer: 'x:7000', phi: 9 } where "g" was expected
   test('groups simultaneous events', () => {
     const expected = drawn('(fg)', { f: a, g: c })
     const received = [next(0, a), next(0, a), next(40, c)]
-    expect(compare({ label, mode, expected, received, withinMs: 0 })).toBe(
+    expect(compare({ ...inSeconds, expected, received, withinMs: 0 })).toBe(
       `
 failures of b: at 0s came { peer: 'a:7000' } where "g" was expected
 
-              0s    40ms
-  expected  --(fg)--------
-  received  --(ff)--g-----
+  expected  (fg)-
+  received  (ffg)
+  Each column lasts 1s.
 
   expected f = { peer: 'a:7000' }
   expected g = { peer: 'c:7000' }
   received f = { peer: 'a:7000' }
   received g = { peer: 'c:7000' }
 `.trim(),
+    )
+  })
+
+  const messageFor = (marbles: string, received: readonly Moment[], columnMs: number): string => {
+    const { moments: expected, lengthMs } = readDiagram(marbles, columnMs)
+    return compare({ ...inSeconds, expected, received, withinMs: 0, columnMs, lengthMs }) ?? ''
+  }
+
+  test('writes a long time without events as a duration', () => {
+    expect(messageFor('10s x 5s', [next(10_002, 'x')], 1)).toContain(
+      'expected   10s x-- 4998ms\n  received   10s --x 4998ms',
+    )
+  })
+
+  test('keeps the columns aligned if a group has no room, and says what to do', () => {
+    const message = messageFor('xxx-', [next(0, 'x'), next(900, 'x'), next(2000, 'x')], 1000)
+    expect(message).toContain('expected  x   xx-\n  received  (xx)-x-')
+    expect(message).toContain('Choose a smaller columnMs')
+  })
+
+  test('has diagrams that read as the expected and the received events', () => {
+    const diagrams = fc.array(fc.constantFrom('-', '---', 'x', 'y', '(xy)', ' 100s ')).map((parts) => parts.join(''))
+    fc.assert(
+      fc.property(diagrams, diagrams, fc.constantFrom(1, 250, 1000), (expected, received, columnMs) => {
+        const read = (marbles = '') => readDiagram(marbles, columnMs).moments
+        const message = messageFor(`${expected}|`, read(received), columnMs)
+        expect(read(/^ {2}expected {2}(.*)/m.exec(message)?.[1])).toEqual(read(`${expected}|`))
+        expect(read(/^ {2}received {2}(.*)/m.exec(message)?.[1])).toEqual(read(received))
+      }),
     )
   })
 
@@ -75,12 +105,12 @@ failures of b: at 0s came { peer: 'a:7000' } where "g" was expected
       'at 1s came the error \'boom\' where "f"',
     ],
   ])('%s', (_, marbles, received, message) => {
-    expect(compare({ label, mode, expected: drawn(marbles, { f: a }), received, withinMs: 999 })).toContain(message)
+    expect(compare({ ...inSeconds, expected: drawn(marbles, { f: a }), received, withinMs: 999 })).toContain(message)
   })
 
   test('is absent if the stream matches the diagram', () => {
     const received = [next(1500, { ...a, phi: 9 }), { atMs: 2000, kind: 'complete', value: undefined } as const]
-    expect(compare({ label, mode, expected: drawn('-f|', { f: a }), received, withinMs: 999 })).toBeUndefined()
+    expect(compare({ ...inSeconds, expected: drawn('-f|', { f: a }), received, withinMs: 999 })).toBeUndefined()
   })
 })
 
@@ -117,7 +147,7 @@ describe('expected values', () => {
   })
 
   test('a letter without a value stands for itself', () => {
-    expect(compare({ label, mode, expected: drawn('x'), received: [next(0, 'x')], withinMs: 0 })).toBeUndefined()
+    expect(compare({ ...inSeconds, expected: drawn('x'), received: [next(0, 'x')], withinMs: 0 })).toBeUndefined()
   })
 })
 
@@ -136,6 +166,8 @@ describe.each<[string, (content: string) => unknown]>([
   ['RegExp', (content) => new RegExp(content)],
   ['Date', (content) => new Date(content.length)],
   ['Set', (content) => new Set(content)],
+  ['Map with an object as its key', (content) => new Map([[{ content }, 1]])],
+  ['Set of objects', (content) => new Set([{ content }])],
   ['map of entries$', (content) => SortedMap.empty().with('key', content)],
   ['presence list', (content) => new List(new Map([['ada', content]]), (meta) => [meta])],
 ])('an expected %s', (_, make) => {
@@ -148,4 +180,11 @@ test('an expected Map matches the entries of a shared map, and a presence list',
   const expected = new Map([['ada', [1]]])
   const received = [SortedMap.empty().with('ada', [1]), new List(expected, (metas) => metas)]
   expect(received.map((each) => matches(expected, each, 'exact'))).toEqual([true, true])
+})
+
+test('each entry of a Map with equal keys needs an entry of its own, in any order', () => {
+  const mapOf = (...values: number[]) => new Map(values.map((value) => [{ id: 1 }, value]))
+  expect(matches(mapOf(1, 2), mapOf(2, 1), 'exact')).toBe(true)
+  expect(matches(mapOf(1, 1), mapOf(1, 2), 'exact')).toBe(false)
+  expect(matches(mapOf(1, 1), mapOf(1), 'exact')).toBe(false)
 })

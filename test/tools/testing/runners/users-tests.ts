@@ -76,7 +76,7 @@ const testsWith = ({ expectEqual }: Runner): Record<string, () => Promise<void>>
   'wrong marble': async () => {
     const { cluster, a } = startShop()
     await cluster.settle(a.ready())
-    withCluster({ cluster }, ({ expectStream }) => expectStream(a.status$).toBe('s-', { s: 'draining' }))
+    withCluster({ cluster, columnMs: 1 }, ({ expectStream }) => expectStream(a.status$).toBe('s-', { s: 'draining' }))
   },
 })
 

@@ -1,0 +1,76 @@
+import type { Moment } from './diagram.js'
+
+/** The time axis that diagrams share. */
+export interface Axis {
+  readonly columnMs: number
+  /** The diagrams last at least this long. */
+  readonly lengthMs: number
+}
+
+interface Row {
+  /** The text of each column that is not a dash. */
+  readonly cells: ReadonlyMap<number, string>
+  /** Whether a group lies too close to the next event, which the syntax of marbles cannot express. */
+  readonly isCrowded: boolean
+}
+
+/** A longer time without events is written as a duration, such as `90s`. */
+const maxDashes = 80
+
+const crowdedAdvice =
+  'A group such as (ab) lasts one column for each of its characters, so no diagram can express events this close. ' +
+  'Choose a smaller columnMs, or filter the stream.'
+
+/** Returns the lines that show two streams one above the other, as diagrams that the user can copy into the test. */
+export const drawDiagrams = (expected: readonly Moment[], received: readonly Moment[], axis: Axis): string[] => {
+  const above = rowOf(expected, axis.columnMs)
+  const below = rowOf(received, axis.columnMs)
+  return [
+    `  expected  ${drawRow(above, below, axis)}`,
+    `  received  ${drawRow(below, above, axis)}`,
+    `  Each column lasts ${duration(axis.columnMs)}.`,
+    ...(below.isCrowded ? [`  ${crowdedAdvice}`] : []),
+  ]
+}
+
+const rowOf = (moments: readonly Moment[], columnMs: number): Row => {
+  const groups: { readonly column: number; readonly symbols: string[] }[] = []
+  for (const { atMs, symbol = '?' } of moments) {
+    const column = Math.floor(atMs / columnMs)
+    const last = groups.at(-1)
+    if (last?.column === column) last.symbols.push(symbol)
+    else groups.push({ column, symbols: [symbol] })
+  }
+
+  const cells = new Map<number, string>()
+  let isCrowded = false
+  for (const [index, { column, symbols }] of groups.entries()) {
+    const characters = symbols.length > 1 ? ['(', ...symbols, ')'] : symbols
+    const nextColumn = groups[index + 1]?.column ?? Infinity
+    if (column + characters.length <= nextColumn) {
+      characters.forEach((character, offset) => cells.set(column + offset, character))
+    } else {
+      cells.set(column, characters.join(''))
+      isCrowded = true
+    }
+  }
+  return { cells, isCrowded }
+}
+
+/** Blanks take no time, so they keep a row aligned with the other one where that has a wider column. */
+const drawRow = (row: Row, other: Row, { columnMs, lengthMs }: Axis): string => {
+  const gap = (columns: number): string =>
+    columns > maxDashes ? ` ${duration(columns * columnMs)} ` : '-'.repeat(Math.max(columns, 0))
+  const usedColumns = [...new Set([...row.cells.keys(), ...other.cells.keys()])].sort((a, b) => a - b)
+  let text = ''
+  let nextColumn = 0
+  for (const column of usedColumns) {
+    const cell = row.cells.get(column) ?? '-'
+    text += gap(column - nextColumn) + cell.padEnd(other.cells.get(column)?.length ?? 0)
+    nextColumn = column + 1
+  }
+  return (text + gap(Math.ceil(lengthMs / columnMs) - nextColumn)).trimEnd()
+}
+
+/** RxJS would read a fraction of a second with a rounding error. */
+const duration = (ms: number): string => (ms % 1000 === 0 ? `${ms / 1000}s` : `${ms}ms`)
