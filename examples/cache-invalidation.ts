@@ -1,4 +1,5 @@
-// Tries the recipes of caches/recipes.ts with real caches on two simulated processes.
+// Tries the recipes of caches/recipes.ts with real caches on two simulated processes. Install the caches first:
+// npm run extras -- frameworks
 //
 // On screen: for each way to delete, whether a value that bob has cached is gone after ada has deleted it. At the end, bob is cut off
 // for so long that he misses a deletion, and empties his caches.

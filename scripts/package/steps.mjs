@@ -7,7 +7,8 @@ import { execaSync } from 'execa'
 export const root = join(import.meta.dirname, '../..')
 export const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
 
-const temp = mkdtempSync(join(tmpdir(), 'grapevine-rx-package-'))
+/** The folder that holds all projects. */
+export const temp = mkdtempSync(join(tmpdir(), 'grapevine-rx-package-'))
 process.on('exit', () => rmSync(temp, { recursive: true, force: true }))
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(1))
 
@@ -25,8 +26,8 @@ export const project = createProject('user')
 export class Failed extends Error {}
 
 /** Runs a program and returns its output; the error of a failure contains the output. With `isSilent`, a warning is a failure. */
-export function run(command, args, { cwd = project, isSilent = false } = {}) {
-  const options = { cwd, timeout: 300_000, reject: false, stripFinalNewline: false }
+export function run(command, args, { cwd = project, env = {}, isSilent = false } = {}) {
+  const options = { cwd, env, timeout: 300_000, reject: false, stripFinalNewline: false }
   const { failed, message, escapedCommand, stdout, stderr } = execaSync(command, args, options)
   if (failed) throw new Failed(message)
   if (isSilent && stderr !== '') throw new Failed(`${escapedCommand} has printed a warning:\n${stdout}${stderr}`)

@@ -15,6 +15,12 @@ const replacePictureWithPlayground = (md: MarkdownRenderer): void =>
     state.src = state.src.replace(/<!-- playground -->[^]*?<!-- end -->/, '<ClusterPlayground />')
   })
 
+/** A clone lacks the generated pages, so docs/reference/api.md only names them. The site has them, and links to them. */
+const linkGeneratedPages = (md: MarkdownRenderer): void =>
+  md.core.ruler.before('block', 'generated', (state) => {
+    state.src = state.src.replace(/`(docs\/api\/[\w.#-]+)`/g, '[$&](/$1)')
+  })
+
 const adjustLinks = (md: MarkdownRenderer): void =>
   md.core.ruler.push('links', ({ tokens, env }) => {
     const { relativePath = '' } = env as { relativePath?: string }
@@ -54,6 +60,6 @@ export const markdown: MarkdownOptions = {
   attrs: { disable: true },
   theme: { light: 'github-light-high-contrast', dark: 'github-dark-default' },
   config: (md) => {
-    md.use(replacePictureWithPlayground).use(adjustLinks).use(labelCells).use(protectInlineCode)
+    md.use(replacePictureWithPlayground).use(linkGeneratedPages).use(adjustLinks).use(labelCells).use(protectInlineCode)
   },
 }

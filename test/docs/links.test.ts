@@ -9,11 +9,11 @@ const paths = (markdown: string): string[] =>
 describe.each(pages)('%s', (page) => {
   const markdown = read(page)
 
-  it('has links that lead somewhere', () => {
+  it('has links that lead somewhere in a fresh clone', () => {
     const broken = links(markdown).filter((link) => {
       const to = target(page, link)
-      if (to === undefined || isGenerated(to.path)) return false
-      if (!exists(to.path)) return true
+      if (to === undefined) return false
+      if (isGenerated(to.path) || !exists(to.path)) return true
       return to.anchor !== undefined && !anchors(read(to.path)).has(to.anchor)
     })
     expect(broken).toEqual([])
@@ -48,6 +48,22 @@ test('a page of the package links only to files of the package', () => {
     /^(docs\/(?!internals\/)|(README|SECURITY|CHANGELOG)\.md$|LICENSE$|examples\/caches\/recipes\.ts$)/.test(path)
   const outside = (page: string) => linkedFrom(page).flatMap((path) => (isPacked(path) ? [] : `${page}: ${path}`))
   expect(pages.filter(isPacked).flatMap(outside)).toEqual([])
+})
+
+const manifest = JSON.parse(read('package.json')) as { version: string; exports: object }
+
+test('each command that installs the package names the current tarball, and its page links to the guide on that', () => {
+  const guide = 'docs/guides/install.md'
+  const installedBy = (page: string) => read(page).match(/(?<=(?:npm install|cp) [^`\n]*)grapevine-rx[^\s`]*/g) ?? []
+  const installing = pages.filter((page) => page !== guide && installedBy(page).length > 0)
+  expect([...new Set(installing.flatMap(installedBy))]).toEqual([`grapevine-rx-${manifest.version}.tgz`])
+  expect(installing.filter((page) => !linkedFrom(page).includes(guide))).toEqual([])
+})
+
+test('docs/reference/api.md lists each entry point', () => {
+  const listed = rowsUnder(read('docs/reference/api.md'), /^entry point$/).map(([name]) => name)
+  const paths = Object.keys(manifest.exports).filter((path) => path !== './package.json')
+  expect(listed).toEqual(paths.map((path) => path.replace('.', 'grapevine-rx')))
 })
 
 describe('docs/internals/architecture.md', () => {

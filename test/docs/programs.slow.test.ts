@@ -23,7 +23,9 @@ afterEach(closeAll)
 test('two processes of the README see each other and their values, its command lists them, and one reports the end of the other', async () => {
   const port = await reservePorts()
   const ports = `${port}-${port + 9}`
-  const code = blockWith('README.md', 'failures$.subscribe').replaceAll('7820-7829', ports)
+  const program = blockWith('README.md', '// first-program.mjs')
+  expect(read('examples/first-program.mjs')).toBe(program)
+  const code = program.replaceAll('7820-7829', ports)
   const ada = start(code, ['ada'])
   const bob = start(code, ['bob'])
   await ada.prints('bob set mood to happy')

@@ -15,7 +15,8 @@ export const testSource = (run: Run, simulation: Simulation): string => {
     return stream === 'failures$' ? `'${at}: ${value.peer} has failed',` : []
   })
   return `// playground.test.cjs
-// npm install --save-dev grapevine-rx@next rxjs jest && npx jest --testMatch '**/playground.test.cjs'
+// Install grapevine-rx as docs/guides/install.md says. Then run:
+// npm install --save-dev jest && npx jest --testMatch '**/playground.test.cjs'
 const { ${run.hasShop ? 'memoryStore, ' : ''}SimulatedCluster } = require('grapevine-rx/testing')${run.hasShop ? shopImports : ''}
 
 test('${run.watched} sees what it saw in the playground', async () => {

@@ -85,7 +85,8 @@ export const createProject = (folder: string, project: Project): void => {
   const cwd = join(folder, project)
   mkdirSync(cwd)
   for (const [name, content] of Object.entries(files)) writeFileSync(join(cwd, name), content)
-  const install = replace(commands, 'install grapevine-rx@next', 'install ../packages/*.tgz')
+  const withTarball = replace(commands, 'cp ../', 'cp ../packages/')
+  const install = replace(withTarball, 'npm install ./', 'npm install ../packages/application-*.tgz ./')
   // The build of the image has no network. So `npm ci` runs here first, and leaves all that it needs in the cache.
   const npmSettings = { npm_config_cache: tools.npmCache, npm_config_prefer_offline: 'true', npm_config_audit: 'false' }
   execaSync('bash', ['-ec', `${install}npm ci --omit=dev`], { cwd, env: { ...process.env, ...npmSettings } })

@@ -42,7 +42,7 @@ export const simulate: AddCommand = (program, { stdout, stderr, releaseSignals }
     .addHelpText('after', examples)
     .option(
       '-o, --option <name=value>',
-      'an option of every node, such as tuning.roundIntervalMs=500; repeat it for several (see docs/api/grapevine-rx.md)',
+      'an option of every node, such as tuning.roundIntervalMs=500; repeat it for several (see docs/reference/api.md)',
       collect,
     )
     .option('--json', 'print one JSON document instead of the table')

@@ -1,0 +1,71 @@
+// Follows docs/guides/install.md as a new user does, with the commands and files of that page and of the README.
+import { copyFileSync, writeFileSync } from 'node:fs'
+import { basename, join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { blockWith } from '../../test/docs/support.ts'
+import { reservePorts } from '../../test/support/ports.ts'
+import { killProcesses, startProcess } from '../../test/support/processes.ts'
+import { createProject, Failed, root, run, step, temp } from './steps.mjs'
+
+const guide = 'docs/guides/install.md'
+const npmSettings = { npm_config_prefer_offline: 'true', npm_config_audit: 'false' }
+
+const runShell = (commands, cwd) => run('sh', ['-ec', commands], { cwd, env: npmSettings })
+
+/** Runs the program, the marble test and the controller of the README in a new project. Only their ports are replaced. */
+export async function checkFirstSteps(tarball) {
+  const cwd = join(temp, 'hello')
+  const port = await reservePorts()
+  const block = (page, text) =>
+    blockWith(page, text)
+      .replaceAll('7820-7829', `${port}-${port + 9}`)
+      .replaceAll('3001', `${port + 10}`)
+  const save = (page, file) => writeFileSync(join(cwd, file), block(page, `// ${file}\n`))
+  const start = (command) => startProcess('sh', ['-c', `exec ${command}`], { cwd })
+
+  try {
+    await step('install as the guide says', () => {
+      copyFileSync(tarball, join(temp, basename(tarball)))
+      runShell(block(guide, 'mkdir hello'), temp)
+    })
+    await step('the first program of the README', async () => {
+      save('README.md', 'first-program.mjs')
+      const [ada, bob] = block(guide, 'node first-program.mjs').trim().split('\n').map(start)
+      await Promise.all([ada.prints('bob set mood to happy'), bob.prints('ada set mood to happy')])
+      await bob.end('SIGINT')
+      await ada.prints('bob has failed')
+    })
+    await step('the marble test of the README', () => {
+      save('README.md', 'leases.mts')
+      save('README.md', 'leases.test.mts')
+      writeFileSync(join(cwd, 'tsconfig.json'), block(guide, 'compilerOptions'))
+      runShell(block(guide, 'node --test'), cwd)
+    })
+    await step('the NestJS controller of the README', async () => {
+      save('README.md', 'feed.controller.mts')
+      save(guide, 'main.mts')
+      runShell(block(guide, 'npm install @nestjs'), cwd)
+      await start(block(guide, 'node main.mjs')).prints('the feed is ready')
+      await start(block(guide, 'curl')).prints('lease:report')
+    })
+  } finally {
+    await killProcesses()
+  }
+}
+
+/** Packs a fresh clone of the last commit as the guide says, and returns the path of the tarball. */
+export function packFreshClone() {
+  const parent = createProject('beside-the-clone')
+  run('git', ['clone', '--quiet', root, 'clone'], { cwd: parent })
+  const output = runShell(blockWith(guide, 'npm pack'), join(parent, 'clone'))
+  return join(parent, output.trim().split('\n').at(-1))
+}
+
+/** Installs the last commit by its git URL. The build must find its tools even if the user omits development packages. */
+export function checkGitInstall() {
+  const cwd = createProject('from-git')
+  const command = blockWith(guide, 'git+file:').replace(/file:\S+/, pathToFileURL(root).href)
+  runShell(`NODE_ENV=production ${command}`, cwd)
+  const type = run(process.execPath, ['--print', "typeof require('grapevine-rx').createGossip"], { cwd })
+  if (type !== 'function\n') throw new Failed(`after an install from git, createGossip is ${type}`)
+}
