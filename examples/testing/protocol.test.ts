@@ -43,7 +43,7 @@ await test('a lease expires three seconds after its last renewal', () => {
   })
 })
 
-const phiOf = (gossip: Gossip, peer: string) => gossip.phi$.pipe(map((phis) => phis.get(peer) ?? Infinity))
+const phiOf$ = (gossip: Gossip, peer: string) => gossip.phi$.pipe(map((phis) => phis.get(peer) ?? Infinity))
 
 await test('phi rises in a pause, and falls after it', () => {
   withCluster(inSeconds, ({ cluster, timeline, expectStream }) => {
@@ -51,7 +51,7 @@ await test('phi rises in a pause, and falls after it', () => {
     const levels = 'l--mh-l---'
     const failed = '----------'
 
-    const level$ = phiOf(cluster.gossip('a'), 'b:7000').pipe(
+    const level$ = phiOf$(cluster.gossip('a'), 'b:7000').pipe(
       map((phi) => (phi > 3 ? 'h' : phi > 1 ? 'm' : 'l')),
       distinctUntilChanged(),
     )
@@ -72,8 +72,8 @@ await test('a crash is reported within two seconds', () => {
 })
 
 /** Emits `false` as soon as the phi of a peer exceeds 3, and `true` when it has stayed below that for two seconds. */
-const isUsable = (gossip: Gossip, peer: string) =>
-  phiOf(gossip, peer).pipe(
+const isUsable$ = (gossip: Gossip, peer: string) =>
+  phiOf$(gossip, peer).pipe(
     map((phi) => phi > 3),
     distinctUntilChanged(),
     switchMap((isHigh) => (isHigh ? of(false) : timer(2000).pipe(map(() => true)))),
@@ -86,7 +86,7 @@ await test('our policy avoids a paused peer, and waits before it uses the peer a
     const verdict = '--y--n---y-'
 
     timeline(actions, { p: () => cluster.pause('b'), r: () => cluster.resume('b') })
-    expectStream(isUsable(cluster.gossip('a'), 'b:7000')).toBe(verdict, { y: true, n: false })
+    expectStream(isUsable$(cluster.gossip('a'), 'b:7000')).toBe(verdict, { y: true, n: false })
   })
 })
 
