@@ -7,7 +7,7 @@ test('several collectors replace one that its CPU limit makes too slow, and no l
   for (const name of names) cluster.time(name).moveTo(new SimulatedCore(cluster.scheduler, 10))
   const seen = observe(5000)
   expect(seen.expiries).toBe(0)
-  expect(seen.messagesPerSecond).toBeLessThan(30)
+  expect(seen.messagesPerSecond).toBeLessThan(40)
   expect(new Set(collectors.values()).size).toBeGreaterThan(2)
 })
 

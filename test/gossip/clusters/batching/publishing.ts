@@ -22,10 +22,13 @@ export const publishing = ({ nodes = 6, writers = nodes, keys = 5, ttlMs, tuning
 
   const load = new Subscription()
   for (const name of names.slice(0, writers)) {
-    const writes$ = timer(Math.floor(1000 * cluster.random()), 1000 / keys, cluster.time(name)).pipe(
-      map((i) => ({ key: `load:${i % keys}`, value: cluster.now(), ...(ttlMs !== undefined && { ttlMs }) })),
-    )
-    load.add(writes$.subscribe(cluster.gossip(name).sink()))
+    const phaseMs = (1000 / keys) * cluster.random()
+    for (let i = 0; i < keys; i++) {
+      const times$ = timer(Math.floor(phaseMs + (1000 * i) / keys), 1000, cluster.time(name)).pipe(
+        map(() => cluster.now()),
+      )
+      load.add(times$.subscribe(cluster.gossip(name).sink(`load:${i}`, ttlMs === undefined ? undefined : { ttlMs })))
+    }
   }
 
   /** The collector of each writer's last hand-over. */
