@@ -17,8 +17,8 @@ export interface MessagesSettings {
   /** Whether gossip shows the topics that this node answers. Only `requestAny` and `streamAny` need that. */
   readonly publishesTopics: boolean
   readonly asksSilentPeers: boolean
-  /** Whether `drain` and `leave` wait for outgoing requests. They always wait for incoming ones. */
-  readonly awaitsOwnRequests: boolean
+  /** Whether `leave` ends by refusing new requests. The features need theirs for their handovers, and expect some to fail in a deploy. */
+  readonly refusesLateRequests: boolean
 }
 
 /** Messages and calls are `waiting` until the node has joined, because it knows no peers before. */

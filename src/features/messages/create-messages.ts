@@ -54,7 +54,7 @@ export function createMessages<T extends object = never>(
   options?: MessagesOptions,
 ): [T] extends [never] ? Messages : TypedMessages<T>
 export function createMessages(gossip: Gossip, options: MessagesOptions = {}): object {
-  return openMessages(gossip, options, { publishesTopics: true })
+  return openMessages(gossip, options, { publishesTopics: true, refusesLateRequests: true })
 }
 
 /**
@@ -71,11 +71,7 @@ export const createFeatureMessages = ((gossip: Gossip, options: MessagesOptions 
 export const createAdapterMessages = ((gossip: Gossip, options: MessagesOptions = {}): object =>
   openMessages(gossip, options, { asksSilentPeers: true })) as typeof createMessages
 
-/** Like `createFeatureMessages`, but `leave` does not wait for outgoing requests, because a busy replica always has some in flight. */
-export const createReplicaMessages = ((gossip: Gossip, options: MessagesOptions = {}): object =>
-  openMessages(gossip, options, { awaitsOwnRequests: false })) as typeof createMessages
-
-const featureVariant = { publishesTopics: false, asksSilentPeers: false, awaitsOwnRequests: true }
+const featureVariant = { publishesTopics: false, asksSilentPeers: false, refusesLateRequests: false }
 
 const openMessages = (gossip: Gossip, options: MessagesOptions, variant?: Partial<typeof featureVariant>): Messages => {
   checkNode('createMessages', gossip)

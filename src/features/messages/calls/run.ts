@@ -12,6 +12,8 @@ export class HandlerRun implements Caller {
   readonly headers: MessageHeaders
   /** `undefined` for a stream. */
   readonly timeoutMs: number | undefined
+  /** Set for a request that a leaving node waits for: see `RunningCount`. */
+  ticket: number | undefined
   /** Whether the handler was called. */
   hasStarted = false
   /** Whether the call has ended, so that no further response is sent. */

@@ -53,14 +53,13 @@ export const viewRefreshes = (
       }),
       mergeMap(() => refreshRequests(state)),
       takeUntil(refreshed$),
-      tap({ complete: () => setView(state, 'fresh') }),
     )
   }
   const requests$ = delays$.pipe(
     map((delay) => viewAfter(state, delay)),
     filter((view) => view !== 'fresh'),
     tap((view) => wake(state, view)),
-    switchMap(refresh$),
+    switchMap(() => refresh$().pipe(tap({ complete: () => setView(state, 'fresh') }))),
   )
   const declarations$ = merged$.pipe(
     filter((merged) => health.view === 'in-doubt' && reportsOwnFailure(state, merged)),

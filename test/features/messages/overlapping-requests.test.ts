@@ -1,0 +1,84 @@
+import { catchError, EMPTY, interval, mergeMap, switchMap, tap, timer } from 'rxjs'
+import { advanceAsync, startThree } from './simulated.js'
+
+/** Each 50 ms, a sends b a request that takes over 200 ms and ends with a request to `nestedHost`. */
+const busy = (nestedHost: 'b' | 'c' = 'c') => {
+  const { cluster, ...members } = startThree()
+  const { a, b } = members
+  const nested = members[nestedHost]
+  const seen = { accepted: 0, responses: 0, errors: [] as unknown[] }
+  const after$ = (ms: number) => timer(ms, cluster.scheduler)
+  nested.answer('tax', () => 1)
+  b.answer('price', () => {
+    seen.accepted += 1
+    return after$(200).pipe(switchMap(() => b.request(nested.name, 'tax')))
+  })
+  const response$ = a.request(b.name, 'price').pipe(
+    catchError((error: unknown) => {
+      seen.errors.push(error)
+      return EMPTY
+    }),
+  )
+  interval(50, cluster.scheduler)
+    .pipe(mergeMap(() => response$))
+    .subscribe(() => {
+      seen.responses += 1
+    })
+  cluster.advanceBy(1000)
+  /** Returns how long it takes. */
+  const leave = (...hosts: string[]) => {
+    for (const host of hosts) cluster.leave(host)
+    return cluster.runUntil(() => hosts.every((host) => !cluster.names.includes(host)), 30_000, 10)
+  }
+  return { cluster, ...members, seen, after$, leave }
+}
+
+describe('while requests always overlap', () => {
+  test.each([
+    ['the caller', ['a'], 'c'],
+    ['the server', ['b'], 'c'],
+    ['a server that asks itself', ['b'], 'b'],
+    ['both sides', ['a', 'b'], 'c'],
+  ] as const)('%s can leave within a second, and each accepted request gets its response', (_, hosts, nestedHost) => {
+    const { cluster, seen, leave } = busy(nestedHost)
+    expect(leave(...hosts)).toBeLessThan(1000)
+    expect(seen.errors[0]).toMatchObject({ code: 'UNAVAILABLE', isRetrySafe: true })
+    cluster.advanceBy(1000)
+    expect(seen.responses).toBe(seen.accepted)
+  })
+
+  test.each([
+    ['other work', 'a', false],
+    ['other work', 'b', false],
+    ['a handover', 'a', true],
+  ])('%s of %s delays the refusals', (_, host, isHandover) => {
+    const { cluster, seen, after$ } = busy()
+    cluster.gossip(host).delayLeave('upload', after$(2000), { isHandover })
+    cluster.leave(host)
+    cluster.advanceBy(1990)
+    expect(seen.errors).toEqual([])
+  })
+
+  test('a handover begins after the last handler has ended', () => {
+    const { cluster, seen, after$, leave } = busy()
+    const responses: number[] = []
+    const handover$ = after$(10).pipe(tap(() => responses.push(seen.responses)))
+    cluster.gossip('b').delayLeave('state', handover$, { isHandover: true })
+    leave('b')
+    expect(responses).toEqual([seen.accepted])
+  })
+
+  test('a caller leaves when its server, which hangs, has been reported as failed', () => {
+    const { cluster, leave } = busy()
+    cluster.pause('b')
+    expect(leave('a')).toBeLessThan(12_000)
+  })
+
+  test('drain({ timeoutMs }) waits only for the running requests, and refuses none', async () => {
+    const { cluster, seen } = busy()
+    const drained = jest.fn()
+    for (const host of ['a', 'b']) void cluster.gossip(host).drain({ timeoutMs: 5000 }).then(drained)
+    await advanceAsync(cluster, 1000)
+    expect([drained.mock.calls.length, seen.errors]).toEqual([2, []])
+  })
+})
