@@ -16,6 +16,8 @@ interface Load {
 
 interface Result {
   readonly cpuMs: number
+  /** The CPU of the busiest process, which may be the Redis server. */
+  readonly busiestMs: number
   /** The median; `NaN` for Serf. */
   readonly delayMs: number
   readonly expiries: number
@@ -23,11 +25,14 @@ interface Result {
 
 const loads: readonly Load[] = [
   { size: 16, leases: 20, settleS: 45, durationS: 10 },
-  { size: 40, leases: 1, settleS: 8, durationS: 10 },
+  { size: 40, leases: 1, settleS: 120, durationS: 10 },
 ]
 const quickLoad: Load = { size: 3, leases: 20, settleS: 1, durationS: 3 }
 /** Serf compiles nothing while it runs. */
 const maxSerfSettleS = 8
+
+const settleSOf = (system: System, { settleS }: Load): number =>
+  system === 'Serf' ? Math.min(settleS, maxSerfSettleS) : settleS
 
 /** Every process renews leases, and reads those of all others. */
 export const run: Run = async ({ quick, runs }) => {
@@ -39,28 +44,34 @@ export const run: Run = async ({ quick, runs }) => {
     for (let turn = 0; turn < runs; turn++) {
       for (const system of names) results.get(system)!.push(await measure(system, load))
     }
-    for (const [system, ofSystem] of results) rows.push([`${load.size}×${load.leases}`, system, ...cellsOf(ofSystem)])
+    for (const [system, ofSystem] of results)
+      rows.push([`${load.size}×${load.leases}`, system, `${settleSOf(system, load)} s`, ...cellsOf(ofSystem)])
   }
-  return markdown(['processes×leases', '', 'CPU a second', 'median delay', 'false expiries'], rows)
+  return markdown(
+    ['processes×leases', '', 'age', 'CPU a second', 'busiest process', 'median delay', 'false expiries'],
+    rows,
+  )
 }
 
 const cellsOf = (results: readonly Result[]): string[] => {
   const delayMs = median(results.map((result) => result.delayMs))
   return [
     milliseconds(median(results.map(({ cpuMs }) => cpuMs))),
+    milliseconds(median(results.map(({ busiestMs }) => busiestMs))),
     Number.isNaN(delayMs) ? '' : `${whole(delayMs)} ms`,
     whole(sum(results.map(({ expiries }) => expiries))),
   ]
 }
 
-const measure = async (system: System, { size, leases, settleS, durationS }: Load): Promise<Result> => {
+const measure = async (system: System, load: Load): Promise<Result> => {
+  const { size, leases, durationS } = load
   const { start, server } = await systems[system](leases)
   const members: Member[] = []
   for (let i = 0; i < size; i++) members.push(await start(i))
   const processes = members.map((member) => member.process)
   const takeTallies = () => Promise.all(members.map((member) => member.takeTally()))
   await Promise.all(members.map((member) => member.hold()))
-  await delay(1000 * (system === 'Serf' ? Math.min(settleS, maxSerfSettleS) : settleS))
+  await delay(1000 * settleSOf(system, load))
 
   await takeTallies()
   const serverBeforeMs = server?.cpuMs() ?? 0
@@ -75,6 +86,7 @@ const measure = async (system: System, { size, leases, settleS, durationS }: Loa
   progress(`${system}, ${size}×${leases}: ${milliseconds(cpuMs)} of CPU, ${whole(100 * seenShare)} % of renewals seen`)
   return {
     cpuMs,
+    busiestMs: Math.max(...cpuMsPerSecond, serverMs / durationS),
     delayMs: median(tallies.flatMap(({ delaysMs }) => delaysMs)),
     expiries: sum(tallies.map(({ expiries }) => expiries)),
   }

@@ -28,7 +28,7 @@ test('a value that runs out costs one exchange with its writer', () =>
   inFramesOf(150, (scene) => scene.see(reader(scene, { answers: { p: 'r' } }), '----p-----e---')))
 
 test('while the writer is silent, a node asks another peer, and the value still expires on time', () =>
-  inFramesOf(150, (scene) => scene.see(reader(scene, {}), '----phphph(pe)')))
+  inFramesOf(150, (scene) => scene.see(reader(scene, {}), '----ph-h-h(pe)')))
 
 test('a node asks nothing about a writer that has failed', () =>
   inFramesOf(150, (scene) => {
