@@ -15,13 +15,8 @@ export type { SimulatedNetwork } from './simulated-network.js'
 export { SimulatedCluster } from './simulated-cluster.js'
 export type { NodeFor, NodeOptions, SimulatedClusterOptions } from './simulated-cluster-options.js'
 export { differences } from './views.js'
-export {
-  type ClusterStage,
-  type ExpectOptions,
-  type StreamExpectation,
-  withCluster,
-  type WithClusterOptions,
-} from './marbles/with-cluster.js'
+export { type ClusterStage, type ExpectOptions, type StreamExpectation, withCluster } from './marbles/with-cluster.js'
+export type { WithClusterOptions } from './marbles/set-up.js'
 
 // Parts of the signatures of this entry point.
 export type { ScheduledWork } from '../../lib/schedulers.js'
