@@ -4,6 +4,8 @@ import { switchMap, take } from 'rxjs'
 import { record, VirtualCluster } from '../../../support/virtual-cluster.js'
 import { hosts } from '../support.js'
 
+const seeds = ['seed']
+
 const leasesWhenKnown = (node: Gossip) =>
   record(
     node.membersKnown$.pipe(
@@ -16,7 +18,7 @@ const leasesWhenKnown = (node: Gossip) =>
 /** The only seed of some workers has just restarted. */
 const restarted = (workers: number, options: Partial<GossipOptions> = {}) => {
   const cluster = new SimulatedCluster({ options })
-  cluster.start('seed', { seeds: ['seed'] })
+  cluster.start('seed', { seeds })
   for (const name of hosts(workers)) cluster.start(name).set('lease', 'mine')
   cluster.advanceBy(5000)
   cluster.leave('seed')
@@ -30,14 +32,14 @@ describe('a node that joins through a seed that has just restarted', () => {
     ['an observer', { observer: true }],
   ])('has the values of the running members when membersKnown$ emits, as %s', (_, options) => {
     const { cluster } = restarted(2)
-    const known = leasesWhenKnown(cluster.start('gateway', { options }))
+    const known = leasesWhenKnown(cluster.start('gateway', { seeds, options }))
     cluster.advanceBy(4200)
     expect(known).toEqual([2, 'end'])
   })
 
   test('waits longer if rounds are long, and so does the seed', () => {
     const { cluster, seed } = restarted(1, { tuning: { roundIntervalMs: 10_000 } })
-    const known = [seed, cluster.start('gateway')].map(leasesWhenKnown)
+    const known = [seed, cluster.start('gateway', { seeds })].map(leasesWhenKnown)
     cluster.advanceBy(30_100)
     expect(known.flat()).toEqual([1, 'end', 1, 'end'])
   })
@@ -45,7 +47,7 @@ describe('a node that joins through a seed that has just restarted', () => {
   test('waits for a seed that hangs before the members have reached it', () => {
     const { cluster } = restarted(1)
     cluster.pause('n0')
-    const known = leasesWhenKnown(cluster.start('gateway'))
+    const known = leasesWhenKnown(cluster.start('gateway', { seeds }))
     cluster.advanceBy(500)
     cluster.pause('seed')
     cluster.resume('n0')
