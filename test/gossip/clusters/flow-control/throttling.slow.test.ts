@@ -130,7 +130,7 @@ describe('on links of 50 kB/s', () => {
     cluster.network.setLinks({ bytesPerSecond: Infinity })
     write(1, rates)
     expect(pressure('b')).toMatchObject({ limitPerSecond: Infinity, waitingKeys: 0 })
-    expect(write(1, rates)('b>c')).toBe(2000)
+    expect(write(2, rates)('b>c')).toBe(2000) // 2 s are a whole number of batches
   })
 
   test('a key that changes all the time still arrives', () => {
