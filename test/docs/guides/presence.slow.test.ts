@@ -18,13 +18,13 @@ const startServer = async (firstPort: number, httpPort: number) => {
   return server
 }
 
-/** Keeps a request open and collects its response, as `curl -N` does. */
+/** Keeps a request open and collects its response, as `curl -N` does, but without the comments that keep it alive. */
 const connect = async (port: number, path: string) => {
   const request = get({ host: '127.0.0.1', port, path, agent: false })
   cleanUp(() => request.destroy())
   const [response] = (await once(request, 'response')) as [IncomingMessage]
   const text$ = new BehaviorSubject('')
-  response.on('data', (chunk: Buffer) => text$.next(text$.value + chunk.toString()))
+  response.on('data', (chunk: Buffer) => text$.next((text$.value + chunk.toString()).replace(/^:\n\n/gm, '')))
   return {
     status: response.statusCode,
     closed: new Promise((resolve) => response.on('close', resolve)),

@@ -33,7 +33,7 @@ export interface GoneUpdate<K, V, Kind = 'deleted' | 'expired'> extends UpdateBa
   /**
    * Set if the value ended early. It `expired`, because its owner has `restarted` or is `forgotten`: `peers` then has the new process, or
    * none. Or it counts as `deleted`, because a value that is `invalid` by this node's schema has replaced it, or because a
-   * browser has `missed` its end, and the server cannot tell it.
+   * browser has `missed` its end while it was disconnected, and the server knows of no expiry.
    */
   readonly reason?: 'restarted' | 'forgotten' | 'invalid' | 'missed'
 }
