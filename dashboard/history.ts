@@ -1,5 +1,6 @@
 import { DestroyRef, inject, Injectable, signal } from '@angular/core'
-import { type ConnectionState, serverSentEvents } from '../src/integrations/angular/server-sent-events.js'
+import { IS_PAGE_ACTIVE } from '../src/integrations/angular/page-activity.js'
+import { type ConnectionState, serverSentEvents$ } from '../src/integrations/angular/server-sent-events.js'
 import {
   addSample,
   type Changes,
@@ -25,7 +26,8 @@ export class History {
 
   constructor() {
     const onEnd = (state: ConnectionState): void => this.connection.set(state)
-    const messages$ = serverSentEvents<HistoryMessage>('history', { silenceMs, onEnd })
+    const isActive$ = inject(IS_PAGE_ACTIVE)
+    const messages$ = serverSentEvents$<HistoryMessage>('history', { isActive$, silenceMs, onEnd })
     const subscription = messages$.subscribe((message) => this.#receive(message))
     inject(DestroyRef).onDestroy(() => subscription.unsubscribe())
   }
