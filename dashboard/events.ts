@@ -53,7 +53,7 @@ const rowAt = ({ first, events }: Row): number =>
           (pointerleave)="view.cursorAt.set(undefined)"
         >
           <i class="mark"></i>
-          <time>{{ timeOf(rowAt(row)) }}</time>
+          <time>{{ spanOf(row) }}</time>
           <b>
             @if (event.kind === 'status') {
               {{ statusTexts[event.text ?? ''] }}
@@ -76,9 +76,6 @@ const rowAt = ({ first, events }: Row): number =>
           }
           @if (event.keys; as keys) {
             <p>{{ keys.join(', ') }}{{ timesOf(row) > keys.length ? ', …' : '' }}</p>
-            @if (timeOf(event.at) !== timeOf(rowAt(row))) {
-              <p>Since {{ timeOf(event.at) }}.</p>
-            }
           } @else if (totalsOf(row); as totals) {
             <p>{{ totals }}</p>
           }
@@ -131,6 +128,13 @@ export class Events {
     return formatTime(at, this.history.node().at)
   }
 
+  /** The bursts of a deploy overlap. With one time each, all nodes would seem to have left before the first one came back. */
+  spanOf({ first, events }: Row): string {
+    const lastAt = Math.max(...events.map(lastAtOf))
+    const from = this.timeOf(first.at)
+    return from === this.timeOf(lastAt) ? from : `${from} – ${formatTime(lastAt, first.at)}`
+  }
+
   peersOf({ events }: Row): readonly string[] {
     return [...new Set(events.flatMap(({ peer }) => peer ?? []))]
   }
@@ -144,8 +148,7 @@ export class Events {
     const times = this.timesOf({ first, events })
     if (times === 1 || (first.severity === undefined && times === this.peersOf({ first, events }).length)) return ''
     const lost = events.reduce((sum, { lostMessages = 0 }) => sum + lostMessages, 0)
-    const when = first.severity ? `since ${this.timeOf(first.at)}` : `until ${this.timeOf(events.at(-1)?.at ?? 0)}`
-    return `${formatCount(times)} times ${when}${lost > 0 ? `, ${formatCount(lost)} messages in all` : ''}.`
+    return `${formatCount(times)} times${lost > 0 ? `, ${formatCount(lost)} messages in all` : ''}.`
   }
 }
 

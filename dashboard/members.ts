@@ -7,7 +7,7 @@ import { View } from './view.js'
 
 /** A row shows at most this many values. The search and the page of the member have the others. */
 const maxValues = 8
-const rowsPerPage = 12
+export const rowsPerPage = 12
 
 /** The members with their first values, the most urgent first, with a search. */
 @Component({

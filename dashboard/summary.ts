@@ -1,4 +1,5 @@
 import { Component, computed, inject } from '@angular/core'
+import { injectCluster } from '../src/integrations/angular/index.js'
 import { addCounts, type Counts } from '../src/integrations/inspector/message.js'
 import { formatDuration } from '../src/lib/pure/clock.js'
 import { formatAge, formatBytes, formatCount } from '../src/features/common/words.js'
@@ -27,10 +28,16 @@ export class Summary {
   readonly #history = inject(History)
   readonly #nodes = inject(Nodes)
   readonly #view = inject(View)
+  readonly #cluster = injectCluster()
+
+  /** The values that the table of members shows. The node's own count includes the keys that the library uses. */
+  readonly #keyCount = computed(() =>
+    [...this.#cluster.members().keys()].reduce((sum, name) => sum + this.#cluster.entries(name)().size, 0),
+  )
 
   readonly figures = computed(() => {
     const node = this.#history.node()
-    const { at: now, lagMs, relayedPeers, keys, stateBytes, maxStateBytes, recordedSince, entityTypes } = node
+    const { at: now, lagMs, relayedPeers, stateBytes, maxStateBytes, recordedSince, entityTypes } = node
     const { from } = this.#view.period()
     const inSpan = `in the last ${formatDuration(now - Math.max(from, recordedSince))}`
     const count = (isWanted: (node: Node) => boolean): number => this.#nodes.all().filter(isWanted).length
@@ -86,8 +93,8 @@ export class Summary {
       { name: 'Lost messages', value: formatCount(lost), note: inSpan, mark: 'warning', isHidden: lost === 0 },
       {
         name: 'Keys',
-        value: formatCount(keys),
-        note: `${formatBytes(stateBytes)} of ${formatBytes(maxStateBytes)}`,
+        value: formatCount(this.#keyCount()),
+        note: `all state: ${formatBytes(stateBytes)} of ${formatBytes(maxStateBytes)}`,
         mark: warningIf(stateBytes > 0.9 * maxStateBytes),
       },
     ].filter(({ isHidden }) => isHidden !== true)

@@ -15,8 +15,8 @@ try {
   await page.goto(inspector.url)
   await page.getByText('Live', { exact: true }).waitFor()
   // The picture ends below the members.
-  const { y: nodesY } = await page.getByRole('heading', { name: 'Nodes', exact: true }).boundingBox()
-  const height = nodesY - 16 // the padding of that panel
+  const { y: chartsY } = await page.locator('history-charts').boundingBox()
+  const height = chartsY - 4
   const input = await page.screenshot({ fullPage: true, clip: { x: 0, y: 0, width: 1440, height } })
   // Few colours keep the picture small, because it is part of the package.
   writeFileSync(file, execFileSync('pngquant', ['--nofs', '--speed', '1', '32', '-'], { input }))

@@ -1,12 +1,13 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
 import { execaSync } from 'execa'
 import type { Browser, Page } from 'playwright-core'
 import { createEntities, Refusal } from '../../../src/features/entities/index.js'
 import { createGossip } from '../../../src/gossip/index.js'
 import { inspect } from '../../../src/integrations/inspector/index.js'
 import { marblesOf, memoryStore, SimulatedCluster } from '../../../src/tools/testing/index.js'
-import { startBrowser } from '../../support/browser.js'
+import { startBrowser, startFullBrowser } from '../../support/browser.js'
 import { isPackageBuilt } from '../../support/ci.js'
 import { afterIncident } from './incident.js'
 
@@ -125,6 +126,53 @@ it('the dashboard begins with the values and their remaining time, lists expirie
   expect(errors).toEqual([])
 }, 240_000)
 
+it('the dashboard shows the span of a deploy, counts the keys that it shows, and does not repeat a short table', async () => {
+  const cluster = new SimulatedCluster()
+  const [gateway] = cluster.startMany(['gateway', 'a', 'b', 'c'], { options: { roles: ['web'] } })
+  cluster.advanceBy(10_000)
+  await using inspector = await inspect(gateway)
+  for (const name of ['a', 'b', 'c']) {
+    cluster.leave(name)
+    await cluster.advanceByAsync(5000)
+    cluster.start(`next-${name}`).set('load', 1)
+    await cluster.advanceByAsync(5000)
+  }
+  const { page, errors } = await open(inspector.url)
+
+  const timeOf = (hasText: string) => page.locator('event-list li', { hasText }).locator('time').innerText()
+  expect(await timeOf('3 nodes left')).toBe('00:00:10 – 00:00:30')
+  expect(await timeOf('3 nodes joined')).toBe('00:00:15 – 00:00:35')
+  await page.locator('cluster-summary div', { hasText: /Keys\s*3\s*all state/ }).waitFor()
+  expect(await page.locator('node-map').count()).toBe(0)
+  expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(360)
+  expect(errors).toEqual([])
+}, 240_000)
+
+it('the dashboard loads in seven tabs, and a hidden tab catches up when the reader returns to it', async () => {
+  await using first = createGossip({ cluster: 'first' })
+  await using second = createGossip({ cluster: 'second' })
+  const inspector = await inspect(first)
+  await using withTabs = await startFullBrowser()
+  // Playwright keeps its own pages visible, so the test opens plain tabs. Their titles name the cluster.
+  const session = await withTabs.newBrowserCDPSession()
+  const signal = AbortSignal.timeout(100_000)
+  const untilTitled = async (targetId: string, cluster: string): Promise<void> => {
+    while (!(await session.send('Target.getTargetInfo', { targetId })).targetInfo.title.startsWith(cluster))
+      await delay(50, undefined, { signal })
+  }
+  const tabs: string[] = []
+  while (tabs.length < 7) {
+    const { targetId } = await session.send('Target.createTarget', { url: inspector.url })
+    await untilTitled(targetId, 'first')
+    tabs.push(targetId)
+  }
+
+  await inspector.close()
+  await inspect(second, { port: Number(new URL(inspector.url).port) })
+  await session.send('Target.activateTarget', { targetId: tabs[0]! })
+  await untilTitled(tabs[0]!, 'second')
+}, 120_000)
+
 it('the dashboard lists dead letters on a phone, without their events and errors', async () => {
   await using gossip = createGossip({ cluster: 'dashboard', name: 'ada' })
   const { url } = await inspect(gossip)
@@ -148,7 +196,7 @@ it('the dashboard lists dead letters on a phone, without their events and errors
 }, 240_000)
 
 it('a dashboard that opens after an incident shows what happened, in the overview and on the page of a node', async () => {
-  const { cluster, inspector, names } = await afterIncident(12, 60_000)
+  const { cluster, inspector, names } = await afterIncident(13, 60_000)
   timer = setInterval(() => cluster.advanceBy(1000), 1000)
   const { page, errors } = await open(inspector.url, 1300)
   /** Waits until a part of the page has this text. */
@@ -169,7 +217,7 @@ it('a dashboard that opens after an incident shows what happened, in the overvie
   await page.getByLabel('Id of the entity').fill('17')
   await page.keyboard.press('Enter')
   await shows('entity-look-up', /basket 17 at.*Owner.*Store.*State\s*2 bytes\s*50/s)
-  await shows('key-owners tr', /worker\s*2 of 3, with 50 %/)
+  await shows('key-owners tr', /worker\s*3 of 4, with 33/)
   await page.getByLabel('Find the owner of a key').fill('tenant-7')
   const owner = cluster.gossip(names.inspected).owner('tenant-7', { role: 'web' })!
   await shows('key-owners tr', new RegExp(`web\\s*${owner}\\s*, then`))
