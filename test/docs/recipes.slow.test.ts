@@ -2,7 +2,7 @@
 import { transformSync } from '@swc/core'
 import { once } from 'node:events'
 import { createServer, type ServerResponse } from 'node:http'
-import type { AddressInfo } from 'node:net'
+import { type AddressInfo, connect } from 'node:net'
 import { compileFunction } from 'node:vm'
 import * as grapevine from 'grapevine-rx'
 import * as messages from 'grapevine-rx/messages'
@@ -47,21 +47,54 @@ test('each recipe handles the errors of the streams that can fail, which RxJS wo
   expect(blocks.map(({ page, line }) => `${page}:${line}`)).toEqual([])
 })
 
-test('the feed of the guide to browsers lists its user, ignores odd URLs, and leaves no entry if a room is refused', async () => {
+/** The controller of the guide to browsers. Its timer runs in the time of the cluster. */
+const feedController = (graceMs: number) => {
+  const cluster = new SimulatedCluster()
   const imports = {
     '@nestjs/common': { Controller: decorator, Get: decorator, Req: decorator, Res: decorator, UseGuards: decorator },
     'grapevine-rx': grapevine,
     'grapevine-rx/nestjs': { InjectSharedMap: decorator },
-    rxjs,
+    rxjs: { ...rxjs, timer: (dueMs: number) => rxjs.timer(dueMs, cluster.scheduler) },
   }
   const recipe = blockWith('docs/guides/browsers.md', 'class FeedController')
   const { FeedController } = load(recipe, imports, { AuthGuard: {} }) as {
     FeedController: new (...services: object[]) => { feed(request: object, response: grapevine.HttpResponse): void }
   }
-  const cluster = new SimulatedCluster()
   const gossip = cluster.start('a')
-  const presence = createPresence(gossip)
+  const presence = createPresence(gossip, { graceMs })
   const controller = new FeedController(gossip, presence, createSharedMap(gossip, 'flags'))
+  return { cluster, presence, controller }
+}
+
+test('with the feed of the guide to browsers, a silent user leaves after a minute, and one who reconnects never does', async () => {
+  const { cluster, presence, controller } = feedController(5000)
+  const { server, port } = await listen()
+  /** The client neither reads nor closes its connection. */
+  const connectAs = async (id: string): Promise<void> => {
+    connect(port, '127.0.0.1').unref().write('GET / HTTP/1.1\r\nHost: shop\r\n\r\n')
+    const [, response] = (await once(server, 'request')) as [unknown, ServerResponse]
+    controller.feed({ url: '/', user: { id, rooms: ['lobby'] } }, response)
+  }
+  const left: string[] = []
+  presence.changes$('lobby').subscribe((change) => {
+    if (change.kind === 'left' && change.isLast) left.push(change.id)
+  })
+
+  try {
+    await connectAs('vanished')
+    await connectAs('connected')
+    await cluster.advanceByAsync(55_500)
+    await connectAs('connected')
+    expect(left).toEqual([])
+    await cluster.advanceByAsync(5000)
+    expect(left).toEqual(['vanished'])
+  } finally {
+    server.close().closeAllConnections()
+  }
+})
+
+test('the feed of the guide to browsers lists its user, ignores odd URLs, and leaves no entry if a room is refused', async () => {
+  const { presence, controller } = feedController(0)
   const { server, port } = await listen()
   const firstMessage = async (url: string, rooms = ['lobby']) => {
     const message = firstMessageOf(`http://127.0.0.1:${port}`)
