@@ -9,7 +9,7 @@ interface Load {
   readonly writers?: number
   /** Of each writer, which sets each key once a second. */
   readonly keys?: number
-  readonly ttlMs?: number
+  readonly ttlMs?: number | undefined
   readonly tuning?: Tuning
 }
 
