@@ -35,14 +35,14 @@ const askedPeers = 3
  */
 export const viewRefreshes = (
   delays$: Observable<Delay>,
-  merged$: Observable<Merged>,
+  control$: Observable<Merged>,
   state: ViewState,
   scheduler: SchedulerLike,
 ): Observable<Request> => {
   const { peers, health, requests, settings } = state
   const refresh$ = (): Observable<Request> => {
     const lastBefore = requests.last
-    const refreshed$ = merged$.pipe(
+    const refreshed$ = control$.pipe(
       filter(({ message, hasAllPeers }) => hasAllPeers && message.type === 'reply' && message.exchange > lastBefore),
     )
     // The first requests wait for a timer, too. Otherwise each late input would add to the load of an overloaded process.
@@ -61,7 +61,7 @@ export const viewRefreshes = (
     tap((view) => wake(state, view)),
     switchMap(() => refresh$().pipe(tap({ complete: () => setView(state, 'fresh') }))),
   )
-  const declarations$ = merged$.pipe(
+  const declarations$ = control$.pipe(
     filter((merged) => health.view === 'in-doubt' && reportsOwnFailure(state, merged)),
     perform(() => setView(state, 'stale')),
   )
