@@ -54,7 +54,7 @@ describe('in a busy cluster', () => {
     load.unsubscribe()
     cluster.pause(collectors.get(writer.name)!)
     writer.set('load:0', 'last')
-    void cluster.leave(writer.name)
+    cluster.leave(writer.name)
     await cluster.advanceByAsync(100)
     expect(values).toContain('last')
   })

@@ -1,0 +1,57 @@
+import { filter, map, mergeWith, NEVER, observeOn, share } from 'rxjs'
+import { batches } from '../../../../src/gossip/core/replication/batches.js'
+import { type Arrival, incomingDeltas } from '../../../../src/gossip/core/replication/incoming-deltas.js'
+import type { RumorMessage } from '../../../../src/gossip/core/state/messages/message.js'
+import { inVirtualTime, type VirtualTime } from '../../../support/virtual-time.js'
+import { delta, set } from '../support/make.js'
+import { deltas, rumor } from '../support/scene.js'
+import { meet, stateWith } from '../support/state.js'
+
+/** The keys that a node sends to one of its children, with batches of 5 ms. `p0` writes `a` and then `b`, and `p1` writes `o`. */
+const sentBy$ = ({ hot, scheduler }: VirtualTime, role: 'collector' | 'relay', heard: string) => {
+  const state = stateWith(scheduler, { maxBatchMs: 5 })
+  const names = Array.from({ length: 12 }, (_, i) => meet(state, `p${i}`).name)
+  const via = role === 'collector' ? 'me' : names.find((name) => state.peers.childrenFor(name).length > 0)!
+  const [child] = state.peers.childrenFor(via)
+  const write = (name: string, version: number, key: string) => [
+    delta({ name, fromVersion: version - 1, entries: [set(version, key, '')] }),
+  ]
+  const arrivals: Record<string, Arrival> = {
+    a: rumor('p0', { via, deltas: write('p0', 1, 'a') }),
+    b: rumor('p0', { via, deltas: write('p0', 2, 'b') }),
+    o: rumor('p1', { via, deltas: write('p1', 1, 'o') }),
+    e: deltas('p2', { deltas: [...write('p0', 1, 'a'), ...write('p0', 2, 'b')] }),
+    u: rumor('p0', { via: 'unknown', deltas: write('p0', 1, 'a') }),
+    w: rumor('p0', { via, deltas: write('unknown', 1, 'a') }),
+  }
+  const merged$ = incomingDeltas(hot(heard, arrivals), state).pipe(mergeWith(NEVER), share())
+  return batches(merged$, merged$.pipe(observeOn(scheduler)), state, scheduler).pipe(
+    filter((sent) => sent.kind === 'send' && sent.to.host === child?.name),
+    map(({ message }) =>
+      (message as RumorMessage).deltas.flatMap(({ entries }) => entries.map(({ key }) => key)).join(''),
+    ),
+  )
+}
+
+// prettier-ignore
+test.each([
+  ['collector', 'sends the first hand-over at once, and the next ones together',
+    '-ab-o---',
+    '-a----x-'],
+  ['collector', 'sends nothing of an unknown writer',
+    '-w------',
+    '--------'],
+  ['relay', 'does not wait',
+    '-ab-o---',
+    '-ab-o---'],
+  ['relay', 'forwards a write that an exchange has brought before the batch',
+    '-e-b----',
+    '---b----'],
+  ['relay', 'forwards a write after a gap as soon as the gap is closed',
+    '-b--e---',
+    '----b---'],
+  ['relay', 'forwards nothing of an unknown collector',
+    '-u------',
+    '--------'],
+] as const)('a %s %s', (role, _, heard, sent) =>
+  inVirtualTime((time) => time.expectObservable(sentBy$(time, role, heard)).toBe(sent, { a: 'a', b: 'b', o: 'o', x: 'bo' })))
