@@ -1,5 +1,6 @@
 import { catchError, EMPTY, interval, mergeMap, switchMap, tap, timer } from 'rxjs'
-import { advanceAsync, startThree } from './simulated.js'
+import { createAdapterMessages } from '../../../src/features/messages/for-features.js'
+import { advanceAsync, outcomeOf, startThree } from './simulated.js'
 
 /** Each 50 ms, a sends b a request that takes over 200 ms and ends with a request to `nestedHost`. */
 const busy = (nestedHost: 'b' | 'c' = 'c') => {
@@ -81,4 +82,57 @@ describe('while requests always overlap', () => {
     await advanceAsync(cluster, 1000)
     expect([drained.mock.calls.length, seen.errors]).toEqual([2, []])
   })
+})
+
+describe('a request that begins while the node waits for an earlier one', () => {
+  test('ends before the handovers, because its response may change the state', () => {
+    const { cluster, a, b } = startThree()
+    const events: string[] = []
+    b.answer('price', () => timer(1000, cluster.scheduler))
+    const ask = () => a.request(b.name, 'price').subscribe(() => events.push('response'))
+    const handover$ = timer(0, cluster.scheduler).pipe(tap(() => events.push('handover')))
+    cluster.gossip('a').delayLeave('state', handover$, { isHandover: true })
+    ask()
+    cluster.leave('a')
+    cluster.advanceBy(800)
+    ask()
+    cluster.advanceBy(3000)
+    expect(events).toEqual(['response', 'response', 'handover'])
+  })
+
+  test.each(['a', 'b'])('gets its response in an adapter, too, when %s leaves', (host) => {
+    const { cluster, b } = startThree()
+    const caller = createAdapterMessages(cluster.gossip('a'), { namespace: 'adapter' })
+    const server = createAdapterMessages(cluster.gossip('b'), { namespace: 'adapter' })
+    server.answer('price', () => timer(1000, cluster.scheduler))
+    cluster.advanceBy(3000)
+    const first = outcomeOf(caller.request(b.name, 'price'))
+    cluster.advanceBy(100)
+    cluster.leave(host)
+    cluster.advanceBy(800)
+    const second = outcomeOf(caller.request(b.name, 'price'))
+    cluster.advanceBy(3000)
+    expect([first, second]).toEqual([[0], [0]])
+  })
+})
+
+test('a leaving node delivers the message that it sends for its last response', () => {
+  const { cluster, a, b, c } = startThree({}, { link: { latencyMs: 300 } })
+  b.answer('price', () => timer(1000, cluster.scheduler))
+  const forward = () => a.request(b.name, 'price').subscribe((price) => a.send(c.name, 'x', price))
+  cluster.gossip('a').delayLeave('state', timer(0, cluster.scheduler).pipe(tap(forward)), { isHandover: true })
+  cluster.leave('a')
+  cluster.advanceBy(10_000)
+  expect([c.received, a.lost]).toEqual([[0], []])
+})
+
+test('ordinary work of a leaving node can let a peer fetch its state', () => {
+  const { cluster, a, b } = startThree()
+  const fetched: unknown[] = []
+  a.answer('state', () => 7)
+  b.answer('take over', () => b.request(a.name, 'state').pipe(tap((state) => fetched.push(state))))
+  cluster.gossip('a').delayLeave('state', a.request(b.name, 'take over'))
+  cluster.leave('a')
+  cluster.advanceBy(1000)
+  expect(fetched).toEqual([7])
 })
