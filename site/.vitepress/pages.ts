@@ -16,6 +16,7 @@ export const attachments = [
   'docs/operations/alerts.yml',
   'docs/operations/grafana.json',
   'examples/caches/recipes.ts',
+  'src/gossip/core/protocol.ts',
 ]
 
 /** GitHub opens a folder with its README, and a web server with its index. */

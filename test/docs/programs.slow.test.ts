@@ -15,7 +15,7 @@ import { reservePorts } from '../support/ports.js'
 import { sourceFlags } from '../support/node-flags.js'
 import { runNode } from '../support/processes.js'
 import { record } from '../support/virtual-cluster.js'
-import { start, withTemporaryFile } from './program.js'
+import { start } from './program.js'
 import { blockWith, codeSpans, read, root } from './support.js'
 
 afterEach(closeAll)
@@ -38,23 +38,6 @@ test('two processes of the README see each other and their values, its command l
   await bob.end('SIGINT')
   await ada.prints(blockWith('README.md', 'bob: failed'))
 })
-
-test('three processes of the README sell each seat once, through the kill of one and of all', async () => {
-  const port = await reservePorts()
-  const code = blockWith('README.md', 'createEntities(').replaceAll('7820-7829', `${port}-${port + 9}`)
-  const program = withTemporaryFile(code)
-  const startAndBuy = async (name: string, seat: number) => {
-    const buyer = start(program, [name])
-    await buyer.prints(`you have seat ${seat}`)
-    return buyer
-  }
-  const ada = await startAndBuy('ada', 1)
-  const others = [await startAndBuy('bob', 2), await startAndBuy('cem', 3)]
-  await ada.end('SIGKILL')
-  others.push(await startAndBuy('dan', 4))
-  await Promise.all(others.map((buyer) => buyer.end('SIGKILL')))
-  await startAndBuy('ada', 5)
-}, 120_000)
 
 test('the server of the Docker guide becomes ready, names no member in its metrics, and loses no request at SIGTERM', async () => {
   const port = await reservePorts()

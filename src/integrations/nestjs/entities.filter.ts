@@ -6,7 +6,7 @@ import { EntityError, Refusal } from '../../features/entities/index.js'
  * Gives the errors of entities an HTTP status: 409 for a `Refusal`, 4xx for an invalid call, 500 for a bug, and 503 for a temporary
  * failure. The body has the `code` and `data` of a refusal, or the `code`, `isRetrySafe` and `issues` of an `EntityError`.
  *
- * @see docs/guides/nestjs.md
+ * @see docs/guides/nestjs-entities.md
  * @example providers: [{ provide: APP_FILTER, useClass: EntitiesExceptionFilter }]
  */
 @Catch(Refusal, EntityError)
