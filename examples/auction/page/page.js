@@ -17,6 +17,8 @@ const create = (tag, properties, ...children) => {
 const follow = (path, show) => {
   const stream = new EventSource(`${path}?${new URLSearchParams({ user })}`)
   stream.onmessage = ({ data }) => show(JSON.parse(data))
+  // Chromium would keep the connection of a page that the user has left, and it opens only six to a site.
+  addEventListener('pagehide', () => stream.close(), { once: true })
   return stream
 }
 
@@ -56,6 +58,8 @@ const showAuction = (auction) => {
   page.viewers.textContent = `Watching: ${auction.viewers.join(', ')}`
 }
 
+const showInbox = ({ messages }) => page.messages.replaceChildren(...messages.map(({ text }) => create('li', {}, text)))
+
 const watchChosen = () => {
   changes?.close()
   shown = undefined
@@ -79,11 +83,13 @@ for (const button of page.raises.children) {
 }
 
 page.user.textContent = user
-follow('inbox', ({ messages }) => page.messages.replaceChildren(...messages.map(({ text }) => create('li', {}, text))))
+addEventListener('pageshow', () => {
+  follow('inbox', showInbox)
+  watchChosen()
+})
 addEventListener('hashchange', watchChosen)
 setInterval(showList, 2000)
 setInterval(() => {
   if (shown !== undefined) page.time.value = (shown.roundEndsAtMs - Date.now()) / shown.roundMs
 }, 50)
-watchChosen()
 await showList()

@@ -2,6 +2,7 @@ import { once } from 'node:events'
 import { get, type IncomingMessage } from 'node:http'
 import { BehaviorSubject, filter, firstValueFrom } from 'rxjs'
 import { cleanUp, closeAll } from '../../gossip/network/transport/sockets.js'
+import { startFullBrowser } from '../../support/browser.js'
 import { reservePorts } from '../../support/ports.js'
 import { start } from '../program.js'
 import { blockWith } from '../support.js'
@@ -10,9 +11,11 @@ const page = 'docs/guides/presence.md'
 
 afterEach(closeAll)
 
+const program = blockWith(page, '// room.mjs')
+
 /** Starts the program of the page. Its node takes one of the ten ports from `firstPort`. */
-const startServer = async (firstPort: number, httpPort: number) => {
-  const code = blockWith(page, '// room.mjs').replaceAll('7820-7829', `${firstPort}-${firstPort + 9}`)
+const startServer = async (firstPort: number, httpPort: number, source = program) => {
+  const code = source.replaceAll('7820-7829', `${firstPort}-${firstPort + 9}`)
   const server = start(code, [`${httpPort}`])
   await server.prints(blockWith(page, 'listening on port 3001').replace('3001', `${httpPort}`))
   return server
@@ -78,4 +81,53 @@ test('the server of the presence guide refuses long names, survives odd URLs, an
   for (const path of ['//', '/?room=%ff&user=%00', '/?room=__proto__&user=']) expect(await statusOf(path)).toBe(200)
   const forger = await connect(httpPort, '/?room=attic&user=a%0A%0Adata:b')
   expect(await forger.receives('\n\n')).toBe(event('online', String.raw`a\n\ndata:b`))
+}, 120_000)
+
+/** The program also answers each path that begins with `/page` with the HTML of the guide. */
+const programWithPage = program.replace(
+  'const query =',
+  `if (request.url === '/favicon.ico') return response.end()
+  if (request.url.startsWith('/page'))
+    return response.setHeader('content-type', 'text/html').end(${JSON.stringify(blockWith(page, '<output>'))})
+  $&`,
+)
+
+test('the page of the presence guide loads eight times in one tab, and reconnects after "back"', async () => {
+  const port = await reservePorts()
+  const httpPort = port + 10
+  await startServer(port, httpPort, programWithPage)
+  await using browser = await startFullBrowser()
+  const tab = await browser.newPage()
+  for (let load = 0; load < 8; load++) {
+    await tab.goto(`http://127.0.0.1:${httpPort}/page-${load}`)
+    await tab.getByText('ada').waitFor()
+  }
+
+  const bob = await connect(httpPort, '/?user=bob')
+  await tab.goto(`http://127.0.0.1:${httpPort}/favicon.ico`)
+  await bob.receives(event('offline', 'ada'))
+  await tab.evaluate('setTimeout(() => history.back())')
+  await bob.receives(event('offline', 'ada') + event('online', 'ada'))
+}, 120_000)
+
+test('with the timer of the presence guide, a silent user leaves, and one with an EventSource stays', async () => {
+  const port = await reservePorts()
+  const plainHttpPort = port + 10
+  const timedHttpPort = port + 11
+  const plain = programWithPage.replace('graceMs: 5000', 'graceMs: 10_000')
+  const timerLines = blockWith(page, 'clearTimeout').replace(/^\+/gm, '').replace('50_000', '1000')
+  await startServer(port, plainHttpPort, plain)
+  await startServer(port, timedHttpPort, plain.replace(/const tracked = .*/, timerLines))
+  const bob = await connect(plainHttpPort, '/?user=bob')
+  await using browser = await startFullBrowser()
+  const tab = await browser.newPage()
+  await tab.goto(`http://127.0.0.1:${timedHttpPort}/page`)
+  await bob.receives('ada')
+
+  // This client never closes its connection, and its grace period ends after that of Ada's first entry.
+  await connect(timedHttpPort, '/?user=cem')
+  await tab.getByText('ada, bob, cem').waitFor()
+  const arrivals = ['bob', 'ada', 'cem'].map((user) => event('online', user)).join('')
+  expect(await bob.receives('offline')).toBe(arrivals + event('offline', 'cem'))
+  await tab.getByText('ada, bob', { exact: true }).waitFor()
 }, 120_000)
