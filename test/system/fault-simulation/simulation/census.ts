@@ -104,6 +104,7 @@ export class Counter {
         if (message.type === 'pull') this.#count('pull')
         if (message.type === 'rumor') {
           if (message.suspicions !== undefined) this.#count('suspicion')
+          if (message.via === node.own.name) this.#count('batch')
           if (message.probes !== undefined) this.#count('indirect probe')
         }
         for (const delta of 'deltas' in message ? message.deltas : []) {

@@ -40,6 +40,7 @@ const without = (simulation: FaultSimulation, size: number): FaultSimulation[] =
 const fewerNodes = (simulation: FaultSimulation, fails: (simulation: FaultSimulation) => boolean): FaultSimulation => {
   for (const node of [...simulation.nodes].reverse()) {
     if (simulation.nodes.length <= 2 || simulation.actions.some((action) => mentions(action, node))) continue
+    if (simulation.seeds?.includes(node) === true) continue
     const candidate = { ...simulation, nodes: simulation.nodes.filter((other) => other !== node) }
     if (fails(candidate)) return fewerNodes(candidate, fails)
   }
