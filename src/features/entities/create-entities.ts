@@ -24,6 +24,7 @@ import type { Commands, Entities, NoSchema } from './types.js'
  *   commands: { add: (count, by: number) => ({ state: count + by, reply: count + by }) },
  * })
  * const count = await counters.dispatch('visits', 'add', 1)
+ * @experimental
  */
 export function createEntities<S, C extends Commands<S, V>, V = NoSchema>(
   gossip: Gossip,

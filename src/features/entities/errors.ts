@@ -8,6 +8,7 @@ import { CallError, type CallErrorCode, type RemoteError } from '../../lib/call-
  * An event handler throws it to give its event up without a retry. The event becomes a dead letter.
  *
  * @example throw new Refusal('FULL', 'the room is full')
+ * @experimental
  */
 export class Refusal extends Error {
   override readonly name = 'Refusal'
@@ -23,7 +24,7 @@ export class Refusal extends Error {
   }
 }
 
-/** Why a call to an entity has failed. With each code except `OUTCOME_UNKNOWN`, the call has changed nothing. */
+/** Why a call to an entity has failed. With each code except `OUTCOME_UNKNOWN`, the call has changed nothing. @experimental */
 export class EntityError extends CallError<Exclude<CallErrorCode, 'INCOMPATIBLE' | 'TIMEOUT'>> {
   /** The entity of the call. `undefined` for `ids`. */
   readonly id: string | undefined

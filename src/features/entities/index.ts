@@ -2,6 +2,7 @@
  * Entities are virtual actors: each id has a state that one process owns and changes by commands. Each change is committed to a store.
  *
  * @see docs/guides/entities.md
+ * @experimental
  * @module
  */
 export { createEntities } from './create-entities.js'

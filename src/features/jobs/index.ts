@@ -2,6 +2,7 @@
  * Scheduled and one-time jobs that run on one node of the cluster, through deploys and crashes.
  *
  * @see docs/guides/scheduled-jobs.md
+ * @experimental
  * @module
  */
 export type { RetryOptions } from '../common/retry.js'

@@ -7,7 +7,7 @@ import type { Job } from './job.js'
 import { hasEnded, jobsFormat, reopened, type RunRecord } from './record.js'
 import type { JobRegistry } from './registry.js'
 
-/** The work of `once` has failed, or this node cannot read or save its record. On the node that ran it, `cause` is what it threw. */
+/** The work of `once` has failed, or this node cannot read or save its record. On the node that ran it, `cause` is what it threw. @experimental */
 export class JobError extends GossipError {
   readonly code = 'JOB'
 }

@@ -80,6 +80,7 @@ const storeKind = { factory: 'createRateLimitStore', prefix: 'rate-limit', algor
  * @param name 1 to 50 letters, digits, `_`, `.` or `-`.
  * @throws `ConfigError` for an invalid argument; `LifecycleError` if the node has stopped, or has a store of this name already.
  * @example app.use(rateLimit({ limit: 10, windowMs: 60_000, store: createRateLimitStore(gossip, 'api') }))
+ * @experimental
  */
 export const createRateLimitStore = (gossip: Gossip, name: string, options: RateLimitOptions = {}): RateLimitStore => {
   const { limiter, closable } = openRateLimit(gossip, name, options, storeKind)

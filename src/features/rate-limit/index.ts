@@ -2,6 +2,7 @@
  * One rate limit for the whole cluster: stores for `express-rate-limit` and `@nestjs/throttler`. It imports neither.
  *
  * @see docs/guides/rate-limit.md
+ * @experimental
  * @module
  */
 export type { RateLimitOptions } from './rate-limit.js'

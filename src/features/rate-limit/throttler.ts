@@ -100,6 +100,7 @@ const storeKind = { factory: 'createThrottlerStorage', prefix: 'throttler', algo
  * @param name 1 to 50 letters, digits, `_`, `.` or `-`.
  * @throws `ConfigError` for an invalid argument; `LifecycleError` if the node has stopped, or has a storage of this name already.
  * @example useFactory: (gossip: GossipService) => ({ throttlers, storage: createThrottlerStorage(gossip, 'api') })
+ * @experimental
  */
 export const createThrottlerStorage = (
   gossip: Gossip,

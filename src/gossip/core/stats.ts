@@ -4,7 +4,7 @@ import type { Outcome } from './rounds/exchange.js'
 import type { PeerName } from './state/messages/message.js'
 import type { State } from './state/node-state.js'
 
-/** Figures for monitoring. Counts and sums only rise while the node runs. */
+/** Figures for monitoring. Counts and sums only rise while the node runs. @experimental */
 export interface Stats {
   /** Exchanges that this node started, probes included, by result. One with a late reply counts as `timedOut` and as `answered`. */
   readonly exchanges: { readonly answered: number; readonly timedOut: number; readonly unreachable: number }

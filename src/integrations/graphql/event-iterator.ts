@@ -1,7 +1,7 @@
 import { GraphQLError } from 'graphql'
 import type { Observable, Unsubscribable } from 'rxjs'
 
-/** Ends a subscription that may have missed events. Its `extensions.code` is `MISSED_EVENTS`. Clients see it, so it names no peer. */
+/** Ends a subscription that may have missed events. Its `extensions.code` is `MISSED_EVENTS`. Clients see it, so it names no peer. @experimental */
 export class MissedEventsError extends GraphQLError {
   constructor() {
     super('this subscription may have missed events: subscribe again, and reload', {

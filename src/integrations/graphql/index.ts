@@ -2,6 +2,7 @@
  * GraphQL subscriptions across processes: an engine for `graphql-subscriptions`.
  *
  * @see docs/guides/graphql.md
+ * @experimental
  * @module
  */
 export { MissedEventsError } from './event-iterator.js'

@@ -8,6 +8,7 @@ import { EntityError, Refusal } from '../../features/entities/index.js'
  *
  * @see docs/guides/nestjs-entities.md
  * @example providers: [{ provide: APP_FILTER, useClass: EntitiesExceptionFilter }]
+ * @experimental
  */
 @Catch(Refusal, EntityError)
 export class EntitiesExceptionFilter extends BaseExceptionFilter {

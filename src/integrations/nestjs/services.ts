@@ -51,7 +51,8 @@ export const PresenceService: abstract new () => Presence = tokenFor('PresenceSe
  * Jobs that run on one node: the object that `createJobs` returns. `@ScheduledJob` is a shorter way to call its `schedule`.
  *
  * @example constructor(private readonly jobs: JobsService) {}
+ * @experimental
  */
 export type JobsService = Jobs
-/** The injection token of the jobs, which `JobsModule` provides. */
+/** The injection token of the jobs, which `JobsModule` provides. @experimental */
 export const JobsService: abstract new () => Jobs = tokenFor('JobsService', 'JobsModule')

@@ -2,6 +2,7 @@
  * Lets several instances of a Next.js application revalidate their caches together.
  *
  * @see docs/guides/next.md
+ * @experimental
  * @module
  */
 import { readFile } from 'node:fs/promises'
@@ -32,6 +33,7 @@ const shared = globalThis as { [nodeKey]?: SharedTags | undefined }
  * import { shareTags } from 'grapevine-rx/next'
  *
  * export default await shareTags(createDefaultCacheHandler(50 * 1024 * 1024), { cluster: 'shop', port: 7820, seeds: ['shop:7820'] })
+ * @experimental
  */
 export const shareTags = async <H extends TagHandler>(handler: H, options: GossipOptions): Promise<H> => {
   const { NEXT_PHASE, NODE_ENV } = process.env

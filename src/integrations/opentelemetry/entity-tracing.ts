@@ -22,6 +22,7 @@ import { describe, errorTypeOf, system } from './tracing.js'
  *
  * @see docs/guides/operations.md
  * @example createEntities(gossip, 'order', { store, initial, commands, onEvent, tracing: entityTracing() })
+ * @experimental
  */
 export function entityTracing(tracer: Tracer = trace.getTracer(system)): EntityTracing {
   return {

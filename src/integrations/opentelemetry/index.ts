@@ -2,6 +2,7 @@
  * Metrics and traces through OpenTelemetry: `grapevine-rx/opentelemetry`. The metrics are those of `grapevine-rx/inspector`.
  *
  * @see docs/guides/operations.md
+ * @experimental
  * @module
  */
 import type { BatchObservableCallback, Meter, Observable } from '@opentelemetry/api'
@@ -17,6 +18,7 @@ export { withTracing } from './tracing.js'
  *
  * @throws `LifecycleError` if the node has stopped.
  * @example observe(gossip, metrics.getMeter('grapevine-rx')) // metrics of '@opentelemetry/api'
+ * @experimental
  */
 export function observe(gossip: Gossip, meter: Meter): AsyncDisposable & { close(): Promise<void> } {
   checkNode('observe', gossip)

@@ -14,6 +14,7 @@ const callTimeoutMs = 30_000
  *
  * @see docs/guides/sql.md
  * @example test('my store keeps the rules', () => checkStore(myStore(client)))
+ * @experimental
  */
 export const checkStore = async (store: Store): Promise<void> => {
   const limits = { scheduler: asyncScheduler, timeoutMs: callTimeoutMs, teardownFailed: assert.ifError }

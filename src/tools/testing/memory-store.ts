@@ -4,6 +4,7 @@ import type { DueRow, Store, StoreRow, StoreWrite, UnchangedRow } from '../../fe
  * A store for tests, which keeps its rows in this process. Give the same store to all nodes of a simulated cluster.
  *
  * @see docs/guides/database.md
+ * @experimental
  */
 export const memoryStore = (): Store => {
   const tables = new Map<string, Table>()

@@ -4,16 +4,16 @@ import type { PeerName } from '../../core/state/messages/message.js'
 import type { Stats } from '../../core/stats.js'
 import type { ChannelOptions } from '../../network/channels/channel.js'
 
-/** Messages in one direction, and their length as they travel: encrypted if there are keys, without the framing of the transport. */
+/** Messages in one direction, and their length as they travel: encrypted if there are keys, without the framing of the transport. @experimental */
 export interface MessageCount {
   readonly messages: number
   readonly bytes: number
 }
 
-/** `OK`, or the `code` of a `RequestError`. */
+/** `OK`, or the `code` of a `RequestError`. @experimental */
 export type RequestResult = 'OK' | RequestErrorCode
 
-/** The messages that a node has sent and received since it was created. */
+/** The messages that a node has sent and received since it was created. @experimental */
 export interface Traffic {
   readonly sent: MessageCount
   /** Includes messages that the node refused. */

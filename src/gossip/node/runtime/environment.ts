@@ -22,7 +22,7 @@ export interface GossipEnvironment {
   readonly clock: Clock
   /** Returns a random number in [0, 1). Default `Math.random`. */
   readonly random: Random
-  /** Is called after each step of the node, before its effects are carried out. For simulations and debugging. */
+  /** Is called after each step of the node, before its effects are carried out. For simulations and debugging. @experimental */
   readonly watch: (node: WatchedNode, input: Input, effects: readonly Effect[]) => void
 }
 

@@ -2,6 +2,7 @@
  * A transport for NestJS microservices without a broker: `grapevine-rx/nestjs/microservices`.
  *
  * @see docs/guides/nestjs-microservices.md
+ * @experimental
  * @module
  */
 export { GossipClient } from './client.js'

@@ -2,6 +2,7 @@
  * A WebSocket adapter with which the gateways of all processes act as one: `grapevine-rx/nestjs/socket.io`.
  *
  * @see docs/guides/nestjs.md
+ * @experimental
  * @module
  */
 import type { INestApplicationContext } from '@nestjs/common'
@@ -15,6 +16,7 @@ export type CreateServer = IoAdapter['createIOServer']
  * Nest's `IoAdapter` with the adapter of `grapevine-rx/socket.io`: rooms and broadcasts span all processes.
  *
  * @example app.useWebSocketAdapter(new GossipIoAdapter(app))
+ * @experimental
  */
 export class GossipIoAdapter extends IoAdapter {
   readonly #names = new Set<string>()

@@ -1,0 +1,81 @@
+// Checks the `@experimental` marks. It reads the API report, where each declaration appears once and under a name of its own.
+import ts from 'typescript'
+
+/** The name of an entry point in the report. API Extractor prints no tags for a namespace, so its name has the mark. */
+export const namespaceOf = ({ name, isExperimental }) =>
+  name.replace(/\W/g, '_') + (isExperimental ? '_experimental' : '')
+
+const isMarked = (node) => node.getFullText().slice(0, node.getLeadingTriviaWidth()).includes('@experimental')
+const isType = (node) => ts.isInterfaceDeclaration(node) || ts.isTypeAliasDeclaration(node)
+const isMember = (node) => ts.isTypeElement(node) || ts.isClassElement(node)
+const nameOf = (node) =>
+  ts.isConstructorDeclaration(node) ? 'constructor' : (node.declarationList?.declarations[0] ?? node).name?.getText()
+const without = (names, others) => [...names].filter((name) => !new Set(others).has(name))
+
+/** Follows the types from the stable exports. Returns the marked members on the way, and each use of an experimental type. */
+const followStable = (stable, experimental, declarationsOf) => {
+  const reached = new Set(stable)
+  const members = []
+  const leaks = []
+  const visit = (node, path) => {
+    const here = isMember(node) ? `${path}.${nameOf(node)}` : path
+    if (isMember(node) && isMarked(node)) {
+      members.push(here)
+      return
+    }
+    // A reference to a type, the operand of `typeof`, or a base type.
+    const used = (node.typeName ?? node.exprName ?? node.expression)?.getText()
+    if (experimental.includes(used))
+      leaks.push(`${here} is stable, but needs the experimental ${used}. Mark it, or use a stable type.`)
+    else if (used !== undefined) reached.add(used)
+    node.forEachChild((child) => visit(child, here))
+  }
+  for (const name of reached) for (const declaration of declarationsOf(name)) visit(declaration, name)
+  return { members, leaks }
+}
+
+/** The code spans of each list item under a heading. */
+const itemsUnder = (page, heading) => {
+  const section = page.split(/^## /m).find((text) => text.startsWith(heading)) ?? ''
+  return [...section.matchAll(/^- .*/gm)].map(([item]) => [...item.matchAll(/`(.+?)`/g)].map(([, span]) => span))
+}
+
+/** Returns one message for each problem. `page` is the text of docs/reference/stability.md. */
+export const stabilityProblems = (entryPoints, report, page) => {
+  const code = /```ts\n(.*)```/s.exec(report)[1]
+  const { statements } = ts.createSourceFile('report.d.ts', code, ts.ScriptTarget.Latest, true)
+  const declarationsOf = (name) => statements.filter((statement) => nameOf(statement) === name)
+  const exportsOf = (entryPoint) => {
+    const [namespace] = declarationsOf(namespaceOf(entryPoint))
+    return namespace.body.statements[0].exportClause.elements.map(
+      ({ propertyName, name }) => (propertyName ?? name).text,
+    )
+  }
+  const compare = (heading, actual, namesIn = (spans) => spans) => {
+    const listed = itemsUnder(page, heading).flatMap(namesIn)
+    const where = `"${heading}" in docs/reference/stability.md, or correct its mark.`
+    return [
+      ...without(actual, listed).map((name) => `Add ${name} to ${where}`),
+      ...without(listed, actual).map((name) => `Remove ${name} from ${where}`),
+    ]
+  }
+
+  const experimentalEntryPoints = entryPoints.filter(({ isExperimental }) => isExperimental)
+  const stableEntryPoints = without(entryPoints, experimentalEntryPoints)
+  const exported = stableEntryPoints.flatMap(exportsOf)
+  const marked = exported.filter((name) => declarationsOf(name).some(isMarked))
+  const stable = without(exported, marked)
+  const experimental = without(entryPoints.flatMap(exportsOf), stable)
+  const { members, leaks } = followStable(stable, experimental, declarationsOf)
+  const unmarked = experimental.flatMap(declarationsOf).filter((node) => !isType(node) && !isMarked(node))
+  const namesOf = (some) => some.map(({ name }) => name)
+
+  return [
+    ...leaks,
+    ...unmarked.map((node) => `Mark ${nameOf(node)} @experimental: editors do not show the mark of its entry point.`),
+    ...compare('Stable entry points', namesOf(stableEntryPoints)),
+    ...compare('Experimental entry points', namesOf(experimentalEntryPoints)),
+    ...compare('Experimental exports', marked),
+    ...compare('Experimental members', members, ([type, ...names]) => names.map((name) => `${type}.${name}`)),
+  ]
+}
