@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Expected: a server accepts all waiting connections in one turn of the event loop, just as it reads all open ones.
 # Observed: Node 18 does. Node 20 and 24 accept one in each turn, so new connections of a busy process wait much longer than open ones.
+# It needs micromamba.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
@@ -27,13 +28,14 @@ server.listen(0, '127.0.0.1', () => {
 })
 END
 
+# conda-forge packages libuv separately, so each call names the version of libuv, too.
 expect_turns() {
-  npm install --silent --no-audit --no-fund --prefix "$1" "node@$1"
-  output=$("$1/node_modules/.bin/node" turns.cjs)
+  micromamba create -qy -p "$folder/$1" --override-channels -c conda-forge "nodejs=$1" "libuv=$2"
+  output=$("$1/bin/node" turns.cjs)
   echo "$output"
-  [[ $output == *"turns: $2" ]]
+  [[ $output == "Node v$1."*"turns: $3" ]]
 }
 
-expect_turns 18.20.8 1
-expect_turns 20.20.2 10
-expect_turns 24.11.1 10
+expect_turns 18 1.44 1
+expect_turns 20 1.52 10
+expect_turns 24 1.52 10

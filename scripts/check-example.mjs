@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { exampleFolder as cwd, installExample } from '../test/system/chaos/example.ts'
 import { startBrowser } from '../test/support/browser.ts'
-import { nodeWithSqlite } from '../test/support/processes.ts'
+import { nodeWithSqlite } from '../test/support/node-versions.ts'
 
 installExample()
 execFileSync('npm', ['run', 'build'], { cwd, stdio: 'inherit' })

@@ -3,7 +3,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { cleanUp } from '../gossip/network/transport/sockets.js'
 import { sourceFlags } from '../support/node-flags.js'
-import { type RunningProcess, nodeWithSqlite, startProcess } from '../support/processes.js'
+import { nodeWithSqlite } from '../support/node-versions.js'
+import { type RunningProcess, startProcess } from '../support/processes.js'
 import { root } from './support.js'
 
 /**

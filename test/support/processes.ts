@@ -2,7 +2,6 @@
 import { on } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { stripVTControlCharacters } from 'node:util'
-import { isBuiltin } from 'node:module'
 import { execa, execaSync, type Options, type Subprocess } from 'execa'
 import { BehaviorSubject, filter, firstValueFrom, timeout } from 'rxjs'
 
@@ -103,15 +102,6 @@ export const startProcess = (program: string, args: readonly string[], options?:
 /** Starts Node. To run TypeScript, begin the arguments with `sourceFlags`. */
 export const startNode = (args: readonly string[], options?: Options): RunningProcess =>
   startProcess(process.execPath, args, options)
-
-let pathOfNode22: string | undefined
-
-/** The path of a Node that has `node:sqlite`, which Node 20 lacks. The first call may take seconds. */
-export const nodeWithSqlite = (): string => {
-  if (isBuiltin('node:sqlite')) return process.execPath
-  pathOfNode22 ??= execaSync('npx', ['--yes', '--package', 'node@22', 'node', '--print', 'process.execPath']).stdout
-  return pathOfNode22
-}
 
 /** Starts a script with an IPC channel. By default, messages travel as JSON, and the script shares the output of this process. */
 export const forkNode = (

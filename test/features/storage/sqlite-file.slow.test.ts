@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { buildSync } from 'esbuild'
 import { execaSync } from 'execa'
-import { nodeWithSqlite } from '../../support/processes.js'
+import { nodeWithSqlite } from '../../support/node-versions.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-sqlite-'))
 const node = nodeWithSqlite()

@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { execaSync } from 'execa'
+import { nodeOf } from '../../support/node-versions.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-sqlite-'))
 
@@ -10,7 +11,7 @@ afterAll(() => rmSync(folder, { recursive: true }))
 // Node 20 has no node:sqlite.
 test('the store for SQLite passes its checks on Node 22', () => {
   const program = ['--import=tsx', 'test/features/storage/sqlite-program.mjs', 'check', join(folder, 'entities.db')]
-  const { stdout: output } = execaSync('npx', ['--yes', '--package', 'node@22', 'node', '--no-warnings', ...program])
+  const { stdout: output } = execaSync(nodeOf(22), ['--no-warnings', ...program])
   expect(output.split('\n')).toEqual([
     'several processes create the table at once',
     'the store keeps the rules of a store',

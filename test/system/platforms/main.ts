@@ -2,7 +2,8 @@
 import { existsSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { Command, Option } from 'commander'
-import { cache, macos, type System, wine } from './systems.js'
+import { cache } from '../../support/node-versions.js'
+import { macos, type System, wine } from './systems.js'
 
 /** The part of Jest's JSON report that describes one test file. */
 interface FileResult {

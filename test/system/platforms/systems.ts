@@ -1,8 +1,8 @@
 /** The two stand-ins for other operating systems, and their installation. */
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { execa } from 'execa'
+import { cache, installNode, nodeOf } from '../../support/node-versions.js'
 import { succeeds } from '../../support/processes.js'
 import { type Defect, wineDefects } from './wine-defects.js'
 
@@ -15,23 +15,10 @@ export interface System {
 
 const root = join(import.meta.dirname, '../../..')
 
-/** It is outside the repository, so that Node for Windows cannot find the packages for Linux. */
-export const cache = join(homedir(), '.cache/grapevine-rx')
-
 const run = execa({ stdio: 'inherit' })
 
-/** Resolves to the folder of Node for a platform of conda-forge. */
-const installNode = async (platform: 'linux-64' | 'win-64'): Promise<string> => {
-  const folder = join(cache, `node-${platform}`)
-  if (existsSync(folder)) return folder
-  if (!succeeds('micromamba', '--version'))
-    throw new Error('Install micromamba, which downloads Node from conda-forge.')
-  await run`micromamba create -qy -p ${folder} --platform ${platform} -c conda-forge nodejs=22`
-  return folder
-}
-
-export const macos = async (): Promise<System> => {
-  const node = join(await installNode('linux-64'), 'bin/node')
+export const macos = (): System => {
+  const node = nodeOf(22)
   // With `CI`, no test would be skipped on Linux.
   const env = { NODE_OPTIONS: `--require "${join(import.meta.dirname, 'macos.cjs')}"`, CI: '' }
   return { runNode: async (args) => !(await run(node, args, { cwd: root, env, reject: false })).failed, defects: [] }
@@ -44,7 +31,7 @@ export const wine = async (): Promise<System> => {
   if (!succeeds('wine', '--version') || !succeeds('x86_64-w64-mingw32-ld', '--version')) {
     throw new Error('Run: apt-get install --no-install-recommends wine wine64 binutils-mingw-w64-x86-64')
   }
-  const node = join(await installNode('win-64'), 'node.exe')
+  const node = installNode(22, 'win-64')
   await configureWine()
   const cwd = await copyForWindows()
   const env = { ...wineEnv, NODE_OPTIONS: '--require C:/no-keep-alive.cjs' }
