@@ -10,7 +10,10 @@ import { createProject, Failed, root, run, step, temp } from './steps.mjs'
 const guide = 'docs/guides/install.md'
 const npmSettings = { npm_config_prefer_offline: 'true', npm_config_audit: 'false' }
 
-const runShell = (commands, cwd) => run('sh', ['-ec', commands], { cwd, env: npmSettings })
+/** For a command that installs the build tools and builds the package, while other steps of CI share the machine. */
+const buildTimeoutMs = 900_000
+
+const runShell = (commands, cwd, timeoutMs) => run('sh', ['-ec', commands], { cwd, env: npmSettings, timeoutMs })
 
 /** Runs the program, the marble test and the controller of the README in a new project. Only their ports are replaced. */
 export async function checkFirstSteps(tarball) {
@@ -53,19 +56,21 @@ export async function checkFirstSteps(tarball) {
   }
 }
 
-/** Packs a fresh clone of the last commit as the guide says, and returns the path of the tarball. */
-export function packFreshClone() {
+/** Packs a fresh clone of the last commit as the guide says, and expects all files of the tested tarball in the result. */
+export function checkFreshClone({ filename, files }) {
   const parent = createProject('beside-the-clone')
   run('git', ['clone', '--quiet', root, 'clone'], { cwd: parent })
-  const output = runShell(blockWith(guide, 'npm pack'), join(parent, 'clone'))
-  return join(parent, output.trim().split('\n').at(-1))
+  runShell(blockWith(guide, 'npm pack'), join(parent, 'clone'), buildTimeoutMs)
+  const packed = run('tar', ['-tzf', filename], { cwd: parent }).split('\n')
+  const missing = files.map(({ path }) => path).filter((path) => !packed.includes(`package/${path}`))
+  if (missing.length > 0) throw new Failed(`the tarball of a fresh clone lacks ${missing.join(', ')}`)
 }
 
 /** Installs the last commit by its git URL. The build must find its tools even if the user omits development packages. */
 export function checkGitInstall() {
   const cwd = createProject('from-git')
   const command = blockWith(guide, 'git+file:').replace(/file:\S+/, pathToFileURL(root).href)
-  runShell(`NODE_ENV=production ${command}`, cwd)
+  runShell(`NODE_ENV=production ${command}`, cwd, buildTimeoutMs)
   const type = run(process.execPath, ['--print', "typeof require('grapevine-rx').createGossip"], { cwd })
   if (type !== 'function\n') throw new Failed(`after an install from git, createGossip is ${type}`)
 }

@@ -26,8 +26,8 @@ export const project = createProject('user')
 export class Failed extends Error {}
 
 /** Runs a program and returns its output; the error of a failure contains the output. With `isSilent`, a warning is a failure. */
-export function run(command, args, { cwd = project, env = {}, isSilent = false } = {}) {
-  const options = { cwd, env, timeout: 300_000, reject: false, stripFinalNewline: false }
+export function run(command, args, { cwd = project, env = {}, isSilent = false, timeoutMs = 300_000 } = {}) {
+  const options = { cwd, env, timeout: timeoutMs, reject: false, stripFinalNewline: false }
   const { failed, message, escapedCommand, stdout, stderr } = execaSync(command, args, options)
   if (failed) throw new Failed(message)
   if (isSilent && stderr !== '') throw new Failed(`${escapedCommand} has printed a warning:\n${stdout}${stderr}`)
