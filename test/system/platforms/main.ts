@@ -1,5 +1,5 @@
 /** `npm run test:platforms`: runs the demo and the fast tests under Wine, and under an emulation of the network of macOS. */
-import { existsSync, readFileSync, rmSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { Command, Option } from 'commander'
 import { cache } from '../../support/node-versions.js'
@@ -46,6 +46,7 @@ const failuresOfTests = async ({ runNode }: System, report: string): Promise<str
   return failures.length > 0 ? failures : ['Jest, without a failed test']
 }
 
+mkdirSync(cache, { recursive: true })
 const summary: string[] = []
 for (const [name, prepare] of Object.entries(systems)) {
   if (only !== undefined && only !== name) continue
