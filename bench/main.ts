@@ -198,10 +198,16 @@ export const withResult = (page: string, name: string, result: string): string =
   return page.replace(block, () => `\n\n${result}\n\n`)
 }
 
+/** Says which code a published table has measured, and when. */
+export const commitAndDate = (): string => {
+  const commit = execaSync('git', ['rev-parse', '--short=8', 'HEAD'], { cwd: import.meta.dirname }).stdout
+  return `at commit ${commit} on ${new Date().toISOString().slice(0, 10)}`
+}
+
 const writeResult = (path: string, name: string, result: string, { runs }: RunOptions): void => {
   const command = `npm run bench -- --${name}${runs === 1 ? '' : ` --runs ${runs}`}`
   const machine = `Node ${process.version}, ${availableParallelism()} cores`
-  const source = `Measured with \`${command}\` in the repository on ${new Date().toISOString().slice(0, 10)} (${machine}).`
+  const source = `Measured with \`${command}\` in the repository ${commitAndDate()} (${machine}).`
   writeFileSync(path, withResult(readFileSync(path, 'utf8'), name, `${result}\n\n${source}`))
 }
 

@@ -5,7 +5,7 @@ import { writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { join, resolve } from 'node:path'
 import { markdown, paragraphs, progress } from '../../../bench/lib/report.js'
-import { withResult } from '../../../bench/main.js'
+import { commitAndDate, withResult } from '../../../bench/main.js'
 import { read, root } from '../../docs/support.js'
 import { PostgresServer } from '../../support/postgres-server.js'
 import { dnsCacheSeconds, startCluster } from './cluster.js'
@@ -23,6 +23,7 @@ import { startPrometheus } from './prometheus.js'
 
 const [folder = '', ...args] = process.argv.slice(2)
 const { names, write, log, cpuShares } = parseFlags(args)
+const measuredAt = commitAndDate()
 process.chdir(folder)
 if (cpuShares !== undefined) writeFileSync('/sys/fs/cgroup/cpu/cpu.shares', cpuShares)
 
@@ -106,7 +107,7 @@ for (const [index, event] of chosen.entries()) {
 
 const version = /v(\d+\.\d+)/.exec(await shell('kubelet --version'))![1]!
 const footnote =
-  `Measured with \`npm run test:kubernetes\` on ${new Date().toISOString().slice(0, 10)} (Kubernetes ${version}, ` +
+  `Measured with \`npm run test:kubernetes\` ${measuredAt} (Kubernetes ${version}, ` +
   `three kubelets on ${availableParallelism()} cores). ` +
   `The first start took ${firstStartSeconds} s behind a DNS cache of ${dnsCacheSeconds} s.`
 for (const [group, members] of Object.entries(groups)) {
