@@ -1,5 +1,6 @@
 /** The events that concern whole machines, or many pods at once. */
 import assert from 'node:assert/strict'
+import { availableParallelism } from 'node:os'
 import { setTimeout as delay } from 'node:timers/promises'
 import { progress } from '../../../bench/lib/report.js'
 import { until } from '../chaos/deployment.js'
@@ -29,14 +30,16 @@ const deployment = (replicas: number, startMs = 0): string => {
   return replace(manifest, /^( +)env:\n/m, `$&${entries.join('')}`)
 }
 
-const deploySixPods = async (): Promise<void> => {
+const deployEvenly = async (replicas: number): Promise<void> => {
   await shell('kubectl delete statefulset/orders deploy/orders-green --ignore-not-found --cascade=foreground')
-  await apply(deployment(6))
+  await apply(deployment(replicas))
   await rolledOut()
   const pods = await listPods()
   const counts = machines.map(({ name }) => pods.filter(({ machine }) => machine === name).length)
-  assert.deepEqual(counts, [2, 2, 2], 'the pods are not spread evenly')
+  assert.deepEqual(new Set(counts), new Set([replicas / machines.length]), 'the pods are not spread evenly')
 }
+
+const deploySixPods = (): Promise<void> => deployEvenly(6)
 
 /** Keeps slow pods that run already. Others are deleted, because a rollout would take much longer than a first start. */
 const deploySlowPods = async (): Promise<void> => {
@@ -152,14 +155,25 @@ const earlySigterm: KubernetesEvent = {
   },
 }
 
+/**
+ * Each kubelet offers all cores of this computer, so Kubernetes would admit more pods than it can run. Half a core remains for
+ * Kubernetes itself, the database and the users.
+ */
+const hasCpuFor = (pods: number): boolean => {
+  const requestMillicores = Number(/requests: \{ cpu: (\d+)m/.exec(fromGuide('kind: Deployment'))![1])
+  return pods * requestMillicores <= 1000 * (availableParallelism() - 0.5)
+}
+
+const podsPerColour = hasCpuFor(12) ? 6 : 3
+
 const blueGreen: KubernetesEvent = {
   name: 'blue-green',
-  title: 'blue/green with 6 + 6 pods',
+  title: `blue/green with ${podsPerColour} + ${podsPerColour} pods, sized for ${availableParallelism()} cores`,
   expectedWarnings: overloadWarnings,
   maxCommandMs: 3000,
-  prepare: deploySixPods,
+  prepare: () => deployEvenly(podsPerColour),
   run: async () => {
-    await apply(replace(deployment(6), /^ {2}name: orders$/m, '  name: orders-green'))
+    await apply(replace(deployment(podsPerColour), /^ {2}name: orders$/m, '  name: orders-green'))
     await rolledOut('deploy/orders-green')
     progress('removing the blue pods')
     await shell('kubectl delete deploy/orders --cascade=foreground')
