@@ -171,7 +171,10 @@ const blueGreen: KubernetesEvent = {
   title: `blue/green with ${podsPerColour} + ${podsPerColour} pods, sized for ${availableParallelism()} cores`,
   expectedWarnings: overloadWarnings,
   maxCommandMs: 3000,
-  prepare: () => deployEvenly(podsPerColour),
+  prepare: () => {
+    assert.ok(hasCpuFor(2 * podsPerColour), 'this computer has too few cores for the CPU requests of the pods')
+    return deployEvenly(podsPerColour)
+  },
   run: async () => {
     await apply(replace(deployment(podsPerColour), /^ {2}name: orders$/m, '  name: orders-green'))
     await rolledOut('deploy/orders-green')
