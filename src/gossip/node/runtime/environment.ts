@@ -1,5 +1,5 @@
 import type { SchedulerLike } from 'rxjs'
-import type { Input } from '../../core/inputs.js'
+import type { Input } from '../../core/wiring/inputs.js'
 import type { Clock } from '../../../lib/pure/clock.js'
 import type { Random } from '../../../lib/pure/random.js'
 import type { WatchedNode } from '../../core/node.js'

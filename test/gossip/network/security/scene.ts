@@ -3,7 +3,7 @@ import type { MembershipEvent } from '../../../../src/gossip/core/state/events.j
 import type { Encoded } from '../../../../src/gossip/core/state/messages/codec.js'
 import type { Delta, Message, Sender } from '../../../../src/gossip/core/state/messages/message.js'
 import { formatAddress } from '../../../../src/lib/pure/address.js'
-import type { Input } from '../../../../src/gossip/core/inputs.js'
+import type { Input } from '../../../../src/gossip/core/wiring/inputs.js'
 import type { Session, SessionConnection } from '../../../../src/gossip/network/security/session.js'
 import { SimulatedCluster } from '../../../../src/tools/testing/simulated-cluster.js'
 import { jsonCodec } from '../../../../src/gossip/network/wire/codec.js'

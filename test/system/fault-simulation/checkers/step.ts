@@ -2,7 +2,7 @@ import type { GossipNode } from '../../../../src/gossip/core/node.js'
 import type { Entry } from '../../../../src/gossip/core/state/maps/entry.js'
 import type { Replica } from '../../../../src/gossip/core/state/peers/replica.js'
 import type { Effect } from '../../../../src/gossip/core/state/journal.js'
-import type { Input } from '../../../../src/gossip/core/inputs.js'
+import type { Input } from '../../../../src/gossip/core/wiring/inputs.js'
 
 /** What a checker reads: a node right after a step, with what went in and what came out. */
 export interface Step {

@@ -1,4 +1,4 @@
-import type { Input } from '../../../../src/gossip/core/inputs.js'
+import type { Input } from '../../../../src/gossip/core/wiring/inputs.js'
 import type { Census } from '../simulation/census.js'
 import type { Fault } from '../simulation/simulation.js'
 
