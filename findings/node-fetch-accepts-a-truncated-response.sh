@@ -3,7 +3,13 @@
 #
 # Expected: text() rejects, as it does with "Connection: keep-alive". Without its last chunk, a body is incomplete (RFC 9112, section 8).
 # Observed: on Node 20.20, it resolves to the part that has arrived. So a client cannot tell a failed event stream from one that has ended.
+# It needs micromamba.
 set -euo pipefail
+folder=$(mktemp -d)
+trap 'rm -rf "$folder"' EXIT
+cd "$folder"
+micromamba create -qy -p "$folder/node" --override-channels -c conda-forge nodejs=20.20.2
+PATH=$folder/node/bin:$PATH
 node --version
 node --input-type=module <<'JS'
 import { once } from 'node:events'
