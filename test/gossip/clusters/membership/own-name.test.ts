@@ -104,6 +104,16 @@ describe('a process that starts under the name of a live node', () => {
     expect(cluster.names).toEqual(['c'])
   })
 
+  it('stops also if it looks older and knows no member, once the live node dials it as a seed', () => {
+    const cluster = new RecordedCluster()
+    cluster.join('a')
+    cluster.add('c', { seeds: ['a', 'other-c'] })
+    cluster.advanceBy(1000)
+    cluster.add('c', { host: 'other-c', seeds: [], clockOffsetMs: -hour })
+    cluster.advanceBy(20_000)
+    expect(cluster.names).toEqual(['a', 'c'])
+  })
+
   it('takes the name if it cannot reach that node, which then stops [slow]', () => {
     const { cluster, a } = three()
     cluster.network.cut('c', 'other-c')
