@@ -2,7 +2,6 @@ import { defer, type Observable } from 'rxjs'
 import { type Emit, handle } from '../../../lib/pure/operators.js'
 import type { Arrival } from '../replication/incoming-deltas.js'
 import { entryBytesOf } from '../state/maps/entry.js'
-import type { Sizes } from '../state/messages/codec.js'
 import type { Delta, DeltaEntry, PeerName } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
 import { maxHoldMs, maxPostponedBytes } from '../state/tuning.js'
@@ -22,7 +21,7 @@ type LeaseState = State<'health' | 'peers' | 'deadlines'>
  */
 export const withoutStaleLeases = (arrivals$: Observable<Arrival>, state: LeaseState): Observable<Arrival> =>
   defer(() => {
-    const backlog = new Backlog(state.sizes)
+    const backlog = new Backlog(state)
     return arrivals$.pipe(
       handle((arrival, emit: Emit<Arrival>) => {
         const { message } = arrival
@@ -43,14 +42,17 @@ class Backlog {
   readonly #kept = new Map<Delta, number>()
   #bytes = 0
 
-  constructor(private readonly sizes: Sizes) {}
+  constructor(private readonly state: State<'peers'>) {}
 
   /** Returns the deltas to merge in place of a queued one. */
   admit(delta: Delta): Delta[] {
     if (delta.status === 'left') return [...this.#takeAllOf(delta), delta]
     // A later delta does not continue a cut one, so it is needed again even if it has no lease.
     if (delta.entries.length > 0 && !this.#kept.has(delta)) this.#keep(delta)
-    return [cutBefore(delta, ({ kind, remainingMs }) => kind === 'set' && remainingMs !== Infinity)]
+    const cut = cutBefore(delta, ({ kind, remainingMs }) => kind === 'set' && remainingMs !== Infinity)
+    if (cut === delta || this.state.peers.get(delta.name)?.resync === undefined) return [cut]
+    // Each cut delta could use up one of the passes of a resync, which would then end without the leases.
+    return [{ ...delta, toVersion: delta.fromVersion, entries: [] }]
   }
 
   shrinkTo(maxBytes: number): void {
@@ -58,7 +60,7 @@ class Backlog {
   }
 
   #keep(delta: Delta): void {
-    const bytes = this.sizes.deltaHeader(delta) + entryBytesOf([delta])
+    const bytes = this.state.sizes.deltaHeader(delta) + entryBytesOf([delta])
     this.#kept.set(delta, bytes)
     this.#bytes += bytes
   }

@@ -67,3 +67,18 @@ test('a new node sees no partial map of a peer that has collected tombstones', (
   a.tell(delta({ gcVersion: 5, fromVersion: 1, entries: [set(9, 'last')] }))
   expect(a.updatesOf('p')).toEqual(['set first@1', 'set last@9'])
 })
+
+test('the deltas that were queued during a pause do not end a resync without the renewed leases', () => {
+  const cluster = new RecordedCluster()
+  const a = cluster.add('a')
+  const renewal = (version: number) =>
+    delta({ gcVersion: 5, entries: [set(version - 1, 'count'), set(version, 'lease', 'mine', 300_000)] })
+  a.tell(delta({ entries: [set(1, 'lease', 'mine', 300_000)] }))
+  cluster.pause('a')
+  cluster.advanceBy(15_000)
+  cluster.resume('a')
+  for (const version of [10, 20, 30, 40, 50, 60]) a.tell(renewal(version))
+  cluster.advanceBy(1000)
+  a.tell(renewal(70))
+  expect(a.updatesOf('p')).toEqual(['set lease@1', 'set count@69', 'set lease@70'])
+})

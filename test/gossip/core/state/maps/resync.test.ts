@@ -161,6 +161,47 @@ describe('a resync', () => {
   })
 })
 
+describe('a resync whose peer rewrites keys meanwhile', () => {
+  const part = (fromVersion: number, toVersion: number, senderMaxVersion: number, key = 'e') =>
+    delta({ gcVersion: 6, fromVersion, toVersion, senderMaxVersion, entries: [set(toVersion, key)] })
+  const first = delta({ gcVersion: 6, entries: [set(3, 'c'), set(4, 'd')], toVersion: 4, senderMaxVersion: 10 })
+
+  /** The peer has deleted `a`. The new copy has passed the first goal, but lacks `b`, which now has version 20. */
+  const pastGoal = () => {
+    const replica = behind()
+    for (const each of [first, part(4, 12, 20)]) expect(replica.apply(each, 100, 0).changes).toEqual([])
+    return replica
+  }
+
+  it('does not take a key that has moved above the goal for deleted', () => {
+    const { changes } = pastGoal().apply(part(12, 20, 20, 'b'), 100, 0)
+    expect(told(changes)).toEqual(['deleted a@6', 'set e@12', 'set b@20'])
+  })
+
+  it('does not end with the last part of a sender that lacks the rewrites', () => {
+    expect(pastGoal().apply(part(12, 15, 15), 100, 0)).toMatchObject({ advanced: true, changes: [] })
+  })
+
+  it.each([
+    [12, true],
+    [13, false],
+  ])('continues only if the copy has seen all collected tombstones: gc version %i', (gcVersion, advanced) => {
+    expect(pastGoal().apply({ ...part(12, 20, 20, 'b'), gcVersion }, 100, 0)).toMatchObject({ advanced })
+  })
+
+  it('ends after four passes if the peer always stays ahead', () => {
+    const replica = pastGoal()
+    const passes = [part(12, 20, 30), part(20, 30, 40), part(30, 40, 50)]
+    expect(passes.map((pass) => replica.apply(pass, 100, 0).changes.length > 0)).toEqual([false, false, true])
+  })
+
+  it('ends if the limit of keys leaves no room for the rest', () => {
+    const replica = pastGoal()
+    replica.apply(part(12, 20, 20, 'b'), 3, 0)
+    expect(replica).toMatchObject({ resync: undefined, maxVersion: 19 })
+  })
+})
+
 describe('the end of a resync', () => {
   const expiring = (remainingMs: number) => set(3, 'k', 'v', remainingMs)
   const swapWith = (visibleMs: number, stagedMs: number, expiredBefore: boolean) => {
