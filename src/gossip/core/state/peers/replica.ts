@@ -73,6 +73,8 @@ export class Replica implements PeerState {
   /** Whether this node's latest exchange found the peer's port closed, or another process there. A timeout does not count. */
   isPortClosed = false
   pushed: PushTarget | undefined
+  /** How far the peer has this node's own map, by its last digest row about it. */
+  ackedVersion = 0
   /** This node may forward this many more bytes of writes to the peer before the peer pulls again. */
   forwardCreditBytes = initialWindowBytes
   /** Set while the state of the peer does not fit (`maxStateBytes`, `maxKeysPerPeer`): see `decline`. */
