@@ -52,6 +52,36 @@ describe('a node in the middle of a resync', () => {
   })
 })
 
+describe('a resync that waits for rewritten keys', () => {
+  const part = { gcVersion: 5, senderMaxVersion: 20 }
+  const waiting = () => {
+    const cluster = new RecordedCluster({ maxStateBytes: 100_000 })
+    const a = cluster.add('a')
+    a.tell(delta({ entries: [set(1, 'lease', 'mine', 1000), set(2, 'gone')] }))
+    a.tell(delta({ ...part, entries: [set(6, 'new')], toVersion: 6, senderMaxVersion: 9 }))
+    a.tell(delta({ ...part, fromVersion: 6, entries: [set(10, 'lease', 'mine', 3000)], toVersion: 10 }))
+    return { cluster, a }
+  }
+
+  it('keeps a visible lease for as long as its renewal in the new copy', () => {
+    const { cluster, a } = waiting()
+    cluster.advanceBy(2990)
+    expect(a.updatesOf('p').slice(2)).toEqual([])
+    cluster.advanceBy(20)
+    expect(a.updatesOf('p').slice(2)).toEqual(['expired lease@1'])
+  })
+
+  it('ends if the rest exceeds maxStateBytes', () => {
+    const { cluster, a } = waiting()
+    for (let version = 11; version <= 19; version++) {
+      const entries = [set(version, `large${version}`, 'x'.repeat(15_000))]
+      a.tell(delta({ ...part, fromVersion: version - 1, toVersion: version, entries }))
+    }
+    cluster.advanceBy(100)
+    expect(a.updatesOf('p')).toContain('deleted gone@5')
+  })
+})
+
 // In the other order the write would look like a repetition, because subscribers would have seen its version.
 test('a resync emits a write at the gc version before the deletions that carry the same version', () => {
   const a = new RecordedCluster().add('a')

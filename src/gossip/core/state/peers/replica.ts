@@ -245,6 +245,13 @@ export class Replica implements PeerState {
   }
 
   expire(entry: Entry): EntryChange | undefined {
+    // A resync shows no renewal before its last pass has ended, so the old value lasts as long as the new one.
+    const renewed = this.resync?.entries.get(entry.key)
+    const nowMs = this.environment.now.monotonicMs
+    if (renewed?.kind === 'set' && renewed.version > entry.version && renewed.deadlineMs > nowMs) {
+      this.entries.replace(entry, { ...entry, deadlineMs: renewed.deadlineMs })
+      return undefined
+    }
     // The check of a value begins one margin before its end, and accepts an answer that is one margin old.
     const wasConfirmed = this.isConfirmedSince(entry.deadlineMs - 2 * renewalMarginMs)
     if (wasConfirmed && neverRenewed.has(entry)) this.#ranOutMs = entry.deadlineMs
