@@ -126,3 +126,19 @@ describe('a peer whose goodbye overtakes its join', () => {
     }
   })
 })
+
+test('the repetition of batched writes does not delay a goodbye on a slow link', () => {
+  const cluster = new RecordedCluster()
+  const [writer, ...readers] = cluster.join('a', 'b', 'c', 'd')
+  const renew = (job: number) => writer.gossip.set(`lease:${job % 100}`, 'x'.repeat(1000), { ttlMs: 120_000 })
+  for (let job = 0; job < 100; job++) renew(job)
+  cluster.advanceBy(2000)
+  cluster.network.setLinks({ latencyMs: 20, bytesPerSecond: 50_000 })
+  for (let job = 0; job < 200; job++) {
+    renew(job)
+    cluster.advanceBy(33)
+  }
+  cluster.leave('a')
+  cluster.advanceBy(500)
+  expect(readers.map((reader) => reader.eventsOf('a'))).toEqual(readers.map(() => ['joined', 'left']))
+})

@@ -247,8 +247,8 @@ export class Replica implements PeerState {
   expire(entry: Entry): EntryChange | undefined {
     // A resync shows no renewal before its last pass has ended, so the old value lasts as long as the new one.
     const renewed = this.resync?.entries.get(entry.key)
-    const nowMs = this.environment.now.monotonicMs
-    if (renewed?.kind === 'set' && renewed.version > entry.version && renewed.deadlineMs > nowMs) {
+    const isRenewal = renewed !== undefined && renewed.version > entry.version && renewed.deadlineMs < Infinity
+    if (isRenewal && renewed.deadlineMs > this.environment.now.monotonicMs) {
       this.entries.replace(entry, { ...entry, deadlineMs: renewed.deadlineMs })
       return undefined
     }
