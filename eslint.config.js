@@ -38,8 +38,8 @@ export default defineConfig(
       '**/dist/',
       'coverage/',
       'examples/nest-and-angular/',
-      'site/.vitepress/{cache,.temp}/',
-      'site/.vitepress/*.timestamp-*',
+      'docs/site/.vitepress/{cache,.temp}/',
+      'docs/site/.vitepress/*.timestamp-*',
       'docs/api/',
     ],
   },
@@ -125,8 +125,8 @@ export default defineConfig(
       'src/integrations/nestjs/**/*.ts',
       'src/integrations/angular/**/*.ts',
       'src/tools/cli/**/*.ts',
-      'dashboard/**/*.ts',
-      'site/playground/**/*.ts',
+      'src/integrations/inspector/dashboard/**/*.ts',
+      'docs/site/playground/**/*.ts',
     ],
     rules: {
       // The streams of a node never error, and neither does a stream that reconnects.
@@ -212,7 +212,7 @@ export default defineConfig(
 
   {
     name: 'tests, examples, benchmarks',
-    files: ['test/**/*.ts', 'site/test/*.ts', 'examples/**/*.ts', 'bench/**/*.ts'],
+    files: ['test/**/*.ts', 'docs/site/test/*.ts', 'examples/**/*.ts', 'bench/**/*.ts'],
     rules: {
       '@typescript-eslint/no-empty-function': 'off',
       '@typescript-eslint/no-non-null-assertion': 'off',
@@ -225,7 +225,7 @@ export default defineConfig(
   },
   {
     name: 'one way to start processes',
-    files: ['{test,bench,site/test}/**/*.{ts,js,mjs}'],
+    files: ['{test,bench,docs/site/test}/**/*.{ts,js,mjs}'],
     rules: {
       'no-restricted-imports': [
         'error',

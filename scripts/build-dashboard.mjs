@@ -1,4 +1,4 @@
-// Builds the dashboard of grapevine-rx/inspector from dashboard/ into dist/dashboard.
+// Builds the dashboard of grapevine-rx/inspector into dist/dashboard.
 //
 // The Angular compiler turns the templates into code here, so the page needs no compiler: it is smaller, and its
 // Content-Security-Policy forbids `eval`. The files are stored compressed, as the inspector sends them.
@@ -14,6 +14,7 @@ import { gzipSync } from 'node:zlib'
 const maxBytes = 200_000
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..')
+const folder = 'integrations/inspector/dashboard'
 const outDir = join(root, 'dist/dashboard')
 
 /** Angular's packages leave a part of their compilation to the application: this finishes it. */
@@ -39,10 +40,10 @@ export const dashboard = { files: {}, sources: [] }
 const compiled = mkdtempSync(join(tmpdir(), 'grapevine-rx-dashboard-'))
 try {
   const ngc = join(dirname(fileURLToPath(import.meta.resolve('@angular/compiler-cli'))), 'src/bin/ngc.js')
-  const project = join(root, 'dashboard/tsconfig.json')
+  const project = join(root, 'src', folder, 'tsconfig.json')
   execFileSync(process.execPath, [ngc, '--project', project, '--outDir', compiled], { stdio: 'inherit' })
   const { outputFiles, metafile } = await build({
-    entryPoints: [join(compiled, 'dashboard/main.js')],
+    entryPoints: [join(compiled, folder, 'main.js')],
     nodePaths: [join(root, 'node_modules')],
     bundle: true,
     minify: true,
@@ -57,8 +58,8 @@ try {
   const [{ inputs }] = Object.values(metafile.outputs)
   dashboard.sources = Object.keys(inputs).map((file) => resolve(file))
   const files = {
-    'index.html': readFileSync(join(root, 'dashboard/index.html')),
-    'style.css': readFileSync(join(root, 'dashboard/style.css')),
+    'index.html': readFileSync(join(root, 'src', folder, 'index.html')),
+    'style.css': readFileSync(join(root, 'src', folder, 'style.css')),
     'main.js': outputFiles[0].contents,
   }
   mkdirSync(outDir, { recursive: true })

@@ -4,9 +4,9 @@ import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { PNG } from 'pngjs'
 import { serve } from 'vitepress'
-import { formatRun } from '../site/playground/run/link.ts'
-import { until } from '../site/playground/run/run.ts'
-import { opening, scenes } from '../site/playground/run/scenes.ts'
+import { formatRun } from '../docs/site/playground/run/link.ts'
+import { until } from '../docs/site/playground/run/run.ts'
+import { opening, scenes } from '../docs/site/playground/run/scenes.ts'
 import { reservePorts } from '../test/support/ports.ts'
 import { startBrowser } from '../test/support/browser.ts'
 
@@ -17,7 +17,7 @@ const colorCount = 31
 const unchanged = colorCount
 
 const port = await reservePorts()
-const { server } = await serve({ root: 'site', port })
+const { server } = await serve({ root: 'docs/site', port })
 const browser = await startBrowser()
 const page = await browser.newPage({ viewport: { width: 1100, height: 900 }, reducedMotion: 'reduce' })
 

@@ -36,7 +36,7 @@ jobs:
           SITE_REPOSITORY_URL: ${{ github.server_url }}/${{ github.repository }}
       - uses: actions/upload-pages-artifact@v4
         with:
-          path: site/.vitepress/dist
+          path: docs/site/.vitepress/dist
 
   publish:
     needs: build

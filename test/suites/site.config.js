@@ -5,8 +5,8 @@ import base from '../../jest.config.js'
 export default {
   ...base,
   rootDir: '../..',
-  testMatch: ['<rootDir>/site/test/*.test.ts'],
-  modulePathIgnorePatterns: [...base.modulePathIgnorePatterns, '<rootDir>/site/.vitepress/'],
+  testMatch: ['<rootDir>/docs/site/test/*.test.ts'],
+  modulePathIgnorePatterns: [...base.modulePathIgnorePatterns, '<rootDir>/docs/site/.vitepress/'],
   maxWorkers: 1,
   testTimeout: 120_000,
 }

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import * as t from 'io-ts'
 import { NEVER, take, throwError } from 'rxjs'
-import { labelsOf } from '../../../dashboard/labels.js'
+import { labelsOf } from '../../../src/integrations/inspector/dashboard/labels.js'
 import { createEntities } from '../../../src/features/entities/index.js'
 import { History } from '../../../src/integrations/inspector/history.js'
 import { EventLog } from '../../../src/integrations/inspector/logs.js'

@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import { DamagedLinkError, formatRun, parseRun } from '../../../site/playground/run/link.js'
+import { DamagedLinkError, formatRun, parseRun } from '../../../docs/site/playground/run/link.js'
 import { runs } from './runs.js'
 
 test('a link repeats its run', () => {

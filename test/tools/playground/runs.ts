@@ -1,6 +1,13 @@
 import fc from 'fast-check'
-import { type Action, type Command, limits, namesOf, nodeCommands, type Run } from '../../../site/playground/run/run.js'
-import { after, firstSituation, isPossible } from '../../../site/playground/run/situation.js'
+import {
+  type Action,
+  type Command,
+  limits,
+  namesOf,
+  nodeCommands,
+  type Run,
+} from '../../../docs/site/playground/run/run.js'
+import { after, firstSituation, isPossible } from '../../../docs/site/playground/run/situation.js'
 
 const commandsFor = (names: readonly string[]): fc.Arbitrary<Command> => {
   const node = fc.constantFrom(...names)

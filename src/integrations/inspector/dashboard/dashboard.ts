@@ -1,6 +1,6 @@
 import { Component, computed, effect, inject } from '@angular/core'
-import { injectCluster } from '../src/integrations/angular/index.js'
-import type { Span } from '../src/integrations/inspector/message.js'
+import { injectCluster } from '../../angular/index.js'
+import type { Span } from '../message.js'
 import { Charts } from './charts.js'
 import { CommandTable } from './commands.js'
 import { DeadLetterTable } from './dead-letters.js'

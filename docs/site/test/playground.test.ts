@@ -2,8 +2,8 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import type { Page } from 'playwright-core'
-import { blockWith } from '../../test/docs/support.js'
-import { runNode } from '../../test/support/processes.js'
+import { blockWith } from '../../../test/docs/support.js'
+import { runNode } from '../../../test/support/processes.js'
 import { phone, useSite } from './visitor.js'
 
 const visit = useSite()

@@ -1,5 +1,5 @@
 import { Component, computed, inject, Injector, input, runInInjectionContext, signal, untracked } from '@angular/core'
-import { injectSharedMap } from '../src/integrations/angular/index.js'
+import { injectSharedMap } from '../../angular/index.js'
 import { History } from './history.js'
 import { TimeLeft } from './time-left.js'
 

@@ -1,6 +1,6 @@
 import { Component, computed, inject, input } from '@angular/core'
-import { formatDuration } from '../src/lib/pure/clock.js'
-import { injectExpiresAt } from '../src/integrations/angular/signals.js'
+import { formatDuration } from '../../../lib/pure/clock.js'
+import { injectExpiresAt } from '../../angular/signals.js'
 import { History } from './history.js'
 
 /** The time until a member's value expires. Empty if it never does. */

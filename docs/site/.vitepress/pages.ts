@@ -4,11 +4,11 @@ import { join, posix } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { DefaultTheme } from 'vitepress'
 
-export const root = fileURLToPath(new URL('../..', import.meta.url))
-export const cacheDir = join(root, 'site/.vitepress/cache')
+export const root = fileURLToPath(new URL('../../..', import.meta.url))
+export const cacheDir = join(root, 'docs/site/.vitepress/cache')
 
 /** The Markdown files of the repository that are not for users. */
-export const otherFiles = ['CONTRIBUTING.md', 'THIRD-PARTY-NOTICES.md', 'docs/internals/**', '!(docs)/**/*.md']
+export const otherFiles = ['CONTRIBUTING.md', 'THIRD-PARTY-NOTICES.md', 'docs/{internals,site}/**', '!(docs)/**/*.md']
 
 /** Pages link to these files. The site has them as text, so that a browser shows them. */
 export const attachments = [

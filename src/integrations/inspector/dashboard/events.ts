@@ -1,6 +1,6 @@
 import { Component, computed, inject, linkedSignal, signal } from '@angular/core'
-import type { LoggedEvent } from '../src/integrations/inspector/message.js'
-import { formatCount } from '../src/features/common/words.js'
+import type { LoggedEvent } from '../message.js'
+import { formatCount } from '../../../features/common/words.js'
 import { formatTime } from './format.js'
 import { History } from './history.js'
 import { NodeLink } from './nodes.js'

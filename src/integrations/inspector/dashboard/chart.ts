@@ -1,6 +1,6 @@
 import { Component, computed, inject, input } from '@angular/core'
-import type { Sample } from '../src/integrations/inspector/message.js'
-import { formatCount } from '../src/features/common/words.js'
+import type { Sample } from '../message.js'
+import { formatCount } from '../../../features/common/words.js'
 import { formatMinute, formatSecond } from './format.js'
 import { View } from './view.js'
 

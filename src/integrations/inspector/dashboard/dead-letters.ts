@@ -1,5 +1,5 @@
 import { Component, computed, inject, resource } from '@angular/core'
-import type { SummaryPage } from '../src/features/entities/inspection/dead-letter-summary.js'
+import type { SummaryPage } from '../../../features/entities/inspection/dead-letter-summary.js'
 import { fetchJson } from './fetch-json.js'
 import { formatTime } from './format.js'
 import { History } from './history.js'

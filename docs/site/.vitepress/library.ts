@@ -3,7 +3,7 @@ import { build } from 'esbuild'
 import { join } from 'node:path'
 import { cacheDir, root } from './pages.js'
 
-const worker = join(root, 'site/playground/worker')
+const worker = join(root, 'docs/site/playground/worker')
 
 export const bundleLibrary = async (): Promise<void> => {
   const shared = { bundle: true, tsconfig: join(root, 'tsconfig.json'), logLevel: 'error' } as const

@@ -1,6 +1,6 @@
 import { Component, computed, inject, signal } from '@angular/core'
-import { rankedByScore } from '../src/lib/pure/hash.js'
-import { formatShare } from '../src/features/common/words.js'
+import { rankedByScore } from '../../../lib/pure/hash.js'
+import { formatShare } from '../../../features/common/words.js'
 import { History } from './history.js'
 import { NodeLink, Nodes } from './nodes.js'
 

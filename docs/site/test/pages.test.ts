@@ -6,7 +6,7 @@ import { phone, useSite } from './visitor.js'
 const visit = useSite()
 
 test('each link and each picture leads to a file of the site, and to an anchor in it', () => {
-  const folder = 'site/.vitepress/dist'
+  const folder = 'docs/site/.vitepress/dist'
   const files = readdirSync(folder, { recursive: true, encoding: 'utf8' }).map((file) => `/${file}`)
   const pages = new Map(
     files.filter((file) => file.endsWith('.html')).map((file) => [file, readFileSync(join(folder, file), 'utf8')]),

@@ -1,6 +1,6 @@
 import { Component, computed, inject, signal } from '@angular/core'
-import { type Finding, findingsOf } from '../src/features/entities/inspection/findings.js'
-import type { EntityReport } from '../src/features/entities/inspection/entity-status.js'
+import { type Finding, findingsOf } from '../../../features/entities/inspection/findings.js'
+import type { EntityReport } from '../../../features/entities/inspection/entity-status.js'
 import { fetchJson } from './fetch-json.js'
 import { formatSecond } from './format.js'
 import { History } from './history.js'

@@ -1,6 +1,6 @@
 import { DestroyRef, inject, Injectable, signal } from '@angular/core'
-import { IS_PAGE_ACTIVE } from '../src/integrations/angular/page-activity.js'
-import { type ConnectionState, serverSentEvents$ } from '../src/integrations/angular/server-sent-events.js'
+import { IS_PAGE_ACTIVE } from '../../angular/page-activity.js'
+import { type ConnectionState, serverSentEvents$ } from '../../angular/server-sent-events.js'
 import {
   addSample,
   type Changes,
@@ -9,7 +9,7 @@ import {
   type LoggedEvent,
   type LoggedJob,
   type NodeView,
-} from '../src/integrations/inspector/message.js'
+} from '../message.js'
 
 /** The inspector sends a message each second. */
 const silenceMs = 10_000

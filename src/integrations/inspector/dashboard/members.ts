@@ -1,5 +1,5 @@
 import { Component, computed, inject, signal, untracked } from '@angular/core'
-import { injectCluster } from '../src/integrations/angular/index.js'
+import { injectCluster } from '../../angular/index.js'
 import { byUrgency, type Node, NodeLink, Nodes } from './nodes.js'
 import { TimeLeft } from './time-left.js'
 import { type Entry, firstEntries } from './values.js'

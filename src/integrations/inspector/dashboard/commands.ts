@@ -1,5 +1,5 @@
 import { Component, computed, inject } from '@angular/core'
-import { formatCount, formatMs } from '../src/features/common/words.js'
+import { formatCount, formatMs } from '../../../features/common/words.js'
 import { History } from './history.js'
 import { failuresOf, failureText, sumOf } from './results.js'
 

@@ -1,5 +1,5 @@
 import { computed, inject, Injectable, signal, untracked } from '@angular/core'
-import { type Span, spansMs } from '../src/integrations/inspector/message.js'
+import { type Span, spansMs } from '../message.js'
 import { History } from './history.js'
 
 /** What the reader looks at. The node and the span are in the address, so links and the back button work. */

@@ -27,7 +27,7 @@ export default defineConfig({
   markdown,
   head: [['link', { rel: 'icon', href: `${base}logo.svg` }]],
   // The largest chunk is the index of the search, which loads when the search opens.
-  vite: { publicDir: join(root, 'site/public'), build: { chunkSizeWarningLimit: 2000 } },
+  vite: { publicDir: join(root, 'docs/site/public'), build: { chunkSizeWarningLimit: 2000 } },
 
   themeConfig: {
     logo: { src: '/logo.svg', alt: '' },

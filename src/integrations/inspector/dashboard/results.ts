@@ -1,6 +1,6 @@
 // The results of requests and commands, by code.
-import type { Counts } from '../src/integrations/inspector/message.js'
-import { formatCount } from '../src/features/common/words.js'
+import type { Counts } from '../message.js'
+import { formatCount } from '../../../features/common/words.js'
 
 /** A refusal is an answer of the application, and no failure. */
 const onlyFailures = ({ OK: _, REFUSED: __, ...failures }: Counts): Counts => failures

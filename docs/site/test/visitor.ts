@@ -1,7 +1,7 @@
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core'
-import { startBrowser } from '../../test/support/browser.js'
-import { reservePorts } from '../../test/support/ports.js'
-import { type RunningProcess, startProcess } from '../../test/support/processes.js'
+import { startBrowser } from '../../../test/support/browser.js'
+import { reservePorts } from '../../../test/support/ports.js'
+import { type RunningProcess, startProcess } from '../../../test/support/processes.js'
 
 type Visit = (path: string, options?: BrowserContextOptions) => Promise<Page>
 
@@ -19,7 +19,7 @@ export const useSite = (): Visit => {
   beforeAll(async () => {
     const port = await reservePorts()
     origin = `http://localhost:${port}`
-    server = startProcess('node_modules/.bin/vitepress', ['preview', 'site', '--port', `${port}`])
+    server = startProcess('node_modules/.bin/vitepress', ['preview', 'docs/site', '--port', `${port}`])
     await server.prints(origin)
     browser = await startBrowser()
   })
