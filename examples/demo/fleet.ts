@@ -1,11 +1,13 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
+import { extname } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { Journal } from './journal.js'
 import type { Order, Report } from './messages.js'
 import type { Name } from './timeline.js'
 
-const script = fileURLToPath(new URL('worker.ts', import.meta.url))
+/** The extension is `.mjs` in the bundle that start.mjs makes, and `.ts` under tsx. */
+const script = fileURLToPath(new URL(`worker${extname(import.meta.url)}`, import.meta.url))
 
 /** The processes of the demo, by name. */
 export class Fleet {
@@ -14,7 +16,7 @@ export class Fleet {
 
   constructor(private readonly journal: Journal) {}
 
-  /** Starts a process, which then waits for orders. The loader of TypeScript is inherited with `execArgv`. */
+  /** Starts a process, which then waits for orders. */
   launch(name: Name): void {
     const child = fork(script, [name], { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
     this.#children.set(name, child)

@@ -46,7 +46,8 @@ test('every page in docs is in the index for users or in the index of the intern
 test('a page of the package links only to files of the package', () => {
   const packedSources = ['examples/caches/recipes.ts', 'src/gossip/core/protocol.ts']
   const isPacked = (path: string) =>
-    /^(docs\/(?!internals\/)|(README|SECURITY|CHANGELOG)\.md$|LICENSE$)/.test(path) || packedSources.includes(path)
+    /^(docs\/(?!(internals|site)\/)|(README|SECURITY|CHANGELOG)\.md$|LICENSE$)/.test(path) ||
+    packedSources.includes(path)
   const outside = (page: string) => linkedFrom(page).flatMap((path) => (isPacked(path) ? [] : `${page}: ${path}`))
   expect(pages.filter(isPacked).flatMap(outside)).toEqual([])
 })

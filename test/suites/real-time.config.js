@@ -1,4 +1,4 @@
-// One half of `npm run test:slow`: the slow tests with real timers, sockets or processes.
+// `.ci/run real-time`: the slow tests with real timers, sockets or processes.
 import { availableParallelism } from 'node:os'
 import base from '../../jest.config.js'
 import { realTimeFiles } from './slow-files.js'

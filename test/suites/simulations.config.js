@@ -1,4 +1,4 @@
-// One half of `npm run test:slow`: the slow tests that only compute.
+// `.ci/run simulations`: the slow tests that only compute.
 import { availableParallelism } from 'node:os'
 import base from '../../jest.config.js'
 import { simulatedFiles } from './slow-files.js'

@@ -1,4 +1,4 @@
-// `npm run check:site`: uses the built site in Chromium.
+// `.ci/run site`: uses the built site in Chromium.
 import base from '../../jest.config.js'
 
 /** @type {import('jest').Config} */

@@ -1,4 +1,4 @@
-// Two nodes use the installed package over each transport. `npm run check:package` runs this on each runtime, and from each bundler.
+// Two nodes use the installed package over each transport. `.ci/run package` runs this on each runtime, and from each bundler.
 // It prints nothing, and ends by itself: nothing that the library opened may remain.
 import { createGossip, nssocketTransport } from 'grapevine-rx'
 import { createEntities } from 'grapevine-rx/entities'

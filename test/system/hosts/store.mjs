@@ -1,4 +1,4 @@
-// npm run test:hosts:store
+// `.ci/run hosts` runs this program. To run it alone: npx tsx test/system/hosts/store.mjs
 // Three processes on separate hosts keep their entities, jobs, maps and seeds in one PostgreSQL. Under load, they go through a deploy,
 // a failover of the database, and a kill of all. No address is used twice.
 import assert from 'node:assert/strict'

@@ -34,7 +34,7 @@ const failuresIn = ({ name, status, assertionResults }: FileResult): string[] =>
 
 // Both functions start their program without npm: Wine's cmd skips the command in npm's batch files, and reports success.
 const failuresOfDemo = async ({ runNode }: System): Promise<string[]> =>
-  (await runNode(['node_modules/tsx/dist/cli.mjs', 'examples/demo/main.ts'])) ? [] : ['the demo']
+  (await runNode(['examples/demo/start.mjs'])) ? [] : ['the demo']
 
 const failuresOfTests = async ({ runNode }: System, report: string): Promise<string[]> => {
   rmSync(report, { force: true })
