@@ -107,7 +107,7 @@ export default defineConfig(
   {
     name: 'features and integrations',
     files: [
-      'src/features/{entities,jobs,messages,rate-limit,shared-map,storage}/**/*.ts',
+      'src/features/{jobs,messages,rate-limit,shared-map,storage}/**/*.ts',
       'src/integrations/{gossiper,graphql,inspector,metrics,next,opentelemetry,socket.io}/**/*.ts',
     ],
     // The streams of a node never error.

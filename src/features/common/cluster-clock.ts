@@ -14,7 +14,7 @@ interface PeerTimes {
 }
 
 /**
- * The time of jobs and entities: the median of the wall clocks of the live nodes, so that no single clock decides. A node uses its own
+ * The time of jobs: the median of the wall clocks of the live nodes, so that no single clock decides. A node uses its own
  * clock unless that is wrong, because work that reads `Date.now()` must not find itself a few milliseconds early.
  */
 export class ClusterClock {

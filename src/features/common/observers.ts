@@ -2,9 +2,6 @@ import { catchError, EMPTY, Observable, type OperatorFunction, Subject } from 'r
 import { type Channel, type ChannelEvents, hostFor } from '../../gossip/for-features.js'
 import type { Gossip } from '../../gossip/index.js'
 
-/** The longest request is the id of an entity in UTF-8. */
-const maxFrameBytes = 4096
-
 /**
  * Accepts channels from observers, such as the command line, while it has a subscriber. No member can connect to an
  * observer, so it cannot use messages. Those fail for the same reasons as these channels, and report the failure.
@@ -23,7 +20,7 @@ export const serveObservers$ = (gossip: Gossip, service: string, answer$: Operat
     return { received, drained: () => undefined, closed: () => answers.unsubscribe() }
   }
   return new Observable<never>(() => {
-    const channels = hostFor(gossip).openChannels({ service, maxFrameBytes, accept })
+    const channels = hostFor(gossip).openChannels({ service, maxFrameBytes: 1, accept })
     channels.listening.catch(() => undefined)
     return channels.close
   }).pipe(catchError(() => EMPTY))

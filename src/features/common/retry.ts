@@ -3,7 +3,7 @@ import type { Random } from '../../lib/pure/random.js'
 import { checkOptions, maxTimerMs, numberIn, wholeNumberIn } from '../../lib/arguments.js'
 
 /**
- * How an event handler or a job is retried after it has failed: with exponential backoff and jitter. Each wait is a random time between
+ * How a job is retried after it has failed: with exponential backoff and jitter. Each wait is a random time between
  * half of the delay and the whole delay. With the defaults, the retries last for about a day.
  *
  * @example retry: { maxRetries: 3, firstDelayMs: 10_000 } // four attempts, up to 10, 20 and 40 s apart

@@ -4,7 +4,7 @@
  * @see docs/guides/messages.md
  * @module
  */
-export { RequestError } from './calls/request-error.js'
+export { type RemoteError, RequestError } from './calls/request-error.js'
 export { createMessages, type MessagesOptions } from './create-messages.js'
 export type { MessageSchema, TopicsOf, TypedMessages } from './topics.js'
 

@@ -31,7 +31,7 @@ export class HttpError extends Error {
   }
 }
 
-/** `read` lets a request see the dashboard. `write` also lets it change things, and see the contents of a dead letter. */
+/** `read` lets a request see the dashboard. `write` also lets it change things. */
 export type Access = 'none' | 'read' | 'write'
 
 /** Throws an `HttpError` with status 401 or 403 unless the request has the access that its route needs. */
@@ -45,10 +45,7 @@ export const authorize = (
   if (needs === 'none' || access === 'write' || access === needs) return
   if (token === undefined) {
     if (needs === 'read') throw new HttpError(403, 'open the inspector as localhost, or start it with a "token"')
-    throw new HttpError(
-      403,
-      'start the inspector with a "token" to change something through it, or to read the contents of a dead letter',
-    )
+    throw new HttpError(403, 'start the inspector with a "token" to change something through it')
   }
   if (access === 'none') response.setHeader('www-authenticate', 'Basic realm="grapevine-rx", charset="UTF-8"')
   throw new HttpError(401, 'send the token: Authorization: Bearer TOKEN')

@@ -16,8 +16,6 @@ import { messageOf, show } from '../../lib/show.js'
 import { type Access, authorize, HttpError } from './access.js'
 import type { History } from './history.js'
 import { dashboardFile } from './dashboard-files.js'
-import { deadLetter, deadLetterList, entity, retryDeadLetter } from './entity-routes.js'
-import { sendJson, urlOf } from './http.js'
 import type { RecentRecording } from './recent-recording.js'
 
 /** A shared map in the option `maps` of an inspector. */
@@ -133,10 +131,6 @@ const routes: readonly Route[] = [
   { path: /^\/events$/, methods: ['GET'], needs: 'read', handle: events },
   { path: /^\/history$/, methods: ['GET'], needs: 'read', handle: history },
   { path: /^\/recording$/, methods: ['GET'], needs: 'read', handle: download },
-  { path: /^\/entity$/, methods: ['GET'], needs: 'read', handle: entity },
-  { path: /^\/dead-letters$/, methods: ['GET'], needs: 'read', handle: deadLetterList },
-  { path: /^\/dead-letters\/([^/]+)$/, methods: ['GET', 'DELETE'], needs: 'write', handle: deadLetter },
-  { path: /^\/dead-letters\/([^/]+)\/retry$/, methods: ['POST'], needs: 'write', handle: retryDeadLetter },
   { path: /^\/values\/([^/]+)$/, methods: ['PUT', 'DELETE'], needs: 'write', handle: writeValue },
   { path: /^\/maps\/([^/]+)\/([^/]+)$/, methods: ['PUT', 'DELETE'], needs: 'write', handle: writeToMap },
   { path: /^\/leave$/, methods: ['POST'], needs: 'write', handle: leave },
@@ -161,6 +155,12 @@ export async function answer(inspected: Inspected, request: IncomingMessage, res
     else if (error instanceof HttpError) sendJson(response, error.status, { error: error.message })
     else sendJson(response, 500, { error: `the inspector failed: ${messageOf(error)}` })
   }
+}
+
+const urlOf = ({ url = '/' }: IncomingMessage): URL => new URL(url, 'http://inspector')
+
+const sendJson = (response: ServerResponse, status: number, body: object): void => {
+  response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(body))
 }
 
 const decode = (text: string): string => {

@@ -10,7 +10,6 @@ import type { Gossip } from '../../gossip/index.js'
 import { checkNode } from '../../lib/arguments.js'
 import { type Metric, nodeMetrics } from '../metrics/node-metrics.js'
 
-export { entityTracing } from './entity-tracing.js'
 export { withTracing } from './tracing.js'
 
 /**

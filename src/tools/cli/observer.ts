@@ -3,14 +3,7 @@ import { concatMap, distinct, EMPTY, filter, from, map, Observable, take, takeWh
 import { hostFor } from '../../gossip/node/contract/host.js'
 import { NodeFigures, figuresService } from '../../gossip/node/contract/traffic.js'
 import { type Address, parseAddress } from '../../lib/pure/address.js'
-import { type Emit, filterMap, handle } from '../../lib/pure/operators.js'
-import {
-  deadLetterService,
-  type DeadLetterSummary,
-  SummaryPage,
-} from '../../features/entities/inspection/dead-letter-summary.js'
-import { EntityReport, lookUpService } from '../../features/entities/inspection/entity-status.js'
-import { decodeRegistration, entitiesFormat, registrationPrefix } from '../../features/entities/cluster/registration.js'
+import { filterMap } from '../../lib/pure/operators.js'
 import {
   createGossip,
   type Gossip,
@@ -128,64 +121,6 @@ export class Observer {
     return from(this.replicasOf(name).slice(0, maxReplicas)).pipe(concatMap(readFrom$), take(1))
   }
 
-  /** The live members that may hold entities, by type. */
-  get entityHosts(): ReadonlyMap<string, readonly Peer[]> {
-    const namespace = this.gossip.namespace('entities')
-    const hosts = new Map<string, Peer[]>()
-    for (const peer of this.gossip.peers.values()) {
-      if (peer.status !== 'alive') continue
-      for (const [key, value] of namespace.scan(peer.name)) {
-        const type = key.slice(registrationPrefix.length)
-        const isRegistered = key.startsWith(registrationPrefix) && decodeRegistration(value).kind !== 'none'
-        if (isRegistered) hosts.set(type, [...(hosts.get(type) ?? []), peer])
-      }
-    }
-    return hosts
-  }
-
-  /** Names both versions if a live process has these entities in another format. */
-  explainOtherEntities(type: string): string | undefined {
-    for (const { name } of this.entityHosts.get(type) ?? []) {
-      const registration = decodeRegistration(this.gossip.namespace('entities').value(name, registrationPrefix + type))
-      if (registration.kind !== 'unreadable') continue
-      const consequence = `this command cannot show the entities "${type}"`
-      return entitiesFormat.explain({ subject: name, version: registration.version, consequence })
-    }
-    return undefined
-  }
-
-  /** Emits the look-up of an entity, or completes without it. */
-  entity$(type: string, id: string): Observable<EntityReport> {
-    return from(this.#membersToAskAbout(type)).pipe(
-      concatMap((member) => this.#answers$(lookUpService(type), member, Buffer.from(id))),
-      filter(EntityReport.is),
-      take(1),
-    )
-  }
-
-  /** Emits the dead letters of a type, or completes without them if no member sends them all. Errors if a member cannot read them. */
-  deadLetters$(type: string): Observable<readonly DeadLetterSummary[]> {
-    const readFrom$ = (member: Peer): Observable<readonly DeadLetterSummary[]> => {
-      const letters: DeadLetterSummary[] = []
-      return this.#answers$(deadLetterService(type), member).pipe(
-        takeWhile(SummaryPage.is),
-        handle((page, emit: Emit<readonly DeadLetterSummary[]>) => {
-          if ('error' in page) throw new Error(`${member.name}: ${page.error}`)
-          letters.push(...page.letters)
-          if (!page.hasMore) emit(letters)
-        }),
-      )
-    }
-    return from(this.#membersToAskAbout(type)).pipe(concatMap(readFrom$), take(1))
-  }
-
-  /** The source may use the entity type without holding it, so it is always asked. */
-  #membersToAskAbout(type: string): Peer[] {
-    const source = this.gossip.peers.get(this.sourceName) ?? []
-    const others = this.entityHosts.get(type)?.filter(({ name }) => name !== this.sourceName) ?? []
-    return [source, others].flat().slice(0, maxReplicas)
-  }
-
   #registrationsOf(mapName: string): { readonly replica: Peer; readonly registration: Json }[] {
     const namespace = mapNamespaceOf(this.gossip, mapName)
     return [...this.gossip.peers.values()].flatMap((replica) => {
@@ -195,7 +130,7 @@ export class Observer {
   }
 
   /** Asks a member again after each answer. Completes when the member ends the channel, or is silent. */
-  #answers$(service: string, { name, address }: Peer, question = Buffer.alloc(1)): Observable<unknown> {
+  #answers$(service: string, { name, address }: Peer): Observable<unknown> {
     const refuse = (): never => {
       throw new Error('an observer accepts no channels')
     }
@@ -204,7 +139,7 @@ export class Observer {
       this.#services.get(service) ?? host.openChannels({ service, maxFrameBytes: 2 ** 22, accept: refuse })
     this.#services.set(service, channels)
     return new Observable((subscriber) => {
-      const ask = (): void => void channel.write(question)
+      const ask = (): void => void channel.write(Buffer.alloc(1))
       const received = (frame: Buffer): void => {
         subscriber.next(JSON.parse(frame.toString()))
         ask()

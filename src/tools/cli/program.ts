@@ -5,7 +5,6 @@ import { generateKey } from '../../gossip/network/security/keyring.js'
 import { type AddCommand, type CliEnvironment, UsageError } from './command.js'
 import { leave, remove, set } from './commands/admin.js'
 import { agent } from './commands/agent.js'
-import { deadLetters, entity } from './commands/entity.js'
 import { get, owner, sharedMap, why } from './commands/inspect.js'
 import { members, watch } from './commands/members.js'
 import { marbles, recordCluster } from './commands/record.js'
@@ -23,7 +22,7 @@ const key: AddCommand = (program, { stdout }) =>
     .addHelpText('after', '\nExample:\n  GOSSIP_KEY=$(npx grapevine-rx key)')
     .action(() => void stdout.write(`${generateKey()}\n`))
 
-const readingCommands = [members, watch, get, sharedMap, owner, entity, deadLetters, why, top]
+const readingCommands = [members, watch, get, sharedMap, owner, why, top]
 const commandGroups = {
   'Look into a running cluster, from any machine that reaches a node:': readingCommands,
   'Turn an incident into a test:': [recordCluster, marbles],

@@ -6,8 +6,7 @@ import type { CallKind } from '../delivery/envelope.js'
 import type { Payload } from '../delivery/frame.js'
 import type { QueueEntry } from '../delivery/queue.js'
 import type { Balancer } from './balancer.js'
-import type { RemoteError } from '../../../lib/call-error.js'
-import { RequestError } from './request-error.js'
+import { type RemoteError, RequestError } from './request-error.js'
 
 /** The target of a call that any node may answer. */
 export const anyNode = Symbol('any node')

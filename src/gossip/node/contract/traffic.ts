@@ -1,4 +1,3 @@
-import type { RequestErrorCode } from '../../../lib/call-error.js'
 import * as t from 'io-ts'
 import type { PeerName } from '../../core/state/messages/message.js'
 import type { Stats } from '../../core/stats.js'
@@ -9,6 +8,10 @@ export interface MessageCount {
   readonly messages: number
   readonly bytes: number
 }
+
+/** The `code` of a `RequestError`. */
+export type RequestErrorCode =
+  'INVALID_INPUT' | 'NO_HANDLER' | 'HANDLER_FAILED' | 'OVERLOADED' | 'UNAVAILABLE' | 'INCOMPATIBLE' | 'TIMEOUT'
 
 /** `OK`, or the `code` of a `RequestError`. @experimental */
 export type RequestResult = 'OK' | RequestErrorCode

@@ -1,11 +1,10 @@
 import { Component, computed, inject } from '@angular/core'
 import { type ByPeer, highest, peersPerSample } from '../message.js'
 import { formatDuration } from '../../../lib/pure/clock.js'
-import { formatMs } from '../../../features/common/words.js'
 import { Chart, type ChartOptions, type Line } from './chart.js'
 import { History } from './history.js'
 import { Nodes, notableLagMs } from './nodes.js'
-import { failuresOf, sumOf } from './results.js'
+import { failuresOf } from './results.js'
 import { View } from './view.js'
 
 /** The style sheet has this many colors for peers. */
@@ -70,34 +69,6 @@ const ofThisNode: readonly ChartOptions[] = [
     summary: 'peak',
     minTop: 10,
     lines: [{ label: 'keys', color: 'color-0', read: ({ waitingKeys }) => waitingKeys }],
-  },
-  {
-    title: 'Commands per second',
-    summary: 'now',
-    minTop: 10,
-    lines: [
-      { label: 'ended', color: 'color-0', read: ({ commands, durationMs }) => (1000 * sumOf(commands)) / durationMs },
-    ],
-  },
-  {
-    title: 'Mean time of a command',
-    summary: 'peak',
-    minTop: 10,
-    format: formatMs,
-    lines: [
-      {
-        label: 'time',
-        color: 'color-1',
-        hasBars: true,
-        read: ({ commands, commandsMs }) => (sumOf(commands) === 0 ? undefined : commandsMs / sumOf(commands)),
-      },
-    ],
-  },
-  {
-    title: 'Failed commands',
-    summary: 'sum',
-    minTop: 10,
-    lines: [{ label: 'errors', color: 'failed', hasBars: true, read: ({ commands }) => failuresOf(commands) }],
   },
 ]
 

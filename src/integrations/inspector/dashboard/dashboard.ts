@@ -2,9 +2,6 @@ import { Component, computed, effect, inject } from '@angular/core'
 import { injectCluster } from '../../angular/index.js'
 import type { Span } from '../message.js'
 import { Charts } from './charts.js'
-import { CommandTable } from './commands.js'
-import { DeadLetterTable } from './dead-letters.js'
-import { EntityLookUp } from './entity.js'
 import { Events } from './events.js'
 import { formatSecond } from './format.js'
 import { History } from './history.js'
@@ -43,21 +40,7 @@ const spans: readonly { readonly span: Span; readonly label: string }[] = [
 /** The whole page: the overview, or the page of one member. */
 @Component({
   selector: 'grapevine-dashboard',
-  imports: [
-    Charts,
-    CommandTable,
-    DeadLetterTable,
-    EntityLookUp,
-    Events,
-    Jobs,
-    Members,
-    NodeDetails,
-    NodeMap,
-    Ownership,
-    SharedValues,
-    Summary,
-    ValueList,
-  ],
+  imports: [Charts, Events, Jobs, Members, NodeDetails, NodeMap, Ownership, SharedValues, Summary, ValueList],
   template: `
     @let node = connection() === 'denied' ? undefined : history.latest();
     <header>
@@ -129,13 +112,6 @@ const spans: readonly { readonly span: Span; readonly label: string }[] = [
           }
           @if (node.hasJobs) {
             <job-table class="panel wide" />
-          }
-          @if (node.entityTypes.length > 0) {
-            <div class="wide pair">
-              <entity-look-up class="panel" />
-              <command-table class="panel" />
-            </div>
-            <dead-letters class="panel wide" />
           }
           <key-owners class="panel wide" />
         }

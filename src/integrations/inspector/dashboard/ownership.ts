@@ -46,11 +46,6 @@ import { NodeLink, Nodes } from './nodes.js'
         }
       </tbody>
     </table>
-    @if (key() !== '' && hasEntities()) {
-      <p class="quiet">
-        An entity with this id has another owner. Look it up under “One entity”, on a node that has its type.
-      </p>
-    }
   `,
 })
 export class Ownership {
@@ -58,8 +53,6 @@ export class Ownership {
   readonly formatShare = formatShare
   readonly #history = inject(History)
   readonly #nodes = inject(Nodes)
-
-  readonly hasEntities = computed(() => this.#history.node().entityTypes.length > 0)
 
   readonly rows = computed(() => {
     const present = this.#nodes.all().filter(({ status }) => status !== 'left')

@@ -1,9 +1,8 @@
-// The results of requests and commands, by code.
+// The results of requests, by code.
 import type { Counts } from '../message.js'
 import { formatCount } from '../../../features/common/words.js'
 
-/** A refusal is an answer of the application, and no failure. */
-const onlyFailures = ({ OK: _, REFUSED: __, ...failures }: Counts): Counts => failures
+const onlyFailures = ({ OK: _, ...failures }: Counts): Counts => failures
 
 export const sumOf = (results: Counts): number => Object.values(results).reduce((sum, count) => sum + count, 0)
 

@@ -37,7 +37,7 @@ export class Summary {
 
   readonly figures = computed(() => {
     const node = this.#history.node()
-    const { at: now, lagMs, relayedPeers, stateBytes, maxStateBytes, recordedSince, entityTypes } = node
+    const { at: now, lagMs, relayedPeers, stateBytes, maxStateBytes, recordedSince } = node
     const { from } = this.#view.period()
     const inSpan = `in the last ${formatDuration(now - Math.max(from, recordedSince))}`
     const count = (isWanted: (node: Node) => boolean): number => this.#nodes.all().filter(isWanted).length
@@ -48,8 +48,7 @@ export class Summary {
     const hasErrors = diagnostics.some(({ severity }) => severity === 'error')
     const [slowest, longestLagMs] = lagMs.reduce((one, other) => (other[1] > one[1] ? other : one), ['', 0])
     const lost = this.#view.samples().reduce((sum, sample) => sum + sample.lost + sample.missed, 0)
-    const calls = this.#view.samples().flatMap(({ requests, commands }) => [requests, commands])
-    const results = calls.reduce<Counts>((sum, counts) => addCounts(sum, counts), {})
+    const results = this.#view.samples().reduce<Counts>((sum, { requests }) => addCounts(sum, requests), {})
     const relayed = relayedPeers.slice(0, 2).map((name) => this.#nodes.labelOf(name))
     return [
       {
@@ -77,7 +76,7 @@ export class Summary {
         mark: warningIf(longestLagMs >= notableLagMs),
       },
       {
-        name: entityTypes.length === 0 ? 'Failed requests' : 'Failed requests and commands',
+        name: 'Failed requests',
         value: `${formatCount(failuresOf(results))} of ${formatCount(sumOf(results))}`,
         note: failureText(results) || inSpan,
         mark: warningIf(failuresOf(results) > 0),

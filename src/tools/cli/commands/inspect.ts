@@ -84,22 +84,17 @@ export const sharedMap: AddCommand = (program, environment) =>
 export const owner: AddCommand = (program, environment) =>
   clusterCommand(program, 'owner <key>')
     .summary('print the member that is responsible for a key')
-    .description(
-      'Prints the name that gossip.owner(key, { role }) returns on the seed. Entities have other owners: use "entity" for them.',
-    )
+    .description('Prints the name that gossip.owner(key, { role }) returns on the seed.')
     .option('--role <role>', 'the role that the application asks for')
     .option('--json', 'print JSON, with the members that would take over, in their order')
     .addHelpText('after', '\nExample:\n  grapevine-rx owner cart:17 --role worker -c orders -s 10.0.0.1:7820')
     .action((key: string, { role, json, ...flags }: InspectFlags) =>
-      observe(flags, environment, ({ gossip, sourceName, entityHosts }) => {
-        if (entityHosts.size > 0) environment.stderr.write(`${notForEntities}\n`)
+      observe(flags, environment, ({ gossip, sourceName }) => {
         const [owner, ...successors] = gossip.owners(key, { role })
         if (owner === undefined) throw new Error(`no member owns "${key}": ${whyNobody(gossip, role)}`)
         return json ? jsonText({ key, role: role ?? null, owner, successors, source: sourceName }) : owner
       }),
     )
-
-const notForEntities = 'this is the owner of a key; for the owner of an entity, use: grapevine-rx entity TYPE ID'
 
 const whyNobody = ({ members }: Gossip, role: string | undefined): string => {
   if (role === undefined) return `each live member drains, or has the role "${toolRole}"`
