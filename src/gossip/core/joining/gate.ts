@@ -49,8 +49,8 @@ export const gate = (
 
 /** Decides about each message at the gate, and limits how often the node refuses and reports the same sender. */
 class Gatekeeper {
-  /** Each address is reported only once, because a misconfigured node sends every second. */
-  readonly #once = new RateLimiter({ intervalMs: Infinity })
+  /** A misconfigured node sends every second. One report is not enough either, because its address may have another fault next month. */
+  readonly #onceAnHour = new RateLimiter({ intervalMs: 3_600_000 })
   readonly #onceAMinute = new RateLimiter({ intervalMs: 60_000 })
 
   constructor(private readonly state: GateState) {}
@@ -102,7 +102,7 @@ class Gatekeeper {
   #skipForeignPort(address: string): void {
     const { seeds, now, journal } = this.state
     seeds.refused(address, true)
-    if (!this.#once.tryAcquire(`foreign-port ${address}`, now.monotonicMs)) return
+    if (!this.#onceAnHour.tryAcquire(`foreign-port ${address}`, now.monotonicMs)) return
     const message = `another program listens on ${address}, which is in the range of "seeds"; choose a range that it does not use`
     journal.report({ kind: 'refused-message', message, address })
   }
@@ -178,9 +178,9 @@ class Gatekeeper {
     journal.emit(replyTo(origin, { type: 'refusal', ...envelopeOf(this.state), ...refusal }))
   }
 
-  /** Records a report about the sender's address. Returns false if there was one before. */
+  /** Records a report about the sender's address. Returns false if there was one in the last hour. */
   #markReported(kind: string, { address }: Sender): boolean {
     const { now } = this.state
-    return this.#once.tryAcquire(`${kind} ${formatAddress(address)}`, now.monotonicMs)
+    return this.#onceAnHour.tryAcquire(`${kind} ${formatAddress(address)}`, now.monotonicMs)
   }
 }

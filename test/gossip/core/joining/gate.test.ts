@@ -66,3 +66,17 @@ test('the gate remembers a bounded number of reported addresses', () =>
     const senders = [...Array(1100).keys(), 1099, 0].map((i) => digest(`p${i}`, { cluster: 'staging' }))
     see(counts(merge(diagnostics$, gate(of(...senders), NEVER, state))), 'n', { n: 1101 })
   }))
+
+test('the gate reports a misconfigured address again after an hour, so an old report hides no new fault', () =>
+  inFramesOf(1_200_000, (scene) => {
+    const inputs = ' ssssssss'
+    const passed = ' --------'
+    const replies = 'rrrrrrrr'
+    const reports = 'w--w--w-'
+
+    expectGate(scene, [inputs, passed, replies, reports], {
+      s: digest('a', { cluster: 'staging' }),
+      r: like({ type: 'refusal', reason: 'cluster' }),
+      w: report('wrong-cluster'),
+    })
+  }))
