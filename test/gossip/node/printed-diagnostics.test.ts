@@ -46,6 +46,14 @@ test('a repeated problem is printed once a minute, and hides no other problem', 
   ])
 })
 
+test('a count of suppressed lines tells their age, because it may follow them by days', () => {
+  const { time, library } = setUp()
+  for (let run = 0; run < 20; run++) library.report({ kind: 'job-failed', key: 'often', message: `run ${run}` })
+  time.monotonicMs = 3 * 86_400_000
+  library.report({ kind: 'job-failed', key: 'nightly', message: 'run 7' })
+  expect(lines[1]).toContain('suppressed 19 more of this kind in the minute that began 3 days ago')
+})
+
 test('a flood of one kind prints ten lines, and hides no other kind', () => {
   const { library } = setUp()
   for (let i = 0; i < 50; i++) library.report({ kind: 'wrong-cluster', peer: `p${i}`, message: 'flood' })

@@ -1,4 +1,4 @@
-import type { Clock } from '../../../lib/pure/clock.js'
+import { type Clock, formatDuration } from '../../../lib/pure/clock.js'
 import { type Diagnostic, diagnosticKinds } from '../contract/diagnostic.js'
 
 const windowMs = 60_000
@@ -6,7 +6,7 @@ const maxProblemsPerWindow = 10
 
 /** The diagnostics of one kind within one minute. */
 interface PrintWindow {
-  readonly endsMs: number
+  readonly startMs: number
   readonly printed: Set<string>
   suppressed: number
 }
@@ -19,8 +19,8 @@ interface Log {
 }
 
 /**
- * Limits the diagnostics in a log. Within a minute, it prints each problem once, and at most ten problems of a kind. The first line of
- * the next minute counts the ones that it has left out.
+ * Limits the diagnostics in a log. Within a minute, it prints each problem once, and at most ten problems of a kind. The next line of
+ * that kind counts the ones that it has left out, and tells their age.
  */
 export class DiagnosticPrinter {
   readonly #windows = new Map<Diagnostic['kind'], PrintWindow>()
@@ -48,12 +48,13 @@ export class DiagnosticPrinter {
   #currentWindow(diagnostic: Diagnostic): PrintWindow {
     const nowMs = this.clock().monotonicMs
     const last = this.#windows.get(diagnostic.kind)
-    if (last !== undefined && nowMs < last.endsMs) return last
+    if (last !== undefined && nowMs < last.startMs + windowMs) return last
     if (last !== undefined && last.suppressed > 0) {
-      const message = `suppressed ${last.suppressed} more of this kind; subscribe to diagnostics$ to get all`
+      const age = formatDuration(nowMs - last.startMs)
+      const message = `suppressed ${last.suppressed} more of this kind in the minute that began ${age} ago; subscribe to diagnostics$ to get all`
       this.log.write({ ...diagnostic, message })
     }
-    const next = { endsMs: nowMs + windowMs, printed: new Set<string>(), suppressed: 0 }
+    const next = { startMs: nowMs, printed: new Set<string>(), suppressed: 0 }
     this.#windows.set(diagnostic.kind, next)
     return next
   }
