@@ -266,6 +266,14 @@ describe('requestAny', () => {
     expect(askInTurn(6).sort().join('')).toBe('aabbcc')
   })
 
+  test('goes on taking turns after calls about 1,100 other topics [slow]', () => {
+    const { cluster, a, askInTurn } = startService()
+    askInTurn(1)
+    const outcomes = numbers(1100).map((i) => outcomeOf(a.requestAny(`unknown-${i}`, 1, { timeoutMs: 10 })))
+    cluster.advanceBy(100)
+    expect([new Set(outcomes.flat()), askInTurn(4).sort().join('')]).toEqual([new Set(['NO_HANDLER']), 'bbcc'])
+  })
+
   test('avoids a node that has not answered an earlier request yet', async () => {
     const { cluster, askInTurn } = startService()
     cluster.pause('b')
@@ -338,4 +346,15 @@ test('a request to the owner of a key fails with UNAVAILABLE while there is no o
   const outcome = outcomeOf(a.request(cluster.gossip('a').owner('order', { role: 'worker' }), 'order'))
   cluster.advanceBy(10)
   expect(outcome).toEqual(['UNAVAILABLE'])
+})
+
+test('a peer that has left and is forgotten still fails a request and a message within seconds', () => {
+  const { cluster, a, b } = startThree({}, { options: { tuning: { failedGraceMs: 4000 } } })
+  void cluster.leave('b')
+  cluster.advanceBy(10_000)
+  expect(cluster.gossip('a').peers.has(b.name)).toBe(false)
+  const outcome = outcomeOf(a.request(b.name, 'price'))
+  a.send(b.name, 'x', 1)
+  cluster.advanceBy(4000)
+  expect([outcome, a.lost]).toMatchObject([['UNAVAILABLE'], [{ peer: b.name, reason: 'gone' }]])
 })

@@ -198,6 +198,36 @@ test('a late subscriber gets a thousand current entries in each turn, and then t
 describe('with graceMs', () => {
   const grace = { graceMs: 5000 }
 
+  test.each(['leave', 'crash'] as const)(
+    'the entries of a peer stay for the whole time after its %s, although gossip forgets it earlier',
+    (end) => {
+      const cluster = new SimulatedCluster({ options: { tuning: { failedGraceMs: 10_000 } } })
+      const [a, b] = cluster.startMany(['a', 'b']).map((node) => createPresence(node, { graceMs: 60_000 }))
+      b!.track('room', 'ada', {})
+      cluster.advanceBy(3000)
+      const kinds = record(a!.changes$('room').pipe(map(({ kind }) => kind)))
+      void cluster[end]('b')
+      cluster.advanceBy(59_000)
+      expect([cluster.gossip('a').peers.size, kinds]).toEqual([0, ['joined']])
+      cluster.advanceBy(10_000)
+      expect(kinds).toEqual(['joined', 'left'])
+    },
+  )
+
+  test('the entries of a peer that returns in time stay listed, although gossip has forgotten it meanwhile [slow]', () => {
+    const cluster = new SimulatedCluster({ options: { tuning: { failedGraceMs: 10_000 } } })
+    const [a, b] = cluster.startMany(['a', 'b']).map((node) => createPresence(node, { graceMs: 60_000 }))
+    b!.track('room', 'ada', {})
+    cluster.advanceBy(3000)
+    const kinds = record(a!.changes$('room').pipe(map(({ kind }) => kind)))
+    cluster.pause('b')
+    cluster.advanceBy(30_000)
+    expect(cluster.gossip('a').peers.size).toBe(0)
+    cluster.resume('b')
+    cluster.advanceBy(60_000)
+    expect(kinds).toEqual(['joined'])
+  })
+
   test('a step of the clock on its node does not shorten the grace of an entry', () => {
     const { cluster, a, c } = startThree(grace)
     a.track('lobby', 'eve', {}).unsubscribe()

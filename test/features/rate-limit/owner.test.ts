@@ -56,6 +56,17 @@ describe('the owner of a slot', () => {
     expect([await hit(own), p.fetch.mock.calls[0], warnings]).toEqual([6, [[keyOf(own)]], []])
   })
 
+  test('ends a claim after a minute and warns, if a peer sends single keys but never completes its transfer [slow]', async () => {
+    const { cluster, p, own, hit, warnings } = await startWithPeers()
+    p.release.mockImplementation(silence)
+    p.fetch.mockReturnValue(releasing(own, 5))
+    await hit(own)
+    await cluster.advanceByAsync(59_000)
+    expect(warnings).toEqual([])
+    await cluster.advanceByAsync(2000)
+    expect(warnings).toEqual([expect.stringContaining('has not answered the new owner')])
+  })
+
   test('releases it to a claimant that fetches a key, and sends only that key', async () => {
     const { p, q, own, hit } = await startWithPeers()
     await hit(own)

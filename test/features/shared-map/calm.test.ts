@@ -1,4 +1,4 @@
-import { EMPTY, interval } from 'rxjs'
+import { EMPTY, interval, NEVER } from 'rxjs'
 import { createJobs } from '../../../src/features/jobs/index.js'
 import { createMessages } from '../../../src/features/messages/index.js'
 import { mapNamespaceOf } from '../../../src/features/shared-map/context.js'
@@ -190,4 +190,28 @@ test('two replicas that wake from a pause do not take each other for current', a
   }
   await cluster.settle(a.replicated())
   expect(a.get('x')).toBe(1)
+})
+
+test('a replica gets a write that 25,000 later ones have pushed out of the log of their writer [slow]', async () => {
+  const deployment = new MapDeployment()
+  const [a, b] = deployment.joinAll('a', 'b')
+  a.set('first', 1)
+  for (let i = 1; i <= 25_000; i++) a.set('busy', i)
+  await deployment.cluster.settle(a.replicated())
+  expect(contentOf(b)).toEqual({ first: 1, busy: 25_000 })
+})
+
+test('a writer sends its entries again if a live replica has not answered for five minutes [slow]', async () => {
+  const deployment = new MapDeployment()
+  const { cluster } = deployment
+  const seed = cluster.start('seed')
+  const messages = createMessages(seed, { namespace: 'map:flags' })
+  mapNamespaceOf(seed, 'flags').set(replicaKey, mapRegistrationOf(1))
+  messages.answer('compare', () => ({ id: 1, wallMs: cluster.now(), replicas: [] }))
+  messages.answer('push', jest.fn().mockReturnValueOnce(NEVER).mockReturnValue(1))
+  const map = deployment.join('writer')
+  map.set('key', 1)
+  const confirmed = map.replicated({ timeoutMs: 400_000 }).then(() => Math.round(deployment.nowMs / 10_000) * 10)
+  cluster.advanceBy(290_000)
+  expect(await cluster.settle(confirmed)).toBe(300)
 })

@@ -160,3 +160,19 @@ test.each([0, 2 ** 52])('1,000 writes that replace version %d all get different 
   const versions = Array.from({ length: 1000 }, () => client.nextVersion(version))
   expect(new Set([version, ...versions.filter(Number.isSafeInteger)]).size).toBe(1001)
 })
+
+test('an outage is reported once a minute, for as long as it lasts', async () => {
+  const client = clientOf('production')
+  await verdictOf(client)
+  database.fateOf = () => 'refused'
+  const reportsAfter = (seconds: number): number => {
+    for (let second = 0; second < seconds; second++) {
+      client.load$('notes', ['a']).subscribe()
+      cluster.advanceBy(1000)
+    }
+    return reports.length
+  }
+  expect([reportsAfter(59), reportsAfter(3)]).toEqual([1, 2])
+  database.fateOf = () => undefined
+  expect(reportsAfter(70)).toBe(2)
+})

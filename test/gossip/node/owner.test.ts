@@ -2,6 +2,7 @@ import * as fc from 'fast-check'
 import type { GossipEnvironment } from '../../../src/gossip/node/runtime/environment.js'
 import { VersionedMap } from '../../../src/gossip/core/state/maps/versioned-map.js'
 import { rankedByScore } from '../../../src/lib/pure/hash.js'
+import { SimulatedCluster } from '../../../src/tools/testing/index.js'
 import { record, VirtualCluster } from '../../support/virtual-cluster.js'
 
 const highestScoring = (key: string, names: readonly string[]): string | undefined => rankedByScore(key, names)[0]
@@ -212,4 +213,12 @@ test('owner reads the state of the peers again only after they have changed', as
   void b.leave()
   cluster.run(1000)
   expect(a.owners('job')).toEqual(['a'])
+})
+
+test('a role keeps its owner after calls about 100 other roles', () => {
+  const cluster = new SimulatedCluster()
+  const gossip = cluster.start('a', { options: { roles: ['worker'] } })
+  cluster.advanceBy(1000)
+  const roles = ['worker', ...keys.slice(0, 100), 'worker']
+  expect(roles.flatMap((role) => gossip.owner('key', { role }) ?? [])).toEqual([gossip.name, gossip.name])
 })

@@ -43,3 +43,16 @@ test('a route ends when its process withdraws it', () => {
   cluster.advanceBy(1000)
   expect(routes.matching('a')).toEqual([])
 })
+
+test('a route still matches after 1,000 other subjects, and ends when gossip forgets its crashed process', () => {
+  const cluster = new SimulatedCluster({ options: { tuning: { failedGraceMs: 10_000 } } })
+  const [caller, service] = cluster.startMany(['caller', 'service'])
+  brokerOf(service, {}).publish({ pattern: 'user.*', takesCalls: false })
+  const routes = brokerOf(caller, {})
+  cluster.advanceBy(3000)
+  const subjects = [...Array(1100).keys(), 0].map((id) => `user.${id}`)
+  expect(subjects.filter((subject) => routes.matching(subject).length !== 1)).toEqual([])
+  cluster.crash('service')
+  cluster.advanceBy(20_000)
+  expect(routes.matching('user.0')).toEqual([])
+})

@@ -45,3 +45,24 @@ test('a server that fails while it leaves is awaited, until another server has s
   tracker.recordMissing({ ...b, remainingMs: 45_000, waitMs: 0 })
   expect(tracker.missing).toMatchObject([{ peer: 'b', waitMs: 0 }])
 })
+
+test('a departure is passed on for 90 s, and a late report of it causes no loss although its position is forgotten', () => {
+  let nowMs = 0
+  const positions = new Positions(() => nowMs)
+  const tracker = new ServerTracker(positions, () => nowMs)
+  const onLoss = jest.fn()
+  tracker.losses$.subscribe(onLoss)
+  tracker.startServing()
+  positions.advance('BBBBBBBB2')
+  tracker.recordSync(b, true)
+  tracker.recordGone(b, { hasFailed: false })
+  const departuresAt = (ms: number): number => {
+    nowMs = ms
+    tracker.recordSync({ peer: 'c', generation: 1, sender: 'CCCCCCCC' }, false)
+    return tracker.departures.length
+  }
+  expect([89_000, 90_000, 179_000].map(departuresAt)).toEqual([1, 0, 0])
+  expect(positions.vector).not.toHaveProperty(b.sender)
+  tracker.recordDeparture({ ...b, lastId: 'BBBBBBBB2', ageMs: 89_000 })
+  expect([onLoss.mock.calls, tracker.departures]).toEqual([[], []])
+})

@@ -79,3 +79,8 @@ test('parseAddress caches its results, and stays correct when the cache overflow
 test('an invalid address stays invalid when it is parsed again', () => {
   for (let turn = 0; turn < 2; turn++) expect(parseAddress('10.0.0.1:99999')).toBeUndefined()
 })
+
+test('each of 5,000 addresses is read correctly twice, although the cache holds fewer', () => {
+  const ports = [...Array(5000).keys(), ...Array(5000).keys()]
+  expect(ports.filter((port) => parseAddress(`host:${port}`)?.port !== port)).toEqual([])
+})

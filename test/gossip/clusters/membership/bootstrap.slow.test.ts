@@ -93,6 +93,16 @@ test.each([
   expect(tookMs && Math.round(tookMs / 10_000) * 10_000).toBe(afterMs)
 })
 
+test('a refusal delays the bootstrap for 90 s after the seed has fallen silent', () => {
+  const cluster = new SimulatedCluster()
+  cluster.start('other', { options: { cluster: 'other' } })
+  const a = cluster.start('a', { seeds: ['a', 'other'] })
+  cluster.advanceBy(5000)
+  cluster.pause('other')
+  const tookMs = cluster.runUntil(() => a.status === 'ready', 200_000)
+  expect(tookMs && Math.round(tookMs / 10_000) * 10_000).toBe(90_000)
+})
+
 test('a node that cannot join reports that after 45 s, and again each minute', () => {
   const cluster = new SimulatedCluster()
   const seconds: number[] = []

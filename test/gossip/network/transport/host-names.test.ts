@@ -37,6 +37,16 @@ describe('the addresses of a host', () => {
     await expect(make(async () => ['no address']).resolve('peer.test')).rejects.toThrow('peer.test has no address')
   })
 
+  it('stay known among 17,000 other names if the host is in use, and are dropped if it is not [slow]', async () => {
+    const lookup = jest.fn<Promise<string[]>, []>().mockResolvedValue(['10.0.0.1'])
+    const names = make(lookup)
+    await names.resolve('gone.test')
+    for (let i = 0; i < 17_000; i++) await names.resolve(i % 5000 === 0 ? 'live.test' : `pod-${i}.test`)
+    lookup.mockRejectedValue(new Error('EAI_AGAIN'))
+    expect(await names.resolve('live.test')).toEqual(['10.0.0.1'])
+    await expect(names.resolve('gone.test')).rejects.toThrow('EAI_AGAIN')
+  })
+
   it('stay known while lookups fail', async () => {
     let isDown = false
     const names = make(async () => {

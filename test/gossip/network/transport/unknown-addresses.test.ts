@@ -54,3 +54,15 @@ test('only the first reply from an unknown address lets a node dial another one'
     pool.received('host:1', right({ type: 'reply', cluster, sender, exchange, rows: [], deltas: [] }))
   expect([dials(129), dials(130)]).toEqual([true, false])
 })
+
+test('a node still dials a peer after it has reached 5,000 other addresses', () => {
+  const pool = new ConnectionPool(nssocketDefaults)
+  const refusals = [...Array(5001).keys(), 0].flatMap((port, second) => {
+    const connection = { address: `10.0.0.1:${port}`, route: 'any' } as const
+    const { refusal } = pool.add(connection, 1000 * second)
+    pool.reached(connection.address)
+    pool.remove(connection)
+    return refusal ?? []
+  })
+  expect(refusals).toEqual([])
+})

@@ -172,6 +172,14 @@ test('a heartbeat tells whether its process also speaks the new protocol', () =>
   expect(our.node.newSpeakers()).toEqual(['127.0.0.1:7302'])
 })
 
+test('a legacy node ignores the peers beyond 16,384, and still hears of the others', () => {
+  const our = node()
+  const names = Array.from({ length: 17_000 }, (_, i) => `10.0.0.1:${i + 1}`)
+  our.node.reply({ type: 0, digest: Object.fromEntries(names.map((name) => [name, { maxVersionSeen: 0 }])) }, nowMs)
+  our.node.reply({ type: 2, updates: [[oldName, 'color', 'red', 1, null]] }, nowMs)
+  expect([our.peers.names('all').length, our.peers.value(oldName, 'color')]).toEqual([16_384, 'red'])
+})
+
 test('a legacy node ignores peers whose names are not dialable addresses', () => {
   const our = node(newName, [])
   const digest = {

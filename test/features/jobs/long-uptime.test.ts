@@ -1,0 +1,85 @@
+// What jobs do after hours and days. The tests skip the idle time, so that they need little CPU time.
+import type { JobStatus } from 'grapevine-rx/jobs'
+import { memoryStore } from 'grapevine-rx/testing'
+import { bucketOf } from '../../../src/features/shared-map/entry-table.js'
+import { recordsName, type RunRecord } from '../../../src/features/jobs/record.js'
+import { SimulatedDatabase } from '../storage/simulated-database.js'
+import { JobFleet, kindsOf, type Member, range } from './fleet.js'
+
+const hourMs = 3_600_000
+const dayMs = 24 * hourMs
+
+const namesOf = ({ jobs }: Member): string[] => {
+  const statuses: JobStatus[] = []
+  jobs.statuses$.subscribe((status) => statuses.push(status)).unsubscribe()
+  return statuses.map(({ name }) => name)
+}
+
+describe.each([
+  ['without a store', undefined],
+  ['with a store', memoryStore],
+])('%s', (_, createStore) => {
+  test('a once runs again after its record has expired and was purged', async () => {
+    const fleet = new JobFleet(() => undefined)
+    const store = createStore?.()
+    fleet.storeFor = store && (() => store)
+    const { jobs, work } = fleet.start('a')
+    // A bucket of the map keeps only its ten newest expired entries.
+    const names = range(1, 20_000)
+      .map((user) => `sync-${user}`)
+      .filter((name) => bucketOf(`once:${name}`) === 0)
+      .slice(0, 12)
+    const sync = (name: string) => fleet.cluster.settle(jobs.once(name, work(10), { keepMs: 1000 }), 10_000)
+    for (const name of names) await sync(name)
+    fleet.cluster.time('a').step(2 * hourMs)
+    fleet.cluster.advanceBy(10_000)
+    await sync(names[0]!)
+    expect([names.length, fleet.calls.map(({ job }) => job), fleet.diagnostics]).toEqual([12, [...names, names[0]], []])
+  })
+})
+
+test('an attempt that runs for more than a week keeps its record, and is reported once a day', () => {
+  const fleet = new JobFleet(() => undefined)
+  const a = fleet.start('a')
+  const skipDay = (): void => {
+    fleet.cluster.pause('a')
+    fleet.cluster.advanceBy(dayMs)
+    fleet.cluster.resume('a')
+    fleet.cluster.advanceBy(5000)
+  }
+  void a.jobs.once('import', a.work(8.5 * dayMs))
+  fleet.untilNextCall()
+  range(1, 8).forEach(skipDay)
+  expect([namesOf(a), kindsOf(fleet.diagnostics)]).toEqual([['import'], Array(8).fill('job-late')])
+  skipDay()
+  expect(kindsOf(fleet.events)).toEqual(['started', 'completed'])
+})
+
+test('a node waits for an unresponsive runner until timeoutMs, also after gossip has forgotten that runner [slow]', () => {
+  const main = ({ jobs, work }: Member) => jobs.schedule('report', '5 0 * * * *', work(hourMs), { timeoutMs: 60_000 })
+  const fleet = new JobFleet(main, { options: { tuning: { failedGraceMs: 20_000 } } })
+  fleet.startAll(['a', 'b'], 0)
+  const { node } = fleet.untilNextCall()
+  const other = fleet.on(node === 'a' ? 'b' : 'a')
+  fleet.cluster.advanceBy(1000)
+  fleet.cluster.pause(node)
+  fleet.cluster.advanceBy(55_000)
+  expect([other.gossip.peers.size, kindsOf(fleet.diagnostics)]).toEqual([0, ['job-late']])
+  fleet.cluster.advanceBy(20_000)
+  expect([fleet.calls.length, kindsOf(fleet.diagnostics)]).toEqual([1, ['job-late', 'job-failed']])
+})
+
+test('after any number of interruptions, a process takes over a lease when it has run for 16 minutes [slow]', () => {
+  const fleet = new JobFleet(({ jobs, work }) => jobs.once('import', work(dayMs), { maxAttempts: 50 }).catch(String))
+  const database = new SimulatedDatabase(fleet.cluster.scheduler)
+  fleet.storeFor = (host) => database.storeFor(host, () => fleet.cluster.time(host))
+  fleet.start('a')
+  fleet.crash(fleet.untilNextCall().node)
+  const running = JSON.parse(database.rowOf(recordsName, 'once:import')!.state!) as RunRecord
+  database.edit(recordsName, 'once:import', { state: JSON.stringify({ ...running, interruptions: 20 }) })
+  fleet.start('b')
+  fleet.cluster.advanceBy(955_000)
+  expect([fleet.calls.length, fleet.messagesOf('job-late')]).toEqual([1, [expect.stringContaining('for 960 s')]])
+  fleet.cluster.advanceBy(10_000)
+  expect(fleet.calls).toHaveLength(2)
+})
