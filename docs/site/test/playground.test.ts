@@ -78,12 +78,10 @@ test('the buttons act on the selected node, which the first scene does not crash
   expect(await enabled.allInnerTexts()).toEqual(['restart'])
 })
 
-test('a job and an entity survive a crash, and the visitor buys the next seat', async () => {
-  const page = await visit(`${playground}#a-job-and-an-entity-survive-a-crash`)
+test('a job survives a crash', async () => {
+  const page = await visit(`${playground}#a-job-survives-a-crash`)
+  await shows(page, 'job', 'attempt 1 aborted on eve')
   await shows(page, 'job', 'attempt 2 completed')
-  await shows(page, 'entity', 'dan got seat 5')
-  await button(page, 'buy').click()
-  await shows(page, 'entity', 'ada got seat 6')
 })
 
 test('ten nodes keep up with real time', async () => {

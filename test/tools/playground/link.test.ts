@@ -16,7 +16,6 @@ test.each([
   ['seed=1&nodes=11&end=9&do=&watch=ada', 'the number of nodes must be a whole number from 3 to 10'],
   ['seed=1&nodes=3&end=1e9&do=&watch=ada', 'the end must be a whole number from 0 to 600000'],
   ['seed=1&nodes=3&end=9&do=&watch=eve', 'it names a node that is none of ada, bob, cem'],
-  ['seed=1&nodes=3&end=9&do=5-buy-bob&watch=ada', '"bob buys a seat" is not possible'],
   ['seed=1&nodes=3&end=9&do=5-heal&watch=ada', '"the network heals" is not possible at 0.0 s'],
   ['seed=1&nodes=3&end=9&do=5-crash-bob,6-write-bob&watch=ada', '"bob writes a value" is not possible'],
   [

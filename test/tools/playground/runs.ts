@@ -25,14 +25,14 @@ const commandsFor = (names: readonly string[]): fc.Arbitrary<Command> => {
 export const runs: fc.Arbitrary<Run> = fc.integer({ min: limits.minNodes, max: limits.maxNodes }).chain((nodeCount) => {
   const names = namesOf({ nodeCount })
   const step = fc.record({ command: commandsFor(names), restMs: fc.oneof(fc.nat(100), fc.nat(5000)) })
-  // A run with a shop takes several times as long to simulate.
-  const hasShop = nodeCount === limits.minNodes ? fc.boolean() : fc.constant(false)
+  // A run with a job takes several times as long to simulate.
+  const hasJob = nodeCount === limits.minNodes ? fc.boolean() : fc.constant(false)
   const steps = fc.array(step, { maxLength: 40, size: 'max' })
   return fc
-    .record({ seed: fc.nat(limits.maxSeed), hasShop, watched: fc.constantFrom(...names), steps })
-    .map(({ seed, hasShop, watched, steps }) => {
+    .record({ seed: fc.nat(limits.maxSeed), hasJob, watched: fc.constantFrom(...names), steps })
+    .map(({ seed, hasJob, watched, steps }) => {
       const actions: Action[] = []
-      let situation = firstSituation({ nodeCount, hasShop })
+      let situation = firstSituation({ nodeCount })
       let atMs = 0
       for (const { command, restMs } of steps) {
         if (!isPossible(situation, command)) continue
@@ -40,6 +40,6 @@ export const runs: fc.Arbitrary<Run> = fc.integer({ min: limits.minNodes, max: l
         actions.push({ ...command, atMs })
         atMs += restMs
       }
-      return { seed, nodeCount, hasShop, watched, actions, endMs: atMs }
+      return { seed, nodeCount, hasJob, watched, actions, endMs: atMs }
     })
 })

@@ -1,5 +1,4 @@
 import fc from 'fast-check'
-import * as entities from 'grapevine-rx/entities'
 import * as jobs from 'grapevine-rx/jobs'
 import * as testing from 'grapevine-rx/testing'
 import { compileFunction } from 'node:vm'
@@ -51,19 +50,14 @@ describe('the scenes show what their texts say', () => {
     expect(nodes.slice(1).map(({ seenAs }) => seenAs)).toEqual(['alive', 'alive', 'alive', 'alive'])
   })
 
-  test('the job and the entity of a crashed node continue on other nodes [slow]', async () => {
-    const run = scenes['a-job-and-an-entity-survive-a-crash']
-    const simulation = await played(until(run, 6000))
-    expect(simulation.frame('ada').shop?.owner).toBe('eve')
-    await simulation.play(run)
-    const { jobEvents, replies } = simulation.frame('ada').shop!
-    expect(texts(jobEvents)).toEqual([
+  test('another node repeats the job of a crashed node [slow]', async () => {
+    const { job = [] } = await lastFrame(scenes['a-job-survives-a-crash'])
+    expect(texts(job)).toEqual([
       'attempt 1 started on eve',
       'attempt 1 aborted on eve',
       expect.stringContaining('attempt 2 started'),
       expect.stringContaining('attempt 2 completed'),
     ])
-    expect(replies.map(({ label }) => label)).toEqual(['1', '2', '3', '4', '5'])
   })
 
   test('a deploy delivers each last value, without a failure', async () => {
@@ -95,7 +89,6 @@ test('a run does not depend on the frame rate [slow]', async () => {
 
 describe('the test that is written for a run', () => {
   const modules: Record<string, unknown> = {
-    'grapevine-rx/entities': entities,
     'grapevine-rx/jobs': jobs,
     'grapevine-rx/testing': testing,
     rxjs,
@@ -108,9 +101,9 @@ describe('the test that is written for a run', () => {
     })
   const sourceOf = async (run: Run) => testSource(run, await played(run))
 
-  it('passes for the scene with a job and an entity [slow]', async () => {
-    const source = await sourceOf(scenes['a-job-and-an-entity-survive-a-crash'])
-    expect(source).toContain('dan got seat 5')
+  it('passes for the scene with a job [slow]', async () => {
+    const source = await sourceOf(scenes['a-job-survives-a-crash'])
+    expect(source).toContain('attempt 2 completed')
     await execute(source)
   })
 

@@ -38,13 +38,6 @@ export interface PhiLine {
   readonly samples: readonly { readonly atMs: number; readonly phi: number }[]
 }
 
-export interface ShopPicture {
-  readonly jobEvents: readonly Marble[]
-  readonly replies: readonly Marble[]
-  /** The owner of the entity, as the watched node sees it. */
-  readonly owner: string | undefined
-}
-
 /** All that the page draws at one moment. */
 export interface Frame {
   readonly nowMs: number
@@ -58,7 +51,8 @@ export interface Frame {
   readonly updates: readonly Marble[]
   readonly peers: readonly Marble[]
   readonly failures: readonly Marble[]
-  readonly shop: ShopPicture | undefined
+  /** The events of the job on all nodes. Absent in a run without the job. */
+  readonly job: readonly Marble[] | undefined
   readonly phi: readonly PhiLine[]
   /** The phi at which a node suspects a peer. */
   readonly suspectPhi: number

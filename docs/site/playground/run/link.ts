@@ -6,8 +6,8 @@ import { after, firstSituation, isPossible } from './situation.js'
 /** Says why a link does not describe a run. */
 export class DamagedLinkError extends Error {}
 
-export const formatRun = ({ seed, nodeCount, hasShop, endMs, actions, watched }: Run): string =>
-  `seed=${seed}&nodes=${nodeCount}${hasShop ? '&shop' : ''}&end=${endMs}&do=${actions.map(formatAction).join(',')}&watch=${watched}`
+export const formatRun = ({ seed, nodeCount, hasJob, endMs, actions, watched }: Run): string =>
+  `seed=${seed}&nodes=${nodeCount}${hasJob ? '&job' : ''}&end=${endMs}&do=${actions.map(formatAction).join(',')}&watch=${watched}`
 
 const formatAction = (action: Action): string => [action.atMs, action.kind, ...argumentsOf(action)].join('-')
 
@@ -34,7 +34,7 @@ export const parseRun = (text: string): Run => {
   const field = (name: string): string => fields.get(name) ?? refuse(`the part "${name}" is missing`)
   const seed = wholeNumber('the seed', field('seed'), 0, limits.maxSeed)
   const nodeCount = wholeNumber('the number of nodes', field('nodes'), limits.minNodes, limits.maxNodes)
-  const hasShop = fields.has('shop')
+  const hasJob = fields.has('job')
   const names = namesOf({ nodeCount })
   const endMs = wholeNumber('the end', field('end'), 0, limits.maxEndMs)
   const watched = nameAmong(names, field('watch'))
@@ -42,7 +42,7 @@ export const parseRun = (text: string): Run => {
   if (written.length > limits.maxActions) refuse(`it has more than ${limits.maxActions} actions`)
 
   const actions: Action[] = []
-  let situation = firstSituation({ nodeCount, hasShop })
+  let situation = firstSituation({ nodeCount })
   for (const [time = '', ...words] of written.map((action) => action.split('-'))) {
     const atMs = wholeNumber('the time of an action', time, actions.at(-1)?.atMs ?? 0, endMs)
     const command = parseCommand(words, names)
@@ -50,7 +50,7 @@ export const parseRun = (text: string): Run => {
     situation = after(situation, command)
     actions.push({ ...command, atMs })
   }
-  return { seed, nodeCount, hasShop, endMs, actions, watched }
+  return { seed, nodeCount, hasJob, endMs, actions, watched }
 }
 
 const parseCommand = ([kind = '', first = '', second = '']: readonly string[], names: readonly string[]): Command => {

@@ -16,7 +16,7 @@ export const warmUpMs = 5000
 /** The latency of each link until an action changes it. */
 export const firstLatencyMs = 10
 
-export const nodeCommands = ['write', 'buy', 'crash', 'pause', 'resume', 'drain', 'leave', 'restart'] as const
+export const nodeCommands = ['write', 'crash', 'pause', 'resume', 'drain', 'leave', 'restart'] as const
 
 export type NodeCommand = (typeof nodeCommands)[number]
 
@@ -35,8 +35,8 @@ export type Action = Command & { readonly atMs: number }
 export interface Run {
   readonly seed: number
   readonly nodeCount: number
-  /** Whether the nodes run a job and an entity. The command `buy` needs that entity. */
-  readonly hasShop: boolean
+  /** Whether the nodes run a job. */
+  readonly hasJob: boolean
   /** In the order of their times. */
   readonly actions: readonly Action[]
   readonly endMs: number
@@ -60,8 +60,6 @@ export const describe = (command: Command): string => {
   switch (command.kind) {
     case 'write':
       return `${command.node} writes a value`
-    case 'buy':
-      return `${command.node} buys a seat`
     case 'crash':
       return `${command.node} crashes`
     case 'cut':

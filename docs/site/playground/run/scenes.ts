@@ -25,12 +25,7 @@ export const scenes = {
      7000-drain-cem 8000-write-cem 8000-leave-cem 10000-restart-cem
      13000-drain-dan 14000-write-dan 14000-leave-dan 16000-restart-dan`,
   ),
-  'a-job-and-an-entity-survive-a-crash': scene(
-    14_000,
-    'ada',
-    '1000-buy-ada 2500-buy-cem 4000-buy-bob 6500-crash-eve 7000-buy-ada 12000-buy-dan',
-    'nodes=5&shop',
-  ),
+  'a-job-survives-a-crash': scene(14_000, 'ada', '6500-crash-eve', 'nodes=5&job'),
 } satisfies Record<string, Run>
 
 export type SceneId = keyof typeof scenes

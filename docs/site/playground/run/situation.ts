@@ -4,7 +4,6 @@ export type NodeState = 'running' | 'draining' | 'paused' | 'crashed' | 'left'
 
 /** What the commands have done to the cluster. The nodes must find this out by themselves. */
 export interface Situation {
-  readonly hasShop: boolean
   readonly states: Readonly<Record<string, NodeState>>
   readonly cuts: readonly { readonly node: string; readonly other: string }[]
   /** How many nodes are on the first side of the split; 0 without a split. */
@@ -17,15 +16,14 @@ export interface Situation {
 
 /** The commands that a node takes in each state, and the states to which they lead. */
 const transitions: Record<NodeState, Partial<Record<NodeCommand, NodeState>>> = {
-  running: { write: 'running', buy: 'running', crash: 'crashed', pause: 'paused', drain: 'draining', leave: 'left' },
+  running: { write: 'running', crash: 'crashed', pause: 'paused', drain: 'draining', leave: 'left' },
   draining: { write: 'draining', crash: 'crashed', leave: 'left' },
   paused: { resume: 'running', crash: 'crashed' },
   crashed: { restart: 'running' },
   left: { restart: 'running' },
 }
 
-export const firstSituation = (run: Pick<Run, 'nodeCount' | 'hasShop'>): Situation => ({
-  hasShop: run.hasShop,
+export const firstSituation = (run: Pick<Run, 'nodeCount'>): Situation => ({
   states: Object.fromEntries(namesOf(run).map((name) => [name, 'running'])),
   cuts: [],
   splitSize: 0,
@@ -56,7 +54,6 @@ export const isPossible = (situation: Situation, command: Command): boolean => {
       return node !== other && names.includes(node) && names.includes(other) && !isCut(situation, node, other)
     }
     default:
-      if (command.kind === 'buy' && !situation.hasShop) return false
       return nextState(situation, command.node, command.kind) !== undefined
   }
 }

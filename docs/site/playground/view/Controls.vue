@@ -16,7 +16,6 @@ const other = computed(() => others.value.find((name) => name === chosenOther.va
 const nodeCommands = computed(() => {
   const isPaused = situation.states[node] === 'paused'
   const kinds: NodeCommand[] = ['write', 'crash', isPaused ? 'resume' : 'pause', 'drain', 'leave', 'restart']
-  if (situation.hasShop) kinds.unshift('buy')
   return kinds.map((kind) => ({ kind, node }))
 })
 

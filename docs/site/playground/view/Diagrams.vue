@@ -9,12 +9,7 @@ const { frame, piped } = defineProps<{ frame: Frame; piped: readonly Marble[] }>
 
 const rows = computed(() => [
   { title: 'actions', marbles: frame.actions },
-  ...(frame.shop === undefined
-    ? []
-    : [
-        { title: 'job', marbles: frame.shop.jobEvents },
-        { title: 'entity', marbles: frame.shop.replies },
-      ]),
+  ...(frame.job === undefined ? [] : [{ title: 'job', marbles: frame.job }]),
   { title: 'updates$', marbles: frame.updates },
   { title: 'peers$', marbles: frame.peers },
   { title: 'failures$', marbles: frame.failures },

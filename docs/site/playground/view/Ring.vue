@@ -65,7 +65,6 @@ const styleOf = ({ name }: NodePicture) => ({ left: `${placeOf(name).x}%`, top: 
     >
       <b>{{ node.name }}</b>
       <small v-if="stateOf(node) !== 'running'">{{ stateOf(node) }}</small>
-      <small v-else-if="node.name === frame.shop?.owner">owner</small>
       <span v-if="node.newest > 0" class="newest" :class="{ behind: node.newest < frame.situation.writeCount }">
         <span class="visually-hidden">holds the value</span> {{ node.newest }}
       </span>

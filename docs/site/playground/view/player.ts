@@ -100,7 +100,7 @@ export class Player {
 
   startOver(nodeCount: number, seed: number): void {
     const [watched = ''] = namesOf({ nodeCount })
-    this.#load({ seed, nodeCount, hasShop: false, actions: [], endMs: limits.maxEndMs, watched }, undefined)
+    this.#load({ seed, nodeCount, hasJob: false, actions: [], endMs: limits.maxEndMs, watched }, undefined)
   }
 
   /** A run that has no end yet gets one, which is now, unless an action is still to come. */

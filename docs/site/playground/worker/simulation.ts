@@ -13,14 +13,13 @@ import {
   updateMarbles,
   type Values,
 } from './recording.js'
-import { Shop } from './shop.js'
+import { ReportJob } from './report-job.js'
 
 /** The eye cannot follow a faster dot. */
 const minTravelMs = 300
 
 const symbols: Record<Action['kind'], string> = {
   write: '+',
-  buy: '$',
   crash: '×',
   pause: '‖',
   resume: '›',
@@ -36,7 +35,7 @@ const symbols: Record<Action['kind'], string> = {
 
 /** Plays a run on a simulated cluster of real nodes, and records what their streams emit. */
 export class Simulation {
-  readonly shop: Shop | undefined
+  readonly job: ReportJob | undefined
   readonly #cluster: SimulatedCluster<Values>
   readonly #names: readonly string[]
   readonly #recordings = new Map<string, Recording[number][]>()
@@ -51,16 +50,16 @@ export class Simulation {
     return simulation
   }
 
-  private constructor({ seed, nodeCount, hasShop }: Run) {
+  private constructor({ seed, nodeCount, hasJob }: Run) {
     this.#cluster = new SimulatedCluster({ seed, link: { latencyMs: firstLatencyMs } })
     this.#names = namesOf({ nodeCount })
-    this.#situation = firstSituation({ nodeCount, hasShop })
-    this.shop = hasShop ? new Shop(this.#cluster, () => this.nowMs) : undefined
+    this.#situation = firstSituation({ nodeCount })
+    this.job = hasJob ? new ReportJob(this.#cluster, () => this.nowMs) : undefined
   }
 
   async #warmUp(): Promise<void> {
     for (const name of this.#names) this.#cluster.start(name, { seeds: this.#names, options: { name } })
-    for (const name of this.#names) this.shop?.startOn(name)
+    for (const name of this.#names) this.job?.startOn(name)
     await this.#advanceTo(0)
 
     for (const name of this.#names) this.#record(name)
@@ -113,11 +112,7 @@ export class Simulation {
       updates: updateMarbles(recent),
       peers: peerMarbles(recording).filter(isShown),
       failures: failureMarbles(recent),
-      shop: this.shop && {
-        jobEvents: this.shop.jobEvents.filter(isShown),
-        replies: this.shop.replies.filter(isShown),
-        owner: isDown(this.#situation, watched) ? undefined : this.shop.ownerSeenBy(watched),
-      },
+      job: this.job?.events.filter(isShown),
       phi: phiLines(recent, this.#names).filter(({ peer }) => peer !== watched),
       suspectPhi: defaults.tuning.suspectPhi,
     }
@@ -125,8 +120,8 @@ export class Simulation {
 
   /** Even a step of 0 ms runs the work that is due, so it makes no difference whether a frame ends between two actions. */
   async #advanceTo(ms: number): Promise<void> {
-    // Only the shop uses promises. Letting them settle costs a task of the browser for each timer.
-    if (this.shop === undefined) this.#cluster.advanceBy(ms - this.nowMs)
+    // Only the job uses promises. Letting them settle costs a task of the browser for each timer.
+    if (this.job === undefined) this.#cluster.advanceBy(ms - this.nowMs)
     else await this.#cluster.advanceByAsync(ms - this.nowMs)
     this.#packets = this.#packets.filter(({ sentMs, travelMs }) => sentMs + travelMs > ms)
   }
@@ -137,14 +132,12 @@ export class Simulation {
     switch (action.kind) {
       case 'write':
         return cluster.gossip(action.node).set('counter', this.#situation.writeCount)
-      case 'buy':
-        return this.shop?.buy(action.node)
       case 'drain':
         return void cluster.gossip(action.node).drain()
       case 'restart':
         cluster.restart(action.node)
         this.#record(action.node)
-        return this.shop?.startOn(action.node)
+        return this.job?.startOn(action.node)
       case 'cut':
         return cluster.network.cut(action.node, action.other)
       case 'split':
