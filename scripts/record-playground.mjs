@@ -24,7 +24,7 @@ const page = await browser.newPage({ viewport: { width: 1100, height: 900 }, red
 // Each frame is a link to the run up to that time. The clock of the page jumps, so the player gets there at once.
 await page.addInitScript('{ let nowMs = 0; performance.now = () => (nowMs += 250) }')
 await page.goto(`http://localhost:${port}/docs/playground.html`)
-await page.addStyleTag({ content: '.controls, .editor, details, .heading { display: none !important }' })
+await page.addStyleTag({ content: '.controls, .editor, details, .heading, .legend { display: none !important }' })
 await page.getByLabel('Speed').fill('3')
 
 const run = scenes[opening.sceneId]

@@ -16,6 +16,7 @@ const events = (page: Page) => page.locator('.diagrams li').allTextContents()
 
 /** Opens a cluster of ten nodes, lets bob write and crash, and waits until ada has noticed. */
 const crashBob = async (press: (name: string | RegExp) => Promise<void>, page: Page): Promise<void> => {
+  await page.getByLabel('Size of the new cluster').selectOption('10')
   await press('New cluster')
   await page.getByRole('button', { name: /^jon/ }).waitFor()
   await press(/^bob/)

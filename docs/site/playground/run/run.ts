@@ -31,6 +31,22 @@ export type Command =
 
 export type Action = Command & { readonly atMs: number }
 
+/** The label of each action's marble. */
+export const symbols: Record<Action['kind'], string> = {
+  write: '+',
+  crash: '×',
+  pause: '‖',
+  resume: '›',
+  drain: '↓',
+  leave: '→',
+  restart: '↻',
+  cut: '/',
+  split: '¦',
+  heal: '=',
+  loss: '%',
+  latency: '~',
+}
+
 /** All that is needed to repeat a run exactly. */
 export interface Run {
   readonly seed: number

@@ -1,7 +1,7 @@
 <script setup lang="ts">
 import { computed } from 'vue'
 import { type Frame, type Marble, windowMs } from '../run/frame.js'
-import { inSeconds } from '../run/run.js'
+import { inSeconds, symbols } from '../run/run.js'
 import { isDown } from '../run/situation.js'
 import PhiChart from './PhiChart.vue'
 
@@ -29,6 +29,9 @@ const styleOf = ({ atMs }: Marble, index: number, marbles: readonly Marble[]) =>
   const coveredCount = marbles.slice(0, index).filter((earlier) => atMs - earlier.atMs < 300).length
   return { left: `min(${leftOf(atMs)} + ${Math.min(coveredCount, 3) * 9}px, 100%)` }
 }
+
+/** A caption moves by the same share of its own width as of the track. So it stands below its marble, and never leaves the track. */
+const captionStyleOf = ({ atMs }: Marble) => ({ left: leftOf(atMs), translate: `-${leftOf(atMs)}` })
 </script>
 
 <template>
@@ -51,12 +54,21 @@ const styleOf = ({ atMs }: Marble, index: number, marbles: readonly Marble[]) =>
           >{{ marble.label }}</span
         >
       </div>
-      <span class="latest">{{ marbles.at(-1)?.text }}</span>
+      <div class="latest">
+        <span v-for="marble in marbles.slice(-1)" :key="marble.atMs" :style="captionStyleOf(marble)">{{
+          marble.text
+        }}</span>
+      </div>
     </div>
     <div class="stream">
       <code>phi$</code>
       <PhiChart :frame />
     </div>
+    <p class="legend" aria-hidden="true">
+      <span v-for="(symbol, kind) in symbols" :key="kind"
+        ><b>{{ symbol }}</b> {{ kind }}</span
+      >
+    </p>
     <details>
       <summary>The same events as a list</summary>
       <ol tabindex="0" aria-label="Events">
@@ -120,12 +132,26 @@ code {
 .latest {
   grid-column: 2;
   height: 20px;
+}
+.latest span {
+  position: relative;
+  display: block;
+  width: fit-content;
+  max-width: 100%;
   overflow: hidden;
   color: var(--vp-c-text-2);
   font-size: 12px;
   line-height: 16px;
   text-overflow: ellipsis;
   white-space: nowrap;
+}
+.legend {
+  display: flex;
+  flex-wrap: wrap;
+  gap: 0 12px;
+  padding-top: 6px;
+  color: var(--vp-c-text-2);
+  font-size: 12px;
 }
 summary {
   padding: 4px 0;

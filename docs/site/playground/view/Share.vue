@@ -44,7 +44,14 @@ const copy = async () => {
 }
 
 const nodeCounts = Array.from({ length: limits.maxNodes - limits.minNodes + 1 }, (_, i) => limits.minNodes + i)
-const nodeCount = ref(limits.maxNodes)
+/** Shows the size of the cluster in the picture, until the visitor chooses another one. */
+const nodeCount = ref(state.run.nodeCount)
+watch(
+  () => state.run.nodeCount,
+  (count) => {
+    nodeCount.value = count
+  },
+)
 const startOver = () => player.startOver(nodeCount.value, Math.floor(Math.random() * limits.maxSeed))
 </script>
 

@@ -19,13 +19,6 @@ class AsyncResource {
   }
 }
 
-/** Only event handlers of entities set a store, and the playground has none. */
-class AsyncLocalStorage {
-  getStore() {
-    return undefined
-  }
-}
-
 /** Resolves in a new task, after all pending promise callbacks. A browser would delay each `setTimeout` by 4 ms. */
 const nextTask = () =>
   new Promise((resolve) => {
@@ -37,7 +30,6 @@ const tasks = new MessageChannel()
 tasks.port1.start()
 
 module.exports = {
-  AsyncLocalStorage,
   AsyncResource,
   Duplex: class {},
   // In the playground, only the handshake computes a hash. Nodes without encryption keys never use it.

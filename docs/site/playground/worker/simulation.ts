@@ -1,7 +1,7 @@
 import { defaults } from 'grapevine-rx'
 import { SimulatedCluster } from 'grapevine-rx/testing'
 import { type Frame, type Marble, type Packet, windowMs } from '../run/frame.js'
-import { type Action, describe, firstLatencyMs, namesOf, type Run, warmUpMs } from '../run/run.js'
+import { type Action, describe, firstLatencyMs, namesOf, type Run, symbols, warmUpMs } from '../run/run.js'
 import { after, firstSituation, isDown, type Situation } from '../run/situation.js'
 import {
   emissionsOf$,
@@ -17,21 +17,6 @@ import { ReportJob } from './report-job.js'
 
 /** The eye cannot follow a faster dot. */
 const minTravelMs = 300
-
-const symbols: Record<Action['kind'], string> = {
-  write: '+',
-  crash: '×',
-  pause: '‖',
-  resume: '›',
-  drain: '↓',
-  leave: '→',
-  restart: '↻',
-  cut: '/',
-  split: '¦',
-  heal: '=',
-  loss: '%',
-  latency: '~',
-}
 
 /** Plays a run on a simulated cluster of real nodes, and records what their streams emit. */
 export class Simulation {
