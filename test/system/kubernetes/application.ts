@@ -1,8 +1,7 @@
-/** What the chaos test adds to the server of the Docker guide: requests between pods, entities, a rate limit, a shared map and a job. */
+/** What the chaos test adds to the server of the Docker guide: requests between pods, a rate limit, two shared maps and a job. */
 import type { RequestListener } from 'node:http'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Gossip } from 'grapevine-rx'
-import { createEntities } from 'grapevine-rx/entities'
 import { createJobs } from 'grapevine-rx/jobs'
 import { createMessages } from 'grapevine-rx/messages'
 import { createRateLimitStore } from 'grapevine-rx/rate-limit'
@@ -22,46 +21,46 @@ const pool = new pg.Pool({
   connectionTimeoutMillis: 5000,
   query_timeout: 10_000,
 })
+const store = postgresStore(pool)
 
-/** Serves `/ROUTE/KEY/ID`. The response is JSON, or status 500 with the error. */
+/** Serves `/ROUTE/KEY`. The response is JSON, or status 500 with the error. */
 export const createHandler = (gossip: Gossip): RequestListener => {
   const messages = createMessages(gossip)
   messages.answer('order', (id: string) => delay(20, id))
   const orders = createSharedMap(gossip, 'orders')
   gossip.delayReady('orders', orders.ready())
-  const lists = createEntities(gossip, 'list', {
-    store: postgresStore(pool),
-    initial: [] as readonly string[],
-    commands: { append: (list, id: string) => ({ state: [...list, id], reply: [] }) },
-  })
+  const invoices = createSharedMap(gossip, 'invoices', { store })
   const limit = createRateLimitStore(gossip, 'api')
   limit.init({ windowMs: 60_000 })
-  const jobs = createJobs(gossip)
+  const jobs = createJobs(gossip, { store })
   // Scheduled earlier, the job would make up for each second of the first start, and rightly report those runs as late.
   void gossip.joined().then(
     () =>
-      jobs.schedule('tick', '* * * * * *', async ({ scheduledAt }) => {
-        console.log(`job ${scheduledAt.getTime()}`)
+      jobs.schedule('tick', '* * * * * *', async ({ scheduledAt, attempt }) => {
+        console.log(`job ${scheduledAt.getTime()} attempt ${attempt}`)
         await delay(200)
       }),
     () => undefined,
   )
 
-  const routes: Readonly<Record<string, (key: string, id: string) => Promise<unknown>>> = {
+  const routes: Readonly<Record<string, (key: string) => Promise<unknown>>> = {
     owner: (key) => firstValueFrom(messages.request(gossip.owner(key), 'order', key)),
     any: (key) => firstValueFrom(messages.requestAny('order', key)),
     write: (key) => {
       orders.set(key, true)
       return orders.replicated()
     },
-    command: (key, id) => lists.dispatch(key, 'append', id),
-    list: async (key) => (await lists.read(key)) ?? [],
+    save: (key) => {
+      invoices.set(key, true)
+      return invoices.replicated({ peers: 0 })
+    },
     hit: async (key) => (await limit.increment(key)).totalHits,
-    written: () => Promise.resolve([...new Map(orders.entries()).keys()]),
+    written: () => Promise.resolve([...orders.keys()]),
+    saved: () => Promise.resolve([...invoices.keys()]),
   }
   const serve = async (url = ''): Promise<string> => {
-    const [, route = '', key = '', id = ''] = url.split('/')
-    return JSON.stringify(await routes[route]!(key, id))
+    const [, route = '', key = ''] = url.split('/')
+    return JSON.stringify(await routes[route]!(key))
   }
   return ({ url }, response) =>
     void serve(url).then(

@@ -29,14 +29,14 @@ export interface KubernetesEvent {
   /** What pods may log although nothing is broken. */
   readonly expectedWarnings?: readonly RegExp[]
   /**
-   * - `some`: the Service goes on sending to silent pods, so the users come through an ingress. A run of the job may be repeated.
-   * - `all`: nobody can serve, and all state is gone. So there are no users, and only the result of `run` counts.
+   * - `some`: the Service goes on sending to silent pods, so the users come through an ingress. Their run of the job may be repeated.
+   * - `all`: nobody can serve, and all state in memory is gone. So there are no users, and only the result of `run` counts.
    */
   readonly lostPods?: 'some' | 'all'
   /** The reasons for which a request may fail, by their names in the table. Default: none. */
   readonly excuses?: Readonly<Record<string, (request: Request, course: Course) => boolean>>
-  /** The longest time that a command of an entity may take. */
-  readonly maxCommandMs?: number
+  /** The longest time that a request to the owner of a key, or a write to the map with a store, may take. */
+  readonly maxRequestMs?: number
   /** Replaces the pods before the users arrive. */
   readonly prepare?: (logs: Logs) => Promise<void>
   /** Resolves to what the operator has seen, when all pods are ready again. Rejects if that is not what the guide promises. */

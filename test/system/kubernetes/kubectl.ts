@@ -1,7 +1,7 @@
 /** What an operator does with the pods of the guide. */
 import { setTimeout as delay } from 'node:timers/promises'
 import type { V1Pod, V1PodList } from '@kubernetes/client-node'
-import { machines } from './machines.js'
+import { databaseUrl, machines } from './machines.js'
 import { shell } from './programs.js'
 
 export interface Pod {
@@ -36,8 +36,14 @@ export const restart = async (workload = 'deploy/orders'): Promise<void> => {
   await rolledOut(workload)
 }
 
-export const deleteWorkload = (): Promise<string> =>
-  shell('kubectl delete deployments,statefulsets --all --cascade=foreground')
+/** Call it when no pod is left. Otherwise the next pods would make up for the missed runs of the job, and report them as late. */
+export const emptyDatabase = (): Promise<string> =>
+  shell(`psql ${databaseUrl} --quiet --command='DROP SCHEMA IF EXISTS grapevine CASCADE'`)
+
+export const deleteWorkload = async (): Promise<void> => {
+  await shell('kubectl delete deployments,statefulsets --all --cascade=foreground')
+  await emptyDatabase()
+}
 
 /** Drops the packets of pods that match an expression of nftables, while `during` runs. The bridge enforces no NetworkPolicy. */
 export const whileDropping = async <T>(packets: string, during: () => Promise<T>): Promise<T> => {

@@ -7,12 +7,12 @@ import { until } from '../chaos/deployment.js'
 import { apiServerDeployment, grantRole } from './api-server.js'
 import { type Course, type KubernetesEvent, overloadWarnings } from './event.js'
 import { fromGuide, replace } from './guides.js'
-import { apply, deleteWorkload, listPods, type Pod, rolledOut } from './kubectl.js'
-import { machines } from './machines.js'
+import { apply, deleteWorkload, emptyDatabase, listPods, type Pod, rolledOut } from './kubectl.js'
+import { machines, victim } from './machines.js'
 import { shell } from './programs.js'
 import type { Request } from './users.js'
 
-const [victim, ...survivors] = machines
+const survivors = machines.filter((machine) => machine !== victim)
 
 /** Gossip reports the pods of a lost machine within this time. */
 const detectionMs = 10_000
@@ -32,6 +32,7 @@ const deployment = (replicas: number, startMs = 0): string => {
 
 const deployEvenly = async (replicas: number): Promise<void> => {
   await shell('kubectl delete statefulset/orders deploy/orders-green --ignore-not-found --cascade=foreground')
+  if ((await listPods()).length === 0) await emptyDatabase()
   await apply(deployment(replicas))
   await rolledOut()
   const pods = await listPods()
@@ -63,7 +64,7 @@ const drainInTurn = async (): Promise<string> => {
 const drains: KubernetesEvent = {
   name: 'drains',
   title: 'all machines drained in turn, 6 pods',
-  maxCommandMs: 2000,
+  maxRequestMs: 2000,
   prepare: deploySixPods,
   run: drainInTurn,
 }
@@ -83,7 +84,7 @@ const wasInFlight = ({ status, connectedMs }: Request, { startMs }: Course): boo
 
 /**
  * Another pod has passed the request on to a lost one, before gossip reported that pod. The caller cannot know whether the handler
- * has run, so it must not repeat the call. Commands have no such excuse, because an entity recognizes a repetition.
+ * has run, so it must not repeat the call.
  */
 const wasSentBeforeDetection = ({ route, connectedMs, body = '' }: Request, course: Course): boolean => {
   const callee = course.pods.find(({ name, machine }) => machine === victim.name && body.includes(name))
@@ -107,7 +108,7 @@ const switchedOff: KubernetesEvent = {
   isFault: true,
   lostPods: 'some',
   excuses: excusesOfLostMachine,
-  maxCommandMs: detectionMs,
+  maxRequestMs: detectionMs,
   prepare: deploySixPods,
   run: async () => {
     await victim.switchOff()
@@ -135,7 +136,7 @@ const cutOff: KubernetesEvent = {
       return pods.every(({ name }) => recoveries.some(({ pod }) => pod === name))
     })
     await untilSixAreReady()
-    await delay(10_000) // the returning pods take their entities back under load
+    await delay(10_000) // the returning pods take their keys back under load
     return 'goes on'
   },
 }
@@ -170,7 +171,7 @@ const blueGreen: KubernetesEvent = {
   name: 'blue-green',
   title: `blue/green with ${podsPerColour} + ${podsPerColour} pods, sized for ${availableParallelism()} cores`,
   expectedWarnings: overloadWarnings,
-  maxCommandMs: 3000,
+  maxRequestMs: 3000,
   prepare: () => {
     assert.ok(hasCpuFor(2 * podsPerColour), 'this computer has too few cores for the CPU requests of the pods')
     return deployEvenly(podsPerColour)

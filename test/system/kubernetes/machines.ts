@@ -7,6 +7,9 @@ import { tools } from './tools.js'
 
 /** The address of the control plane, which is also the router of each machine. */
 export const controlIp = '10.77.0.1'
+
+/** PostgreSQL runs beside the control plane. */
+export const databaseUrl = `postgresql://postgres@${controlIp}:5432/postgres`
 export const dnsIp = '10.77.0.10'
 
 /** The image that holds the namespaces of a pod. */
@@ -167,3 +170,6 @@ export class Machine {
 }
 
 export const machines = [new Machine(1), new Machine(2), new Machine(3)] as const
+
+/** The machine that the events switch off or cut off. */
+export const [victim] = machines

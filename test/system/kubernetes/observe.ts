@@ -1,11 +1,14 @@
 /** Runs an event under load, and judges it by what users, logs and Prometheus show. */
+import assert from 'node:assert/strict'
 import { setTimeout as delay } from 'node:timers/promises'
-import { from, mergeMap } from 'rxjs'
+import { from } from 'rxjs'
 import { seconds } from '../../../bench/lib/report.js'
 import { within } from '../chaos/deployment.js'
+import { storedMap } from '../chaos/stored-map.js'
 import type { KubernetesEvent } from './event.js'
-import { listPods } from './kubectl.js'
+import { listPods, type Pod } from './kubectl.js'
 import type { Line, Logs } from './logs.js'
+import { databaseUrl, victim } from './machines.js'
 import { shell } from './programs.js'
 import { alertsSince } from './prometheus.js'
 import { fetchText, type Request, Users } from './users.js'
@@ -14,9 +17,9 @@ export const header = [
   'event',
   'result',
   'failed requests',
-  'failed commands',
-  'slowest command',
-  'lost commands',
+  'failed saves',
+  'slowest',
+  'lost saves',
   'lost writes',
   'over the limit',
   'wrong runs',
@@ -40,11 +43,14 @@ export const rowWithoutFigures = ({ title }: KubernetesEvent, result: string): s
 /** The users are there for this long before and after the event. */
 const marginMs = 3000
 
+/** A save waits for the store alone. The other pods get it from its writer, or within two of their polls of the store. */
+const spreadMs = 10_000
+
 /** The hits of one key that a rate limiter would let through. */
 const rateLimit = 10
 
 export const observe = async (event: KubernetesEvent, logs: Logs): Promise<Outcome> => {
-  const { title, isFault = false, lostPods, excuses = {}, maxCommandMs = Infinity, expectedWarnings = [] } = event
+  const { title, isFault = false, lostPods, excuses = {}, maxRequestMs = Infinity, expectedWarnings = [] } = event
   const problems: string[] = []
   const run = (): Promise<string> =>
     event.run(logs).catch((error: unknown) => {
@@ -56,20 +62,20 @@ export const observe = async (event: KubernetesEvent, logs: Logs): Promise<Outco
   const serviceIp = await shell('kubectl get service orders --output=jsonpath={.spec.clusterIP}')
   const pods = await listPods()
   const users = new Users(serviceIp, lostPods === 'some')
-  const firstCommands = await users.createEntities()
+  const firstSaves = await users.saveFirstKeys()
   const startMs = Date.now()
   const running = delay(marginMs).then(run)
-  const requests = [...firstCommands, ...(await users.sendUntil(from(running.then(() => delay(marginMs)))))]
+  const requests = [...firstSaves, ...(await users.sendUntil(from(running.then(() => delay(marginMs)))))]
   const endMs = Date.now()
 
-  const commands = requests.filter(({ route }) => route === 'command')
-  const others = requests.filter(({ route }) => route !== 'command')
-  const confirmed = commands.filter(hasSucceeded)
-  const lostCommands = await wrongCommands(serviceIp, confirmed)
-  const lostWrites = await missingWrites(requests)
+  const saves = requests.filter(({ route }) => route === 'save')
+  const others = requests.filter(({ route }) => route !== 'save')
+  const timed = requests.filter((request) => ['owner', 'save'].includes(request.route) && hasSucceeded(request))
+  const lostWrites = missingKeys(requests, 'write', await copiesOnPods('written'))
+  const lostSaves = await missingSaves(requests)
   const exceeded = exceededLimits(requests)
   const runs = await runsOfJob(logs, startMs, endMs)
-  const wrongRuns = runs.filter(({ pods }) => pods.length !== 1)
+  const wrongRuns = runs.filter(({ starts }) => starts.length !== 1)
   const nameOf = ({ route, connectedMs }: Request): string =>
     `/${route} at ${seconds(connectedMs - startMs - marginMs)}`
   const course = { startMs: startMs + marginMs, pods, lines: logs().filter(({ atMs }) => atMs >= startMs) }
@@ -79,15 +85,15 @@ export const observe = async (event: KubernetesEvent, logs: Logs): Promise<Outco
   const failed = requests.filter((request) => !hasSucceeded(request))
   const excused = failed.filter((request) => excuseOf(request) !== undefined).map(describe)
   problems.push(
-    ...lostCommands,
+    ...lostSaves,
     ...lostWrites,
     ...failed.filter((request) => excuseOf(request) === undefined).map(describe),
-    ...confirmed
-      .filter((command) => durationMs(command) > maxCommandMs)
-      .map((command) => `${nameOf(command)} took ${durationMs(command)} ms`),
+    ...timed
+      .filter((request) => durationMs(request) > maxRequestMs)
+      .map((request) => `${nameOf(request)} took ${durationMs(request)} ms`),
     ...wrongRuns
-      .filter(({ pods }) => pods.length === 0 || lostPods === undefined)
-      .map(({ second, pods }) => `the job of second ${second} ran on [${pods.join()}]`),
+      .filter((run) => lostPods === undefined || !isRepeatOfLostRun(run, pods))
+      .map(({ second, starts }) => `the job of second ${second} started as ${JSON.stringify(starts)}`),
   )
   if (!isFault) {
     const warnings = warningsSince(logs(), startMs)
@@ -98,9 +104,9 @@ export const observe = async (event: KubernetesEvent, logs: Logs): Promise<Outco
       ...(await alertsSince(startMs)).map((alert) => `${alert} has fired`),
     )
   }
-  const slowestMs = Math.max(...confirmed.map(durationMs))
-  const counts = [lostCommands, lostWrites, exceeded, wrongRuns].map(({ length }) => `${length}`)
-  const failures = [others, commands].map((some) => failuresOf(some, excuseOf))
+  const slowestMs = Math.max(...timed.map(durationMs))
+  const counts = [lostSaves, lostWrites, exceeded, wrongRuns].map(({ length }) => `${length}`)
+  const failures = [others, saves].map((some) => failuresOf(some, excuseOf))
   return { row: [title, await running, ...failures, `${slowestMs} ms`, ...counts], problems, excused }
 }
 
@@ -123,30 +129,34 @@ export const warningsSince = (lines: readonly Line[], startMs: number): string[]
     .filter(({ atMs, stream, text }) => atMs >= startMs && stream === 'stderr' && !/^info\b/.test(text))
     .map(({ pod, text }) => `${pod} has logged: ${text}`)
 
-/** Each command appends its id to the list of an entity, so each confirmed one must be there once. */
-const wrongCommands = async (serviceIp: string, confirmed: readonly Request[]): Promise<string[]> => {
-  const lists = new Map<string, readonly string[]>()
-  const read = async (key: string): Promise<void> => {
-    lists.set(key, JSON.parse(await fetchText(`http://${serviceIp}/list/${key}`)) as string[])
-  }
-  await from(new Set(confirmed.map(({ key }) => key)))
-    .pipe(mergeMap(read, 16))
-    .forEach(() => undefined)
-  return confirmed.flatMap(({ key, id }) => {
-    const count = lists.get(key)!.filter((entry) => entry === id).length
-    return count === 1 ? [] : `the entity ${key} has the confirmed command ${id} ${count} times`
-  })
+/** The keys of a map, by the pod or the store that holds them. */
+type Copies = ReadonlyMap<string, ReadonlySet<string>>
+
+const copiesOnPods = async (route: 'written' | 'saved'): Promise<Copies> => {
+  const pods = (await listPods()).filter(({ isReady }) => isReady)
+  assert.ok(pods.length > 0, 'no pod is ready')
+  const keysOn = async (ip: string) => new Set(JSON.parse(await fetchText(`http://${ip}:3000/${route}`)) as string[])
+  return new Map(await Promise.all(pods.map(async ({ name, ip }) => [name, await keysOn(ip)] as const)))
 }
 
-/** The confirmed writes that some ready pod lacks. */
-const missingWrites = async (requests: readonly Request[]): Promise<string[]> => {
-  const pods = (await listPods()).filter(({ isReady }) => isReady)
-  const lists = await Promise.all(pods.map(({ ip }) => fetchText(`http://${ip}:3000/written`)))
-  const copies = lists.map((list) => new Set(JSON.parse(list) as string[]))
-  return requests
-    .filter((request) => request.route === 'write' && hasSucceeded(request))
-    .filter(({ key }) => copies.length === 0 || copies.some((copy) => !copy.has(key)))
-    .map(({ key }) => `the confirmed write ${key} is lost`)
+/** The confirmed requests of a route whose key some copy lacks. */
+const missingKeys = (requests: readonly Request[], route: 'write' | 'save', copies: Copies): string[] =>
+  requests
+    .filter((request) => request.route === route && hasSucceeded(request))
+    .flatMap(({ key }) => {
+      const lacking = [...copies].flatMap(([holder, keys]) => (keys.has(key) ? [] : holder))
+      return lacking.length === 0 ? [] : `the confirmed ${route} ${key} is missing in ${lacking.join(', ')}`
+    })
+
+/** The store must have each confirmed save at once, and each ready pod soon. */
+const missingSaves = async (requests: readonly Request[]): Promise<string[]> => {
+  const stored = new Set((await storedMap(databaseUrl, 'orders', 'invoices')).keys())
+  let missing: string[] = []
+  await within(spreadMs, async () => {
+    missing = missingKeys(requests, 'save', new Map([['the store', stored], ...(await copiesOnPods('saved'))]))
+    return missing.length === 0
+  })
+  return missing
 }
 
 /** The keys of the rate limit for which too many requests would have passed. */
@@ -160,13 +170,28 @@ const exceededLimits = (requests: readonly Request[]): string[] => {
   )
 }
 
-/** The pods on which the job has run in each second. Late runs follow in order, so the last one shows that none is still to come. */
-const runsOfJob = async (logs: Logs, startMs: number, endMs: number): Promise<{ second: number; pods: string[] }[]> => {
+/** The run of the job for one second of the event. */
+interface Run {
+  readonly second: number
+  readonly starts: readonly { readonly pod: string; readonly attempt: number }[]
+}
+
+/** Late runs follow in order, so the last one shows that none is still to come. */
+const runsOfJob = async (logs: Logs, startMs: number, endMs: number): Promise<Run[]> => {
   const first = Math.ceil(startMs / 1000)
   const last = Math.floor(endMs / 1000)
-  const podsOf = (second: number, all: readonly Line[]): string[] =>
-    all.filter(({ text }) => text === `job ${second}000`).map(({ pod }) => pod)
-  await within(30_000, () => podsOf(last, logs()).length > 0)
+  const startsOf = (second: number, all: readonly Line[]): Run['starts'] =>
+    all
+      .filter(({ text }) => text.startsWith(`job ${second}000 attempt `))
+      .map(({ pod, text }) => ({ pod, attempt: Number(text.split(' ').at(-1)) }))
+  await within(30_000, () => startsOf(last, logs()).length > 0)
   const all = logs()
-  return Array.from({ length: last - first + 1 }, (_, second) => ({ second, pods: podsOf(first + second, all) }))
+  return Array.from({ length: last - first + 1 }, (_, second) => ({ second, starts: startsOf(first + second, all) }))
+}
+
+/** The lost machine has begun the run, and one later attempt has repeated it. No attempt may start twice, even in a partition. */
+const isRepeatOfLostRun = ({ starts: [first, repeat, ...more] }: Run, podsBefore: readonly Pod[]): boolean => {
+  if (first === undefined || repeat === undefined || more.length > 0) return false
+  const wasLost = podsBefore.some(({ name, machine }) => name === first.pod && machine === victim.name)
+  return wasLost && repeat.attempt > first.attempt
 }

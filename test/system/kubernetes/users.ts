@@ -7,10 +7,8 @@ import { interval, lastValueFrom, merge, mergeMap, type Observable, range, takeU
 /** An HTTP request of a user, and its outcome. */
 export interface Request {
   readonly route: keyof typeof intervalsMs
-  /** The key of a write, an entity or a rate limit. */
+  /** Each request has a key of its own, except for the hits of the rate limit. */
   readonly key: string
-  /** Unique among the requests of its route. */
-  readonly id: string
   readonly startMs: number
   /** When it was sent on a connection; `Infinity` if none has opened. */
   connectedMs: number
@@ -23,9 +21,9 @@ export interface Request {
 }
 
 /** The routes of application.ts, with the time between two requests. */
-const intervalsMs = { owner: 100, any: 250, write: 500, command: 50, hit: 200 }
+const intervalsMs = { owner: 50, any: 250, write: 500, save: 100, hit: 200 }
 
-const entityCount = 256
+const firstSaveCount = 256
 const hitsPerKey = 20
 const maxWaitMs = 15_000
 
@@ -63,9 +61,9 @@ export class Users {
     private readonly hasIngress: boolean,
   ) {}
 
-  /** Gives each entity a first command, so that an event can lose the state of any. */
-  createEntities(): Promise<Request[]> {
-    const requests$ = range(-entityCount, entityCount).pipe(mergeMap((index) => this.#send('command', index), 16))
+  /** Fills the map with a store, so that an event can also lose entries that are older than itself. */
+  saveFirstKeys(): Promise<Request[]> {
+    const requests$ = range(-firstSaveCount, firstSaveCount).pipe(mergeMap((index) => this.#send('save', index), 16))
     return lastValueFrom(requests$.pipe(toArray()))
   }
 
@@ -79,12 +77,12 @@ export class Users {
   }
 
   async #send(route: Request['route'], index: number): Promise<Request> {
-    const key = `${this.#prefix}-${keyNumberOf(route, index)}`
-    const request: Request = { route, key, id: `${index}`, startMs: Date.now(), connectedMs: Infinity, endMs: Infinity }
+    const key = `${this.#prefix}-${route === 'hit' ? Math.floor(index / hitsPerKey) : index}`
+    const request: Request = { route, key, startMs: Date.now(), connectedMs: Infinity, endMs: Infinity }
     try {
       const options = await this.#connection(index)
       request.connectedMs = Date.now()
-      Object.assign(request, await fetchResponse(`http://${this.serviceIp}/${route}/${key}/${index}`, options))
+      Object.assign(request, await fetchResponse(`http://${this.serviceIp}/${route}/${key}`, options))
       if (request.status !== 200) request.error = `status ${request.status}: ${request.body}`
     } catch (error) {
       request.error = String(error)
@@ -98,11 +96,6 @@ export class Users {
     const socket = await connectToAnyPod(this.serviceIp)
     return { createConnection: () => socket }
   }
-}
-
-const keyNumberOf = (route: Request['route'], index: number): number => {
-  if (route === 'command') return (index + entityCount) % entityCount
-  return route === 'hit' ? Math.floor(index / hitsPerKey) : index
 }
 
 const connectToAnyPod = async (serviceIp: string): Promise<Socket> => {
