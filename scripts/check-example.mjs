@@ -7,23 +7,22 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { exampleFolder as cwd, installExample } from '../test/system/chaos/example.ts'
-import { startBrowser } from '../test/support/browser.ts'
+import { startFullBrowser } from '../test/support/browser.ts'
 import { nodeWithSqlite } from '../test/support/node-versions.ts'
 
 installExample()
 execFileSync('npm', ['run', 'build'], { cwd, stdio: 'inherit' })
 
-const browser = await startBrowser()
+const browser = await startFullBrowser()
 const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-example-'))
 const env = { ...process.env, DATABASE_URL: '', SQLITE_FILE: join(folder, 'chat.db') }
-const example = spawn(nodeWithSqlite(), ['start.mjs'], {
-  cwd,
-  env,
-  stdio: ['ignore', 'pipe', 'inherit'],
-  timeout: 180_000,
-})
-const closed = once(example, 'close')
-try {
+let example
+let closed
+
+/** Resolves to the four processes by their names. */
+const start = async () => {
+  example = spawn(nodeWithSqlite(), ['start.mjs'], { cwd, env, stdio: ['ignore', 'pipe', 'inherit'], timeout: 180_000 })
+  closed = once(example, 'close')
   const servers = new Map()
   for await (const line of createInterface({ input: example.stdout })) {
     const [, name, pid, url] = /^(\S+) \(process (\d+)\) serves (\S+)/.exec(line) ?? []
@@ -31,6 +30,11 @@ try {
   }
   example.stdout.resume()
   assert.equal(servers.size, 4, 'a process did not start')
+  return servers
+}
+
+try {
+  const servers = await start()
   const ada = await browser.newPage()
   const bob = await browser.newPage()
   await ada.goto(`${servers.get('web-1').url}/?user=ada`)
@@ -54,6 +58,18 @@ try {
   }
   await like(1)
 
+  // Playwright cannot follow a page into the back-forward cache, so that page reports its return in the chat.
+  const cem = await browser.newPage()
+  await cem.goto(`${servers.get('web-2').url}/?user=cem`)
+  await online(ada, 'cem').waitFor()
+  await cem.getByLabel('message').fill('back from the cache')
+  await cem.evaluate("addEventListener('pageshow', ({ persisted }) => persisted && document.forms[0].requestSubmit())")
+  await cem.goto(`${servers.get('web-2').url}/ready`)
+  await online(ada, 'cem').waitFor({ state: 'detached' })
+  await cem.evaluate('setTimeout(() => history.back())')
+  await ada.getByRole('log').getByText('cem: back from the cache').waitFor()
+  await online(ada, 'cem').waitFor()
+
   process.kill(servers.get('worker-1').pid, 'SIGKILL')
   const why = 'grapevine-rx why worker-1 -c chat -s 127.0.0.1:7821'.split(' ')
   while (!/worker-1 has failed/.test(execFileSync('npx', why, { cwd, encoding: 'utf8' })));
@@ -63,8 +79,18 @@ try {
   process.kill(servers.get('web-2').pid, 'SIGTERM')
   await online(ada, 'bob').waitFor({ state: 'detached' })
   await bob.getByText('Connecting').waitFor()
-} finally {
+
   example.kill()
+  await closed
+  assert.equal(example.exitCode, 0)
+  const restarted = await start()
+  await bob.goto(`${restarted.get('web-2').url}/?user=bob`)
+  await bob.getByRole('checkbox', { checked: true }).waitFor()
+  await bob.getByRole('button', { name: 'Like (2)' }).waitFor()
+  await say('back again', 'back again')
+  await like(3)
+} finally {
+  example?.kill()
   await Promise.all([closed, browser.close()])
   rmSync(folder, { recursive: true })
 }

@@ -1,7 +1,7 @@
-import { Component, effect, signal } from '@angular/core'
+import { Component, computed, effect, signal } from '@angular/core'
 import { injectPresence, injectSharedMap } from 'grapevine-rx/angular'
 import { io } from 'socket.io-client'
-import { type ChatMessage, type Flags, rooms, type Statistics } from '../server/contract'
+import { type ChatMessage, type Flags, type Likes, rooms, type Statistics } from '../server/contract'
 import { authorization, user } from './user'
 
 @Component({
@@ -82,8 +82,11 @@ export class Chat {
   readonly online = injectPresence(this.room)
   readonly flags = injectSharedMap<Flags>('flags')
   readonly statistics = injectSharedMap<Statistics>('statistics')
+  readonly likesByWorker = injectSharedMap<Likes>('likes')
+  readonly likes = computed(() =>
+    [...this.likesByWorker().values()].reduce((sum, counts) => sum + (counts[this.room()] ?? 0), 0),
+  )
   readonly messages = signal<readonly ChatMessage[]>([])
-  readonly likes = signal(0)
   readonly server = signal<string | undefined>(undefined)
   readonly problem = signal('')
 
@@ -97,15 +100,17 @@ export class Chat {
       socket.on('message', (message: ChatMessage) =>
         this.messages.update((earlier) => [...earlier, message].slice(-100)),
       )
-      socket.io.on('reconnect', () =>
-        socket.once('connect', () => this.problem.set(socket.recovered ? '' : 'You may have missed messages.')),
+      socket.once('disconnect', () =>
+        socket.on('connect', () => this.problem.set(socket.recovered ? '' : 'You may have missed messages.')),
       )
-      onCleanup(() => socket.close())
-    })
-    effect((onCleanup) => {
-      const likes = new EventSource(`/rooms/${this.room()}/likes`)
-      likes.onmessage = ({ data }) => this.likes.set(JSON.parse(data).count)
-      onCleanup(() => likes.close())
+      // The browser may keep this page for its "back" button, and the user would stay online. The feed closes by itself.
+      const listeners = new AbortController()
+      addEventListener('pagehide', () => socket.close(), { signal: listeners.signal })
+      addEventListener('pageshow', ({ persisted }) => persisted && socket.connect(), { signal: listeners.signal })
+      onCleanup(() => {
+        listeners.abort()
+        socket.close()
+      })
     })
   }
 

@@ -1,10 +1,9 @@
 import { Module } from '@nestjs/common'
 import { TerminusModule } from '@nestjs/terminus'
-import { EntitiesModule, GossipModule, JobsModule, SharedMapModule } from 'grapevine-rx/nestjs'
+import { GossipModule, JobsModule, SharedMapModule } from 'grapevine-rx/nestjs'
 import { z } from 'zod'
 import { HealthController } from './health.controller.js'
 import { store } from './store.js'
-import { likeCommands } from './web/likes.controller.js'
 import { WebModule } from './web/web.module.js'
 import { WorkerModule } from './worker/worker.module.js'
 
@@ -23,9 +22,9 @@ const { ROLE = 'web', NODE_NAME, LISTEN_HOST, GOSSIP_PORT = 7820, GOSSIP_SEEDS, 
       presence: { graceMs: 5000 }, // a user who reconnects to another server stays in the list
       shutdown: { delayMs: 2000 }, // longer than your load balancer needs to notice that /ready fails
     }),
-    SharedMapModule.forRoot('flags', { schema: z.boolean() }),
+    SharedMapModule.forRoot('flags', { store, schema: z.boolean() }),
     SharedMapModule.forRoot('statistics'),
-    EntitiesModule.forRoot('likes', { store, initial: 0, commands: likeCommands }),
+    SharedMapModule.forRoot('likes', { store }),
     JobsModule.forRoot(), // the web servers remember the runs while no worker is up
     TerminusModule.forRoot({ logger: false }),
     ROLE === 'worker' ? WorkerModule : WebModule,

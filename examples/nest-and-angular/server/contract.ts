@@ -7,6 +7,9 @@ export interface ChatMessage {
 
 export type Flags = Record<string, boolean>
 
+/** The likes that each worker has counted, by the name of the worker and then by the room. */
+export type Likes = Record<string, Record<string, number>>
+
 export interface Statistics {
   readonly census: { readonly at: string; readonly online: number }
 }

@@ -1,16 +1,50 @@
-// The control run loses no like, because the database has each count. So this test shows that the chaos test would notice one.
-import { type Evidence, wrongLikes } from './damage.js'
+// The control run loses no confirmed write, and repeats no attempt of the job. So these tests show that the chaos test would notice that.
+import { type Evidence, wrongLikes, wrongRuns, wrongState } from './damage.js'
 
-/** The lobby has 5 likes before the event. A reply is a count, or `undefined` for a failed request. */
-const damageOf = (replies: readonly (number | undefined)[], after: number): readonly string[] => {
-  const likes = replies.map((count) => ({ room: 'lobby', isOk: count !== undefined, body: JSON.stringify({ count }) }))
-  const countsOf = (lobby: number) => new Map(Object.entries({ lobby, garden: 0 }))
-  return wrongLikes({ likes, likesBefore: countsOf(5) } as unknown as Evidence, countsOf(after)).others
+/** The lobby has 5 likes by ada before the event. A reply is a worker and its count, as in `ada 6`, or `failed`. */
+const damageOfLikes = (replies: readonly string[], after: Record<string, number>): readonly string[] => {
+  const likes = replies.map((reply) => {
+    const [worker, count] = reply.split(' ')
+    return { room: 'lobby', isOk: reply !== 'failed', body: JSON.stringify({ worker, count: Number(count) }) }
+  })
+  const likesOf = (counts: Record<string, number>) =>
+    new Map(Object.entries(counts).map(([worker, lobby]) => [worker, { lobby }]))
+  const evidence = { likes, likesBefore: likesOf({ ada: 5 }) } as unknown as Evidence
+  return wrongLikes(evidence, [{ holder: 'web', flags: new Map(), likes: likesOf(after) }]).others
 }
 
 test('the chaos test notices a lost or doubled like, and lets a failed one count or not', () => {
-  expect([damageOf([6, undefined, 7], 7), damageOf([6, undefined, 8], 8)]).toEqual([[], []])
-  expect(damageOf([6, undefined, 6, 7], 7)).toEqual(['like 6 of lobby was lost'])
-  expect(damageOf([6, 7], 6)).toEqual(['like 7 of lobby was lost'])
-  expect(damageOf([6, 8], 8)).toEqual(['a like of lobby counts twice'])
+  expect(damageOfLikes(['ada 7', 'failed', 'ada 6', 'bob 1'], { ada: 7, bob: 1 })).toEqual([])
+  expect(damageOfLikes(['ada 6', 'failed', 'ada 8'], { ada: 8 })).toEqual([])
+  expect(damageOfLikes(['ada 6', 'ada 6'], { ada: 6 })).toEqual(['ada has given the count 6 to two likes of lobby'])
+  expect(damageOfLikes(['ada 5'], { ada: 5 })).toEqual(['ada has given the count 5 to two likes of lobby'])
+  expect(damageOfLikes(['ada 6', 'ada 7'], { ada: 6 })).toEqual(['web lacks like 7 of lobby by ada'])
+  expect(damageOfLikes(['bob 1'], { bob: 1 })).toEqual(['web lacks like 5 of lobby by ada'])
+  expect(damageOfLikes(['ada 6', 'ada 8'], { ada: 8 })).toEqual(['web counts a like of lobby twice'])
+})
+
+test('the chaos test notices a confirmed flag that only the store lacks', () => {
+  const written = new Map(Object.entries({ confirmed: true, failed: undefined }))
+  const copies = [
+    { holder: 'the store', flags: new Map(), likes: new Map() },
+    { holder: 'web', flags: new Map([['confirmed', true]]), likes: new Map(), presence: [] },
+  ]
+  expect(wrongState(copies, { flags: written, residents: [] }).others).toEqual([
+    'the store does not have confirmed as true',
+  ])
+})
+
+test('the chaos test lets a new attempt repeat the run of a killed worker, but no attempt may begin twice', () => {
+  const run = 'census 1970-01-01T00:00:00.000Z'
+  const [killed, other] = [{ name: 'killed' }, { name: 'other' }]
+  const damageOfRepeat = (attempt: number): readonly string[] => {
+    const lines = [
+      { pod: killed, atMs: 0, text: `${run} begins attempt 1` },
+      { pod: other, atMs: 500, text: `${run} begins attempt ${attempt}` },
+      { pod: other, atMs: 800, text: `${run} ends` },
+    ]
+    return wrongRuns({ lines, startMs: 0, endMs: 900, fault: { pod: killed, atMs: 100 } } as unknown as Evidence).others
+  }
+  expect(damageOfRepeat(2)).toEqual([])
+  expect(damageOfRepeat(1)).toEqual([`an attempt of ${run} began twice`])
 })

@@ -1,5 +1,5 @@
-/** Counts what the users have noticed of an event. It reads only what they get, and what the job prints. */
-import type { ClusterFeedMessage } from '../../../src/gossip/index.js'
+/** Counts what the users have noticed of an event. It reads only what they get, what the store has, and what the job prints. */
+import type { Copy, Likes } from './copies.js'
 import type { Line, Pod } from './deployment.js'
 import { type Activity, type Exchange, type Resident, rooms, type Users } from './users.js'
 
@@ -21,8 +21,7 @@ export interface Evidence extends Activity {
   readonly startMs: number
   readonly endMs: number
   readonly fault: Fault | undefined
-  /** The count of each room before the event. */
-  readonly likesBefore: ReadonlyMap<string, number>
+  readonly likesBefore: Likes
 }
 
 /** Of `total` things, these went wrong. */
@@ -76,7 +75,7 @@ export const wrongDeliveries = ({ messages, residents, fault }: Evidence): Count
   return { total, own, others }
 }
 
-/** The run of each second must begin once and end. One that the faulty process had begun may begin once more. */
+/** The run of each second must begin once and end. One that the faulty process had begun may begin once more, as another attempt. */
 export const wrongRuns = ({ lines, startMs, endMs, fault }: Evidence): Count => {
   const others: string[] = []
   let total = 0
@@ -89,70 +88,61 @@ export const wrongRuns = ({ lines, startMs, endMs, fault }: Evidence): Count => 
     total += 1
     if (begun.length === 1 && ended.length === 1) continue
     const wasInterrupted = begun.some(({ pod, atMs }) => pod === fault?.pod && atMs <= fault.atMs)
-    if (wasInterrupted && begun.length === 2 && ended.length > 0) own += 1
+    const attempts = new Set(begun.map(({ text }) => text))
+    if (attempts.size < begun.length) others.push(`an attempt of ${run} began twice`)
+    else if (wasInterrupted && begun.length === 2 && ended.length > 0) own += 1
     else others.push(`${run} began on [${begun.map(({ pod }) => pod.name).join()}] and ended ${ended.length} times`)
   }
   return { total, own, others }
 }
 
-/** Each confirmed like must have a count of its own, above that before the event. A like that has failed may count, too. */
-export const wrongLikes = ({ likes, likesBefore }: Evidence, likesAfter: ReadonlyMap<string, number>): Count => {
+/** Each confirmed like must have a count of its own in the key of its worker, and no count may fall. A failed like may count, too. */
+export const wrongLikes = ({ likes, likesBefore }: Evidence, copies: readonly Copy[]): Count => {
   const others: string[] = []
   for (const room of rooms) {
-    const before = likesBefore.get(room)!
-    const after = likesAfter.get(room)!
+    const countOf = (all: Likes, worker: string): number => all.get(worker)?.[room] ?? 0
+    const totalOf = (all: Likes): number => [...all.keys()].reduce((sum, worker) => sum + countOf(all, worker), 0)
     const sent = likes.filter((like) => like.room === room)
-    const seen = new Set<number>()
-    for (const { body } of sent.filter(({ isOk }) => isOk)) {
-      const { count } = JSON.parse(body) as { count: number }
-      if (seen.has(count) || count <= before || count > after) others.push(`like ${count} of ${room} was lost`)
-      seen.add(count)
+    const highest = new Map([...likesBefore.keys()].map((worker) => [worker, countOf(likesBefore, worker)]))
+    const replies = sent.flatMap(({ isOk, body }) =>
+      isOk ? (JSON.parse(body) as { worker: string; count: number }) : [],
+    )
+    for (const { worker, count } of replies.sort((a, b) => a.count - b.count)) {
+      if (count > (highest.get(worker) ?? 0)) highest.set(worker, count)
+      else others.push(`${worker} has given the count ${count} to two likes of ${room}`)
     }
-    for (let count = before + sent.length; count < after; count++) others.push(`a like of ${room} counts twice`)
+    for (const { holder, likes: after } of copies) {
+      for (const [worker, count] of highest) {
+        if (countOf(after, worker) < count) others.push(`${holder} lacks like ${count} of ${room} by ${worker}`)
+      }
+      if (totalOf(after) > totalOf(likesBefore) + sent.length) others.push(`${holder} counts a like of ${room} twice`)
+    }
   }
   return { total: likes.filter(({ isOk }) => isOk).length, own: 0, others }
 }
 
-/** The count of each room, as a web process shows it. */
-export const likesOn = async ({ url }: Pod): Promise<Map<string, number>> => {
-  const countOf = async (room: string) =>
-    ((await firstEventOf(`${url}/rooms/${room}/likes`)) as { count: number }).count
-  return new Map(await Promise.all(rooms.map(async (room) => [room, await countOf(room)] as const)))
-}
-
-/** Compares what each web process shows to a browser with the flags that were written and the users who are there. */
-export const wrongState = async (pods: readonly Pod[], { flags, residents }: Users): Promise<Count> => {
+/** Compares each copy with the flags that were written and the users who are there. */
+export const wrongState = (
+  copies: readonly Copy[],
+  { flags, residents }: Pick<Users, 'flags' | 'residents'>,
+): Count => {
   const others: string[] = []
-  for (const pod of pods) {
-    const { maps = [], presence = [] } = await snapshotOf(pod)
-    const shownFlags = new Map(maps.find(({ name }) => name === 'flags')?.set)
+  let total = 0
+  for (const { holder, flags: held, presence } of copies) {
+    total += flags.size
     for (const [name, on] of flags) {
-      if (on !== undefined && shownFlags.get(name) !== on) others.push(`${pod.name} does not show ${name} as ${on}`)
+      if (on !== undefined && held.get(name) !== on) others.push(`${holder} does not have ${name} as ${on}`)
     }
+    if (presence === undefined) continue
+    total += residents.length
     for (const room of rooms) {
       const shown = new Map(presence.find(({ name }) => name === room)?.set) as Map<string, unknown[]>
       const there = residents.filter((resident) => resident.room === room).map(({ name }) => name)
       for (const user of new Set([...there, ...shown.keys()])) {
         const times = shown.get(user)?.length ?? 0
-        if (times !== Number(there.includes(user))) others.push(`${pod.name} lists ${user} ${times} times in ${room}`)
+        if (times !== Number(there.includes(user))) others.push(`${holder} lists ${user} ${times} times in ${room}`)
       }
     }
   }
-  return { total: pods.length * (flags.size + residents.length), own: 0, others }
-}
-
-const snapshotOf = async ({ url }: Pod): Promise<ClusterFeedMessage> => {
-  const query = rooms.map((room) => `topic=${room}`).join('&')
-  return (await firstEventOf(`${url}/feed?${query}`)) as ClusterFeedMessage
-}
-
-const firstEventOf = async (url: string): Promise<unknown> => {
-  const { body } = await fetch(url, { headers: { authorization: 'Bearer reader' } })
-  let text = ''
-  for await (const part of body!.pipeThrough(new TextDecoderStream())) {
-    text += part
-    const data = /^data: (.*)\n/m.exec(text)?.[1]
-    if (data !== undefined) return JSON.parse(data)
-  }
-  throw new Error(`${url} has no event: ${text}`)
+  return { total, own: 0, others }
 }

@@ -87,6 +87,10 @@ export class DeployedExample {
     this.#balancer = startProcess('haproxy', ['-q', '-db', '-f', join(folder, 'haproxy.cfg')], { stdio: 'inherit' })
   }
 
+  get databaseUrl(): string {
+    return this.#postgres.connectionString
+  }
+
   of(role: Role): Pod[] {
     return [...this.pods].filter((pod) => pod.role === role)
   }
@@ -95,7 +99,7 @@ export class DeployedExample {
   async start(roles: readonly Role[]): Promise<void> {
     await this.#postgres.start()
     await Promise.all(roles.map((role) => this.add(role)))
-    await until('the job runs', () => this.lines.some(({ text }) => text.endsWith(' begins')))
+    await until('the job runs', () => this.lines.some(({ text }) => text.includes(' begins ')))
   }
 
   /** As Kubernetes does it: a new process becomes ready, and then the old one gets SIGTERM. */
@@ -127,7 +131,7 @@ export class DeployedExample {
       GOSSIP_PORT: String(this.gossipPort + slot),
       GOSSIP_SEEDS: `127.0.0.1:${this.gossipPort}-${this.gossipPort + slots - 1}`,
       GOSSIP_KEY: hasWrongKey ? this.#wrongKey : this.#key,
-      DATABASE_URL: this.#postgres.connectionString,
+      DATABASE_URL: this.databaseUrl,
       CENSUS_CRON: '* * * * * *',
     }
     const preload = this.preload === undefined ? [] : ['--require', resolve(this.preload)]

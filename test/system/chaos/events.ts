@@ -68,7 +68,7 @@ const busiest = async (role: Role, deployment: DeployedExample, { residents }: U
   const usersOf = ({ name }: Pod): number => residents.filter(({ server }) => server === name).length
   if (role === 'web') return deployment.of('web').sort((a, b) => usersOf(b) - usersOf(a))[0]!
   const from = deployment.lines.length
-  const begun = () => deployment.lines.slice(from).find(({ text }) => text.endsWith(' begins'))
+  const begun = () => deployment.lines.slice(from).find(({ text }) => text.includes(' begins '))
   await until('a run of the job begins', () => begun() !== undefined)
   return begun()!.pod
 }

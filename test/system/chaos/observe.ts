@@ -1,16 +1,8 @@
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { setTimeout as delay } from 'node:timers/promises'
 import { progress, seconds } from '../../../bench/lib/report.js'
-import {
-  type Count,
-  type Fault,
-  failedRequests,
-  likesOn,
-  wrongDeliveries,
-  wrongLikes,
-  wrongRuns,
-  wrongState,
-} from './damage.js'
+import { copyInStore, copyOn } from './copies.js'
+import { type Count, type Fault, failedRequests, wrongDeliveries, wrongLikes, wrongRuns, wrongState } from './damage.js'
 import { type DeployedExample, within } from './deployment.js'
 import type { ChaosEvent } from './events.js'
 import type { Users } from './users.js'
@@ -38,8 +30,7 @@ export const observe = async (
 ): Promise<Outcome> => {
   console.error(`${new Date().toISOString()} ${title}`)
   await users.connected()
-  const readLikes = () => likesOn(deployment.of('web')[0]!)
-  const likesBefore = await readLikes()
+  const { likes: likesBefore } = await copyOn(deployment.of('web')[0]!)
   const startMs = Date.now()
   const stalls = monitorEventLoopDelay()
   stalls.enable()
@@ -59,13 +50,18 @@ export const observe = async (
     fault,
     likesBefore,
   }
-  const count = async (): Promise<Count[]> => [
-    failedRequests(evidence),
-    wrongDeliveries(evidence),
-    wrongRuns(evidence),
-    wrongLikes(evidence, await readLikes()),
-    await wrongState(deployment.of('web'), users),
-  ]
+  // The store gets no time to catch up, because each confirmed write has waited for its commit.
+  const stored = await copyInStore(deployment.databaseUrl)
+  const count = async (): Promise<Count[]> => {
+    const copies = [stored, ...(await Promise.all(deployment.of('web').map(copyOn)))]
+    return [
+      failedRequests(evidence),
+      wrongDeliveries(evidence),
+      wrongRuns(evidence),
+      wrongLikes(evidence, copies),
+      wrongState(copies, users),
+    ]
+  }
   await within(waitMs, async () => (await count()).slice(1).every(({ others }) => others.length === 0))
   await delay(marginMs) // for a late duplicate
   const requests = [...activity.messages, ...activity.flagWrites, ...activity.likes]

@@ -35,6 +35,7 @@ export interface Activity {
 
 const messageIntervalMs = 25
 const likeIntervalMs = 50
+const newFlagIntervalMs = 100
 const residentCount = 24
 
 /** Real clients of the example: they use the load balancer, and never repeat a request. */
@@ -44,8 +45,9 @@ export class Users {
   readonly flags = new Map<string, boolean | undefined>()
   #serial = 0
   #flagWrites = 0
+  #newFlags = 0
 
-  /** @param maxFlags After so many flags, the writes begin with the first one again. */
+  /** @param maxFlags After so many flags of one kind, the writes begin with the first one again. */
   constructor(
     private readonly url: string,
     private readonly maxFlags = Infinity,
@@ -71,7 +73,8 @@ export class Users {
     const load = [
       repeat(messageIntervalMs, () => Promise.resolve(requests.push(this.#say(activity)))),
       repeat(likeIntervalMs, () => Promise.resolve(requests.push(this.#like(activity)))),
-      repeat(250, async () => activity.flagWrites.push(await this.#writeFlag())),
+      repeat(newFlagIntervalMs, () => Promise.resolve(requests.push(this.#addFlag(activity)))),
+      repeat(250, () => this.#switchFlag(activity)),
       repeat(500, () => this.#visit()),
     ]
     await event().finally(() => {
@@ -118,14 +121,22 @@ export class Users {
     likes.push({ ...(await this.#request('POST', `/rooms/${room}/likes`, {})), room })
   }
 
-  /** Each flag is written three times in a row and then left alone, so that it must outlive its writers. */
-  async #writeFlag(): Promise<Exchange> {
+  /** Each write has a key of its own, so that no later write hides its loss. A key that is used again gets the other value. */
+  #addFlag(activity: Activity): Promise<void> {
+    const write = this.#newFlags++
+    return this.#writeFlag(activity, `new-${write % this.maxFlags}`, Math.floor(write / this.maxFlags) % 2 === 0)
+  }
+
+  /** Each flag is written three times in a row and then left alone, so that its last value must outlive its writers. */
+  #switchFlag(activity: Activity): Promise<void> {
     const write = this.#flagWrites++
-    const name = `flag-${Math.floor(write / 3) % this.maxFlags}`
-    const on = write % 2 === 0
+    return this.#writeFlag(activity, `flag-${Math.floor(write / 3) % this.maxFlags}`, write % 2 === 0)
+  }
+
+  async #writeFlag({ flagWrites }: Activity, name: string, on: boolean): Promise<void> {
     const exchange = await this.#request('PUT', `/flags/${name}`, { on })
     this.flags.set(name, exchange.isOk ? on : undefined)
-    return exchange
+    flagWrites.push(exchange)
   }
 
   async #request(method: string, path: string, json: object): Promise<Exchange> {

@@ -14,9 +14,9 @@ export class Census {
 
   /** Each run happens on one of the workers. */
   @ScheduledJob('census', process.env.CENSUS_CRON ?? '*/10 * * * * *', { role: 'worker' })
-  async count({ scheduledAt }: JobRun) {
+  async count({ scheduledAt, attempt }: JobRun) {
     const at = scheduledAt.toISOString()
-    console.log(`census ${at} begins`)
+    console.log(`census ${at} begins attempt ${attempt}`)
     await setTimeout(300) // stands for slow work, such as sending a report
     const online = new Set(rooms.flatMap((room) => this.presence.list(room).items.map(({ id }) => id))).size
     this.statistics.set('census', { at, online })
