@@ -3,8 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { cleanUp } from '../gossip/network/transport/sockets.js'
 import { sourceFlags } from '../support/node-flags.js'
-import { nodeWithSqlite } from '../support/node-versions.js'
-import { type RunningProcess, startProcess } from '../support/processes.js'
+import { type RunningProcess, startNode } from '../support/processes.js'
 import { root } from './support.js'
 
 /**
@@ -23,18 +22,10 @@ export const start = (
   writeFileSync(file, code)
   for (const [name, source] of Object.entries(modules)) writeFileSync(join(folder, name), source)
   symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'))
-  const node = code.includes('sqliteStore(') ? nodeWithSqlite() : process.execPath
-  const program = startProcess(node, [...sourceFlags, file, ...args], { cwd: root, env })
+  const program = startNode([...sourceFlags, file, ...args], { cwd: root, env })
   cleanUp(() => rmSync(folder, { recursive: true }))
   cleanUp(() => program.kill('SIGKILL'))
   return program
-}
-
-/** Moves the SQLite file of a program into a temporary folder. All processes that run the result share that file. */
-export const withTemporaryFile = (code: string): string => {
-  const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-sqlite-'))
-  cleanUp(() => rmSync(folder, { recursive: true, maxRetries: 3 }))
-  return code.replace("sqliteStore('", `$&${folder}/`)
 }
 
 /** Leaves out the lines that a program prints as `severity: message`, because a busy machine may cause some. */

@@ -1,9 +1,7 @@
 // People copy recipes, so no input of a client may end the process of one.
-import { transformSync } from '@swc/core'
 import { once } from 'node:events'
 import { createServer, type ServerResponse } from 'node:http'
 import { type AddressInfo, connect } from 'node:net'
-import { compileFunction } from 'node:vm'
 import * as grapevine from 'grapevine-rx'
 import * as messages from 'grapevine-rx/messages'
 import { createPresence, type Presence } from 'grapevine-rx/presence'
@@ -13,18 +11,8 @@ import * as rxjs from 'rxjs'
 import { Server } from 'socket.io'
 import { io } from 'socket.io-client'
 import { firstMessageOf } from '../integrations/inspector/first-message.js'
+import { load } from './load.js'
 import { blocksOf, blockWith, pages, read } from './support.js'
-
-/** Runs a module of TypeScript with these imports and globals, and returns its exports. */
-const load = (source: string, imports: Record<string, unknown>, globals: Record<string, unknown> = {}): unknown => {
-  const { code } = transformSync(source, {
-    jsc: { parser: { syntax: 'typescript', decorators: true }, target: 'es2022' },
-    module: { type: 'commonjs' },
-  })
-  const scope = { ...globals, exports: {}, require: (name: string) => imports[name] }
-  Reflect.apply(compileFunction(code, Object.keys(scope)), undefined, Object.values(scope))
-  return scope.exports
-}
 
 /** Jest cannot load NestJS, and the methods under test need none of its decorators. */
 const decorator = () => () => undefined
@@ -41,7 +29,7 @@ const listen = async () => {
 
 test('each recipe handles the errors of the streams that can fail, which RxJS would throw as uncaught', () => {
   // A call of such a stream, at most one pipe, and then a subscription that has no observer with `error`.
-  const call = /(?:\.request|\.requestAny|\.stream|\.streamAny|\.state\$|\bclusterFeed)(?:<.*?>)?\(/.source
+  const call = /(?:\.request|\.requestAny|\.stream|\.streamAny|\bclusterFeed)(?:<.*?>)?\(/.source
   const unhandled = new RegExp(`${call}.*(?:\\n +\\.pipe\\(.*)?\\s*\\.subscribe\\((?!\\{)`)
   const blocks = pages.flatMap(blocksOf).filter(({ code }) => unhandled.test(code))
   expect(blocks.map(({ page, line }) => `${page}:${line}`)).toEqual([])

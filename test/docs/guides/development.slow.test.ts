@@ -14,13 +14,13 @@ let project: WatchedProject
 
 const codeOf = (file: string): string => blockWith('docs/guides/development.md', `// ${file}\n`)
 const save = (file: string, code = codeOf(file)): void => writeFileSync(join(project.folder, file), code)
-const saveReply = (reply: string): void => save('holds.mjs', codeOf('holds.mjs').replace("'held'", `'${reply}'`))
+const saveReply = (reply: string): void => save('offers.mjs', codeOf('offers.mjs').replace("'on offer'", `'${reply}'`))
 const startWithSqlite = (...args: string[]) =>
   startProcess(nodeWithSqlite(), ['--disable-warning=ExperimentalWarning', ...args], { cwd: project.folder })
 
 /** Bundles the sources as a package, because the slow tests run without a build. */
 const installLibrary = (outdir: string): void => {
-  const features = ['entities', 'jobs', 'nestjs', 'shared-map', 'storage', 'testing']
+  const features = ['jobs', 'nestjs', 'shared-map', 'storage', 'testing']
   buildSync({
     entryPoints: [{ in: 'grapevine-rx', out: 'index' }, ...features.map((out) => ({ in: `grapevine-rx/${out}`, out }))],
     outdir,
@@ -39,7 +39,7 @@ beforeAll(() => {
   installLibrary(project.libraryFolder)
 }, 240_000)
 
-beforeEach(() => save('holds.mjs'))
+beforeEach(() => save('offers.mjs'))
 afterEach(killProcesses)
 afterAll(() => project.remove())
 
@@ -48,7 +48,7 @@ describe.each(watchers)('$title', (watcher) => {
     ['in memory', ''],
     ['with a store', connectionString],
   ])(
-    'restarts entities, a job and a map %s without a warning',
+    'restarts a job and a map %s without a warning',
     async (_, databaseUrl) => {
       const { warnings } = await watchRestarts(project.folder, watcher, { kind: 'library', databaseUrl }, 1)
       expect(warnings).toEqual([])
@@ -57,14 +57,14 @@ describe.each(watchers)('$title', (watcher) => {
   )
 })
 
-test('the tests of the guide pass in parallel, beside a server that holds the same seat', async () => {
+test('the tests of the guide pass in parallel, beside a server that offers the same product', async () => {
   const port = await reservePorts()
   save('main.mjs', codeOf('main.mjs').replace('3000', `${port}`))
   const server = startWithSqlite('main.mjs')
   await server.prints('ready')
-  expect(await (await fetch(`http://127.0.0.1:${port}/a1`)).text()).toBe('held')
+  expect(await (await fetch(`http://127.0.0.1:${port}/tea`)).text()).toBe('on offer')
 
-  save('holds.test.mjs')
+  save('offers.test.mjs')
   for (const file of ['first.test.mjs', 'second.test.mjs']) save(file, codeOf('real-node.test.mjs'))
   const { stdout } = await runNode(['--test', '--test-concurrency=3'], { cwd: project.folder })
   expect(stdout).toContain('pass 3')
@@ -76,14 +76,14 @@ test('after each of twelve reloads under Vite, the new code serves and all old n
   save('cluster.ts')
   const vite = startWithSqlite('node_modules/vite/bin/vite.js', '--port', `${port}`)
   await vite.prints('ready in')
-  const hold = async (seat: number): Promise<unknown> => (await fetch(`http://127.0.0.1:${port}/b${seat}`)).json()
-  expect(await hold(0)).toEqual({ reply: 'held', statuses: ['ready'] })
+  const offer = async (product: number): Promise<unknown> => (await fetch(`http://127.0.0.1:${port}/${product}`)).json()
+  expect(await offer(0)).toEqual({ reply: 'on offer', statuses: ['ready'] })
 
   for (let count = 1; count <= 12; count++) {
     saveReply(`version ${count}`)
-    await vite.prints(new RegExp(`(reload holds[^]*?){${count}}`), 20_000)
+    await vite.prints(new RegExp(`(reload offers[^]*?){${count}}`), 20_000)
     const statuses = [...Array<string>(count).fill('stopped'), 'ready']
-    expect(await hold(count)).toEqual({ reply: `version ${count}`, statuses })
+    expect(await offer(count)).toEqual({ reply: `version ${count}`, statuses })
   }
   expect(vite.output).not.toMatch(/warning|error/i)
 }, 120_000)
