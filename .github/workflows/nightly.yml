@@ -15,3 +15,31 @@ jobs:
     uses: ./.github/workflows/ci.yml
     with:
       all-versions: true
+
+  new-seeds:
+    name: New seeds for ${{ matrix.command }}
+    # A release calls this workflow, too, and must not depend on the date.
+    if: github.workflow == 'Nightly'
+    runs-on: ubuntu-latest
+    timeout-minutes: 180
+    strategy:
+      fail-fast: false
+      matrix:
+        command:
+          - fuzz -- --tiny --seeds 10000
+          - fuzz -- --leases --seeds 300
+          - fuzz -- --seeds 300
+          - fuzz -- --batching --seeds 100
+          - fuzz -- --encrypted --seeds 100
+          - histories -- --seeds 50
+    steps:
+      - uses: actions/checkout@fbc6f3992d24b796d5a048ff273f7fcc4a7b6c09 # v5.1.0
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@a0853c24544627f65ddf259abe73b1d18a591444 # v5.0.0
+        with: { node-version-file: .nvmrc, cache: npm }
+      - run: npm ci --no-audit --no-fund
+      - run: npm run extras
+        if: startsWith(matrix.command, 'histories')
+      # Each day has 10,000 seeds of its own. A failure prints the command that repeats it.
+      - run: npm run ${{ matrix.command }} --from "$(($(date +%s) / 86400 * 10000))"

@@ -1,8 +1,9 @@
 import { Congestion } from '../../../src/gossip/core/state/peers/push-target.js'
+import { fixedSettings } from '../../../src/gossip/core/state/settings.js'
 import { Window } from '../../../src/gossip/core/replication/pulls.js'
 
 describe('flow control (Scuttlebutt, section 4): the window of a sender', () => {
-  const makeWindow = (): Window => new Window(250)
+  const makeWindow = (): Window => new Window(fixedSettings)
 
   it('grows eightfold with each full answer that is quick, up to 2 MiB', () => {
     const window = makeWindow()

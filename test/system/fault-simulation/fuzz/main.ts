@@ -5,7 +5,7 @@ import { parseFlags } from './flags.js'
 /** A shorter fuzz run cannot be expected to meet every kind of fault. */
 const seedsForAllKinds = 200
 
-const { seeds, from, failures, encrypted, batching, leases } = parseFlags(process.argv.slice(2))
+const { seeds, from, failures, encrypted, batching, leases, tiny } = parseFlags(process.argv.slice(2))
 
 const showProgress = (text: string): void => {
   if (process.stderr.isTTY) process.stderr.write(`${text.padEnd(60)}\r`)
@@ -16,7 +16,7 @@ const result = await fuzz({
   seeds,
   encrypted,
   batching,
-  leases,
+  generator: tiny ? 'tiny' : leases ? 'leases' : 'faults',
   mostFailures: failures,
   progress: (done, failed) => showProgress(`${done}/${seeds} seeds, ${failed} failed (seed ${from + done - 1})`),
 })

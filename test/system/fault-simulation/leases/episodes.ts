@@ -11,12 +11,12 @@ interface Context {
 /** A fault and its end, in ms from its start. */
 export type Episode = (dice: Dice, context: Context) => Action[]
 
-const pause = (node: string, fromMs: number, toMs: number): Action[] => [
+export const pause = (node: string, fromMs: number, toMs: number): Action[] => [
   { atMs: fromMs, kind: 'pause', node },
   { atMs: toMs, kind: 'resume', node },
 ]
 
-const replace = (node: string, kind: 'crash' | 'leave', fromMs: number, toMs: number): Action[] => [
+export const replace = (node: string, kind: 'crash' | 'leave', fromMs: number, toMs: number): Action[] => [
   { atMs: fromMs, kind, node },
   { atMs: toMs, kind: 'restart', node, clockOffsetMs: 0 },
 ]
@@ -56,7 +56,7 @@ const deploy: Episode = (dice, { nodes }) => {
 }
 
 /** All seeds and usually one more node start again at nearly the same time. */
-const seedsRestart: Episode = (dice, { nodes, seeds }) => {
+export const seedsRestart: Episode = (dice, { nodes, seeds }) => {
   const downMs = dice.between(100, 6000)
   const spreadMs = dice.one([10, 300, 3000])
   const end = drawEnd(dice)

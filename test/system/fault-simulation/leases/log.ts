@@ -7,7 +7,8 @@ const shortLeaseMs = 20_000
 export interface Log {
   readonly processes: Process[]
   readonly leases: Map<string, Lease>
-  readonly cuts: (Period & { readonly hosts: readonly string[] })[]
+  /** The links that were cut or slow. The fifth law covers neither, but a join must also be complete over a slow link. */
+  readonly cuts: (Period & { readonly hosts: readonly string[]; readonly isSlow: boolean })[]
   /** When the network lost packets. */
   readonly losses: Period[]
 }
@@ -65,7 +66,8 @@ export const processOn = ({ processes }: Log, host: string): Process | undefined
   processes.find((process) => process.host === host && process.endedMs === Infinity)
 
 export const logFault = (log: Log, fault: Fault, nowMs: number): void => {
-  if (fault.kind === 'cut') log.cuts.push({ hosts: [fault.from, fault.to], fromMs: nowMs, toMs: Infinity })
+  if (fault.kind === 'cut' || fault.kind === 'link')
+    log.cuts.push({ hosts: [fault.from, fault.to], isSlow: fault.kind === 'link', fromMs: nowMs, toMs: Infinity })
   if (fault.kind === 'heal') endPeriods(log.cuts, nowMs)
   if (fault.kind === 'links') endPeriods(log.losses, nowMs)
   if (fault.kind === 'links' && fault.rule.loss !== 0) beginPeriod(log.losses, nowMs)

@@ -9,6 +9,11 @@ export class Dice {
     return least + randomBelow(this.random, most - least + 1)
   }
 
+  /** Like `between`, but each order of magnitude is as likely. */
+  magnitude(least: number, most: number): number {
+    return Math.round(least * (most / least) ** this.random())
+  }
+
   chance(probability: number): boolean {
     return this.random() < probability
   }

@@ -1,14 +1,14 @@
 import { Backoff } from '../../../../lib/pure/pacing.js'
 import type { Generation } from '../generation.js'
 import type { Settings } from '../settings.js'
-import { congestionRounds, initialWindowBytes } from '../tuning.js'
+import { congestionRounds } from '../tuning.js'
 
 /** What one generation of this node has pushed to one peer. */
 export class PushTarget {
   /** The peer was told that the writes up to this version exist. */
   toldVersion: number
   /** This node may send the peer this many more bytes before the peer pulls again. */
-  creditBytes = initialWindowBytes
+  creditBytes: number
   /** Paces the announcements while the credit does not suffice. */
   readonly announcements: Backoff
   readonly congestion: Congestion
@@ -20,6 +20,7 @@ export class PushTarget {
     settings: Settings,
   ) {
     this.toldVersion = sentVersion
+    this.creditBytes = settings.initialWindowBytes
     this.announcements = new Backoff(settings.rumorDelayMs, settings.roundIntervalMs)
     this.congestion = new Congestion(settings)
   }

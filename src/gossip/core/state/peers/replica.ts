@@ -11,7 +11,7 @@ import type { Environment } from '../environment.js'
 import type { PeerState } from '../maps/peer-state.js'
 import type { ExpiryDeadlines } from '../maps/deadlines.js'
 import type { VersionedMap } from '../maps/versioned-map.js'
-import { entriesPerTurn, initialWindowBytes, maxDeclinedRounds, renewalMarginMs, runOutMemoryMs } from '../tuning.js'
+import { entriesPerTurn, maxDeclinedRounds, renewalMarginMs, runOutMemoryMs } from '../tuning.js'
 import type { PushTarget } from './push-target.js'
 
 interface Applied {
@@ -76,7 +76,7 @@ export class Replica implements PeerState {
   /** How far the peer has this node's own map, by its last digest row about it. */
   ackedVersion = 0
   /** This node may forward this many more bytes of writes to the peer before the peer pulls again. */
-  forwardCreditBytes = initialWindowBytes
+  forwardCreditBytes: number
   /** Set while the state of the peer does not fit (`maxStateBytes`, `maxKeysPerPeer`): see `decline`. */
   backPressure: Backoff | undefined
   /** Until when the peer is expected to gossip peers that this node has forgotten, on the monotonic clock. */
@@ -94,6 +94,7 @@ export class Replica implements PeerState {
   ) {
     const { settings, now } = environment
     this.name = first.name
+    this.forwardCreditBytes = settings.initialWindowBytes
     this.generation = first.generation
     this.isIntroducedAsStarting = first.isStarting === true
     this.entries = deadlines.newMap(first.name)

@@ -1,0 +1,72 @@
+import { resolve } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { Argument, Command } from 'commander'
+import { build, type Plugin } from 'esbuild'
+import { positive } from '../../../support/flags.js'
+import { fuzz } from '../fuzz/fuzz-run.js'
+import { type Mutant, mutants, mutatedSource, pathOf } from './mutants.js'
+
+const program = new Command('npm run fuzz:mutants --')
+  .description('Switches off one rule of the core at a time, and reports how soon the fault simulations notice that.')
+  .addArgument(new Argument('[mutants...]', 'default: all').choices(mutants.map(({ name }) => name)))
+  .option('--from <number>', 'the first seed', positive, 1)
+  .option('--seconds <number>', 'the CPU time after which a mutant has survived', positive, 120)
+  .parse()
+const { from, seconds } = program.opts<{ from: number; seconds: number }>()
+
+/** Bundles the fuzz run with the mutant, so no file of the checkout changes. */
+const fuzzWith = async (mutant: Mutant): Promise<typeof fuzz> => {
+  const outfile = resolve(`node_modules/.cache/mutants/${mutant.name}.mjs`)
+  const contents = mutatedSource(mutant)
+  const mutate: Plugin = {
+    name: 'mutate',
+    setup: (bundler) =>
+      bundler.onLoad({ filter: /\.ts$/ }, ({ path }) =>
+        path === resolve(pathOf(mutant)) ? { contents, loader: 'ts' } : undefined,
+      ),
+  }
+  await build({
+    entryPoints: ['test/system/fault-simulation/fuzz/fuzz-run.ts'],
+    bundle: true,
+    platform: 'node',
+    format: 'esm',
+    packages: 'external',
+    logLevel: 'error',
+    plugins: [mutate],
+    outfile,
+  })
+  return ((await import(pathToFileURL(outfile).href)) as { fuzz: typeof fuzz }).fuzz
+}
+
+const cpuSeconds = (): number => {
+  const { user, system } = process.cpuUsage()
+  return (user + system) / 1e6
+}
+
+/** Runs seeds until one fails only with the mutant. */
+const hunt = async (mutant: Mutant): Promise<{ readonly isDetected: boolean; readonly text: string }> => {
+  const { generator = 'tiny' } = mutant
+  const mutatedFuzz = await fuzzWith(mutant)
+  const startSeconds = cpuSeconds()
+  let seed = from
+  for (; cpuSeconds() - startSeconds < seconds; seed++) {
+    const run = { from: seed, seeds: 1, generator }
+    const rule = (await mutatedFuzz(run)).failed[0]?.violations[0]?.rule
+    const took = `${(cpuSeconds() - startSeconds).toFixed(1).padStart(5)} s`
+    if (rule === undefined) continue
+    if ((await fuzz(run)).failed.length === 0)
+      return { isDetected: true, text: `${took}  ${generator} seed ${seed}: ${rule}` }
+    console.log(`${generator} seed ${seed} also fails without a mutant`)
+  }
+  return { isDetected: false, text: `SURVIVED ${seed - from} ${generator} seeds in ${seconds} s` }
+}
+
+const survivors: string[] = []
+for (const mutant of mutants.filter(({ name }) => program.args.length === 0 || program.args.includes(name))) {
+  process.stdout.write(mutant.name.padEnd(34))
+  const { isDetected, text } = await hunt(mutant)
+  console.log(text)
+  if (!isDetected) survivors.push(mutant.name)
+}
+console.log(survivors.length === 0 ? 'no mutant survived' : `survivors: ${survivors.join(', ')}`)
+if (survivors.length > 0) process.exitCode = 1

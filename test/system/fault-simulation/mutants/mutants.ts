@@ -1,0 +1,117 @@
+import { readFileSync } from 'node:fs'
+import type { Generator } from '../fuzz/fuzz-run.js'
+
+/** Switches off one rule of the core by replacing a text, which must occur exactly once in its file. */
+export interface Mutant {
+  readonly name: string
+  /** Below `src/gossip/core`. */
+  readonly file: string
+  readonly text: string
+  readonly replacement: string
+  /** Default `tiny`. */
+  readonly generator?: Generator
+}
+
+export const pathOf = ({ file }: Mutant): string => `src/gossip/core/${file}`
+
+export const mutatedSource = (mutant: Mutant): string => {
+  const parts = readFileSync(pathOf(mutant), 'utf8').split(mutant.text)
+  if (parts.length === 2) return parts.join(mutant.replacement)
+  throw new Error(`${pathOf(mutant)} has "${mutant.text}" ${parts.length - 1} times; rewrite the mutant ${mutant.name}`)
+}
+
+const replication: Mutant[] = [
+  {
+    name: 'leave-repeats-no-batches',
+    file: 'replication/pushes.ts',
+    text: 'mayLackBatches && reachesAllPeers(state)',
+    replacement: 'false',
+  },
+  {
+    name: 'resync-ignores-rewritten-keys',
+    file: 'state/maps/resync.ts',
+    text: 'this.#awaited.update(this.maxVersion, this.#senderMaxVersion)',
+    replacement: '',
+  },
+  {
+    name: 'no-resync',
+    file: 'state/digests/comparison.ts',
+    text: 'row.maxVersion < peer.gcVersion && row.gcVersion < peer.gcVersion',
+    replacement: 'false',
+  },
+  {
+    name: 'pull-over-closed-connection',
+    file: 'replication/pulls.ts',
+    text: 'mayBeClosed && !needsOrigin',
+    replacement: 'false',
+    generator: 'leases',
+  },
+]
+
+const expiry: Mutant[] = [
+  {
+    name: 'reader-asks-for-no-renewal',
+    file: 'expiry/renewal-checks.ts',
+    text: '({ mayLackRenewals }) => mayLackRenewals',
+    replacement: '({ mayLackRenewals }) => mayLackRenewals && state.deadlines.holds.length > 0',
+  },
+  {
+    name: 'reader-asks-no-helper',
+    file: 'expiry/renewal-checks.ts',
+    text: 'needsHelp ? this.#pickHelpers(new Set(overdue), writers) : []',
+    replacement: '[]',
+  },
+  {
+    name: 'no-hold-after-a-pause',
+    file: 'expiry/renewal-checks.ts',
+    text: 'deadlines.earliestMs === Infinity',
+    replacement: 'true',
+  },
+  {
+    name: 'hold-lasts-too-long',
+    file: 'expiry/renewal-checks.ts',
+    text: 'timeoutMs: now.awakeMs + maxHoldMs',
+    replacement: 'timeoutMs: now.awakeMs + 2 * maxHoldMs',
+  },
+  {
+    name: 'queued-leases-count',
+    file: 'expiry/stale-leases.ts',
+    text: 'if (!hasBacklog(state)) return false',
+    replacement: 'return false',
+  },
+  {
+    name: 'goodbye-drops-queued-writes',
+    file: 'expiry/stale-leases.ts',
+    text: '[...this.#takeAllOf(delta), delta]',
+    replacement: '[delta]',
+  },
+  {
+    name: 'overdue-value-ends-as-deleted',
+    file: 'state/maps/resync.ts',
+    text: "current(copied ?? old).kind === 'expired' ? 'expired' : 'deleted'",
+    replacement: "'deleted'",
+  },
+]
+
+const joining: Mutant[] = [
+  {
+    name: 'join-ignores-rewritten-keys',
+    file: 'joining/joining.ts',
+    text: '    awaitRewrittenKeys(state)',
+    replacement: '',
+  },
+  {
+    name: 'join-awaits-no-values',
+    file: 'joining/joining.ts',
+    text: '      awaitHeardVersions(state)',
+    replacement: '',
+  },
+  {
+    name: 'seed-awaits-no-members',
+    file: 'joining/joining.ts',
+    text: 'mayBeDialled && now.awakeMs < joining.membersDueMs',
+    replacement: 'false',
+  },
+]
+
+export const mutants: readonly Mutant[] = [...replication, ...expiry, ...joining]
