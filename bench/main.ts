@@ -59,17 +59,6 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
     needsBuild: true,
     load: () => import('./shared-map/main.js'),
   },
-  rooms: {
-    description:
-      'a small change of a large entity with subscribers, beside Redis (Linux, needs redis-server and postgresql)',
-    page: 'docs/reference/benchmarks.md',
-    load: () => import('./rooms/main.js'),
-  },
-  'entity-store': {
-    description: 'entities, beside a transaction for each command (needs postgresql)',
-    page: 'docs/reference/benchmarks.md',
-    load: () => import('./entity-store/main.js'),
-  },
   restart: {
     description: 'restarts under node --watch, tsx watch and nest start --watch (Linux, needs postgresql)',
     page: 'docs/reference/benchmarks.md',
@@ -116,7 +105,7 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
   },
   growth: {
     description:
-      'a cold start, a deploy and a lost machine with up to 1,000 nodes; fails on a false failure, a lost command or a reached limit',
+      'a cold start, a deploy and a lost machine with up to 1,000 nodes; fails on a false failure, a lost write or a reached limit',
     page: 'docs/reference/at-scale.md',
     load: () => import('./growth/main.js'),
   },

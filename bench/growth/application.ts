@@ -4,7 +4,7 @@ import type { Store } from '../../src/features/storage/index.js'
 import { Features } from './features.js'
 
 /** These warnings mean that a process has reached a limit. `transport` includes the limits on connections. */
-const limitKinds: readonly Diagnostic['kind'][] = ['limit-exceeded', 'write-pressure', 'entities-backlog', 'transport']
+const limitKinds: readonly Diagnostic['kind'][] = ['limit-exceeded', 'write-pressure', 'transport']
 
 /** What a process has seen and done since its start. */
 export interface Status {
@@ -80,7 +80,7 @@ export class Application {
     this.#features?.publish(update)
   }
 
-  /** Reads the counter of any process. The core sends no command, so it counts 0. */
+  /** Reads the counter of any process from the map of this one. The core has no map, so it counts 0. */
   async counterOf(name: string): Promise<number> {
     return this.#features?.counterOf(name) ?? 0
   }
@@ -113,12 +113,12 @@ export class Application {
       .subscribe()
   }
 
-  /** Only this process changes its counter, so each reply shows whether an earlier command was lost or repeated. */
+  /** Only this process changes its counter, so each result shows whether an earlier write was lost. */
   async #request(features: Features): Promise<void> {
     try {
       const count = await features.handleRequest()
       this.#requests += 1
-      if (count !== this.#requests) this.#problems.push(`its counter is ${count} after ${this.#requests} commands`)
+      if (count !== this.#requests) this.#problems.push(`its counter is ${count} after ${this.#requests} requests`)
     } catch (error) {
       this.#problems.push(`a request has failed: ${String(error)}`)
     }

@@ -1,6 +1,5 @@
 import { firstValueFrom, retry } from 'rxjs'
 import { Server } from 'socket.io'
-import { createEntities } from '../../src/features/entities/index.js'
 import type { Gossip } from '../../src/gossip/index.js'
 import { createRateLimitStore } from '../../src/features/rate-limit/index.js'
 import { createAdapter } from '../../src/integrations/socket.io/index.js'
@@ -12,7 +11,6 @@ import type { Store } from '../../src/features/storage/index.js'
 
 const maxRetries = 2
 const usersPerProcess = 5
-const counter = { initial: 0, commands: { add: (count: number) => ({ state: count + 1, reply: count + 1 }) } }
 
 /** Every feature on one node, with default options. */
 export class Features {
@@ -36,7 +34,7 @@ export class Features {
     this.#flags = createSharedMap(gossip, 'flags')
     this.#jobs = createJobs(gossip)
     this.#rateLimit = createRateLimitStore(gossip, 'api')
-    this.#counters = createEntities(gossip, 'counter', { ...counter, store })
+    this.#counters = createSharedMap(gossip, 'counters', { store })
     this.#adapter = createAdapter(gossip)
     this.#io = new Server({ adapter: this.#adapter })
 
@@ -73,16 +71,19 @@ export class Features {
     this.#presence.track('updates', String(update), {})
   }
 
-  /** Counts a hit, calls a peer, and adds 1 to the counter of this process. Resolves to its new value. */
+  /** Counts a hit, calls a peer, and adds 1 to the counter of this process. Resolves to the value that the store has committed. */
   async handleRequest(): Promise<number> {
     const { name } = this.gossip
     await this.#rateLimit.increment(name)
     // A call to a process on a lost machine fails, and only the application knows that it may retry.
     await firstValueFrom(this.#messages.requestAny('price', 'tea').pipe(retry(maxRetries)), { defaultValue: undefined })
-    return this.#counters.dispatch(name, 'add')
+    const count = this.counterOf(name) + 1
+    this.#counters.set(name, count)
+    await this.#counters.replicated({ peers: 0 })
+    return count
   }
 
-  async counterOf(name: string): Promise<number> {
-    return (await this.#counters.read(name)) ?? 0
+  counterOf(name: string): number {
+    return Number(this.#counters.get(name) ?? 0)
   }
 }

@@ -48,7 +48,7 @@ const columnOf = (result: Result): Record<string, string> => ({
   'lost machine: time until all report it': seconds(result.lostMachine.durationMs),
   'lost machine: traffic (messages)': trafficOf(result.lostMachine),
   'most sockets of one process': whole(result.maxSockets),
-  ...(result.commands > 0 && { 'committed commands': whole(result.commands) }),
+  ...(result.requests > 0 && { 'completed requests': whole(result.requests) }),
   warnings: result.warningKinds.map((kind) => `\`${kind}\``).join(', ') || 'none',
 })
 

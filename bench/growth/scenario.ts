@@ -40,7 +40,7 @@ export interface Result {
   readonly lostProcesses: number
   /** The most that one process had open at a poll. */
   readonly maxSockets: number
-  readonly commands: number
+  readonly requests: number
   readonly warningKinds: readonly string[]
 }
 
@@ -76,7 +76,7 @@ export class Scenario {
     private readonly steadyMs: number,
   ) {}
 
-  /** Rejects at the first false failure, lost command, reached limit or timeout. */
+  /** Rejects at the first false failure, lost write, reached limit or timeout. */
   async run(): Promise<Result> {
     const timer = setInterval(() => this.#showProgress(`  ${this.#activity}`), progressIntervalMs)
     return this.#runPhases().finally(() => clearInterval(timer))
@@ -92,7 +92,7 @@ export class Scenario {
     const lostMachine = await this.#measure('lost machine', () => this.#loseMachine())
     await this.#publish()
     await this.#watch()
-    const commands = await this.#checkCounters()
+    const requests = await this.#checkCounters()
     const warningKinds = new Set([...this.#statuses.values()].flatMap((status) => status.warningKinds))
     return {
       size: this.size,
@@ -102,7 +102,7 @@ export class Scenario {
       lostMachine,
       lostProcesses: this.#lost.size,
       maxSockets: this.#maxSockets,
-      commands,
+      requests,
       warningKinds: [...warningKinds].sort(),
     }
   }
@@ -150,20 +150,25 @@ export class Scenario {
     await this.#untilAll('have the update', ({ update }) => update === this.#updates)
   }
 
-  /** Reads the counters of all processes, also of those that have ended. Resolves to the number of committed commands. */
+  /** Reads the counters of all processes, also of those that have ended. Resolves to the number of completed requests. */
   async #checkCounters(): Promise<number> {
     this.#activity = 'reading the counters'
     await this.platform.settle(Promise.all([...this.#running].map(({ process }) => process.stopLoad())))
     await this.#poll()
-    let commands = 0
+    const deadlineMs = this.platform.nowMs() + phaseTimeoutMs
+    let total = 0
     for (const [name, { requests }] of this.#statuses) {
-      const count = await this.platform.settle(this.#seed.counterOf(name))
-      // A lost process may have sent a command after its last status.
+      let count = await this.#seed.counterOf(name)
+      while (count < requests && this.platform.nowMs() < deadlineMs) {
+        await this.platform.wait(this.platform.pollIntervalMs)
+        count = await this.#seed.counterOf(name)
+      }
+      // A lost process may have written after its last status.
       const isRight = count === requests || (this.#lost.has(name) && count > requests)
-      if (!isRight) throw new Error(`the counter of ${name} is ${count} after ${requests} commands`)
-      commands += count
+      if (!isRight) throw new Error(`the counter of ${name} is ${count} after ${requests} requests`)
+      total += count
     }
-    return commands
+    return total
   }
 
   /** Resolves to the cost of one of the `units` of which the work consists. */

@@ -94,58 +94,6 @@ groups:
           summary: '{{ $labels.instance }} cannot connect to {{ $value }} of its live peers'
           description: Its messages take a longer way. The diagnostic relayed in its log names the peers. Check the firewalls.
 
-      - alert: GrapevineHandlersSaturated
-        expr: avg_over_time(grapevine_handlers_running[2m]) / ignoring (kind) group_left grapevine_handlers_limit > 0.9
-        for: 5m
-        labels:
-          severity: warning
-        annotations:
-          summary: '{{ $labels.instance }} runs as many handlers for {{ $labels.type }}/{{ $labels.kind }} as it may'
-          description: Further events wait. Look for a slow receiver, or raise handlerConcurrency.
-
-      # By default, the retries of an event are up to 10 minutes apart. A single burst leaves the window before the alert fires.
-      - alert: GrapevineHandlersFailing
-        expr: |
-          sum by (job, type, kind) (rate(grapevine_handler_retries_total[11m]))
-          > 0.1 * sum by (job, type, kind) (rate(grapevine_handler_successes_total[11m]))
-        for: 15m
-        labels:
-          severity: warning
-        annotations:
-          summary: 'The handler for {{ $labels.type }}/{{ $labels.kind }} in {{ $labels.job }} keeps failing'
-          description: The diagnostic entities-event-failed in the log has the error. Later events of the same entities wait.
-
-      - alert: GrapevineEventsLate
-        expr: max by (job, type) (grapevine_oldest_event_age_seconds) > 60
-        for: 5m
-        labels:
-          severity: warning
-        annotations:
-          summary: 'An event of {{ $labels.type }} in {{ $labels.job }} has been due for {{ $value | humanizeDuration }}'
-          description: The handlers are too slow for the backlog, or no ready process has the handler.
-
-      - alert: GrapevineTimersLate
-        expr: max by (job, type) (grapevine_oldest_timer_age_seconds) > 60
-        for: 5m
-        labels:
-          severity: warning
-        annotations:
-          summary: 'A timer of {{ $labels.type }} in {{ $labels.job }} has been due for {{ $value | humanizeDuration }}'
-          description: Look for the diagnostics entities-bug, entities-backlog and store-failed in the log.
-
-      # A quarantine often follows a restart, before the first scrape. increase() does not see that.
-      - alert: GrapevineDeadLetters
-        expr: |
-          max by (job, type, kind) (
-            increase(grapevine_dead_letters_total[1h]) > 0
-            or (grapevine_dead_letters_total > 0 unless last_over_time(grapevine_dead_letters_total[1h] offset 1h))
-          )
-        labels:
-          severity: warning
-        annotations:
-          summary: '{{ $labels.type }}/{{ $labels.kind }} in {{ $labels.job }} has new dead letters'
-          description: '"grapevine-rx dead-letters {{ $labels.type }}" lists them. Repair the cause, then retry or discard them.'
-
       # Many errors happen at the start, before the first scrape. increase() does not see those.
       - alert: GrapevineErrors
         expr: |

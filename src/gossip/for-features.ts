@@ -15,19 +15,10 @@ export { maxMultiplexedBytes } from './network/channels/multiplexer.js'
 export { diagnosticKinds, type Report } from './node/contract/diagnostic.js'
 export { Format, type Unreadable, versionOf } from './node/contract/format.js'
 export { type Host, hostFor, liveUpdatesOf$ } from './node/contract/host.js'
-export {
-  anyValue,
-  isCodec,
-  KeyCodecs,
-  SchemaError,
-  type SchemaIssue,
-  type ValueCodec,
-  valueCodecOf,
-} from './node/contract/schema.js'
+export { anyValue, isCodec, KeyCodecs, type ValueCodec, valueCodecOf } from './node/contract/schema.js'
 export { isLoneLocalNode } from './node/lone-local-node.js'
 export { externalHosts } from './node/peering/local-address.js'
 export { DiagnosticPrinter } from './node/runtime/diagnostic-printer.js'
 export { expiresInMs } from './node/values/expiry-argument.js'
-export { toolRole } from './node/values/members.js'
 export { unreserved } from './node/values/namespace.js'
 export { written$ } from './node/values/own-values.js'

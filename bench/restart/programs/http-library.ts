@@ -1,13 +1,11 @@
 import { createServer } from 'node:http'
 import { createGossip, shutDownOnSignal } from 'grapevine-rx'
-import { createEntities } from 'grapevine-rx/entities'
 import { createJobs } from 'grapevine-rx/jobs'
 import { createSharedMap } from 'grapevine-rx/shared-map'
 import { reportStart } from './report-start.js'
-import { likesOptions, nodeOptions, pool, store } from './settings.js'
+import { nodeOptions, pool, store } from './settings.js'
 
 const gossip = createGossip(nodeOptions)
-const likes = createEntities(gossip, 'likes', likesOptions)
 const flags = createSharedMap(gossip, 'flags', { store })
 createJobs(gossip, { store }).schedule('report', '0 3 * * *', () => undefined)
 const server = createServer()
@@ -16,5 +14,5 @@ shutDownOnSignal(gossip, { server, cleanup: () => pool?.end() })
 await gossip.start()
 await gossip.ready()
 flags.set('pid', process.pid)
-await likes.dispatch('post', 'add')
+await flags.replicated()
 server.listen(0, '127.0.0.1', reportStart)

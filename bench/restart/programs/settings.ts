@@ -11,9 +11,3 @@ export const nodeOptions = {
   port: GOSSIP_PORTS,
   seeds: store ? storeSeeds(store) : `127.0.0.1:${GOSSIP_PORTS}`,
 }
-
-export const likesOptions = {
-  store: store ?? (await import('grapevine-rx/testing')).memoryStore(),
-  initial: 0,
-  commands: { add: (count: number) => ({ state: count + 1 }) },
-}

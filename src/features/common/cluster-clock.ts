@@ -29,7 +29,8 @@ export class ClusterClock {
   ) {}
 
   /** In Unix ms. Each reading also updates `isOwnWrong`, and reports when the clock of this node has become wrong. */
-  nowMs({ monotonicMs, wallMs } = this.node.clock()): number {
+  nowMs(): number {
+    const { monotonicMs, wallMs } = this.node.clock()
     const expectedMs = this.#offsetMs === undefined ? undefined : Math.round(monotonicMs + this.#offsetMs)
     // After a pause, the times of the peers are as old as the answers that have waited.
     if (!this.peers.isCurrent()) return expectedMs ?? Math.floor(wallMs)

@@ -1,4 +1,4 @@
-import { firstValueFrom, interval, type Observable, type SchedulerLike, skip, take, throwIfEmpty, timer } from 'rxjs'
+import { interval, type Observable, type SchedulerLike, skip, take, timer } from 'rxjs'
 import type { Namespace } from '../../gossip/index.js'
 import { backoffMs, type BackoffRange } from '../../lib/pure/backoff.js'
 
@@ -10,8 +10,3 @@ export const withBackoff = (range: BackoffRange, { random, scheduler }: Pick<Nam
 /** A timer that stands still while this process is paused, because a step that ends late counts no more than another. */
 export const afterSteps$ = (steps: number, stepMs: number, scheduler: SchedulerLike): Observable<unknown> =>
   interval(stepMs, scheduler).pipe(skip(steps - 1), take(1))
-
-/** The first value of a stream. Rejects with the given error if the stream completes without one. */
-export const firstOrThrow = <T>(source$: Observable<T>, errorIfEmpty: () => Error): Promise<T> =>
-  // eslint-disable-next-line rxjs-x/no-ignored-default-value -- an empty stream has become an error
-  firstValueFrom(source$.pipe(throwIfEmpty(errorIfEmpty)))

@@ -34,9 +34,6 @@ export const formatCount = (count: number): string => {
   return compact.format(Math.round(count * 10) / 10)
 }
 
-/** A time that is usually far below a second. */
-export const formatMs = (ms: number): string => (ms < 1000 ? `${formatCount(ms)} ms` : formatDuration(ms))
-
 export const formatBytes = (bytes: number): string =>
   bytes < 2 ** 20 ? `${Math.ceil(bytes / 2 ** 10)} KiB` : `${formatCount(bytes / 2 ** 20)} MiB`
 

@@ -5,7 +5,7 @@
  * @experimental
  * @module
  */
-export type { RetryOptions } from '../common/retry.js'
+export type { RetryOptions } from './retry.js'
 export { createJobs } from './create-jobs.js'
 export { JobError } from './once.js'
 export type * from './types.js'

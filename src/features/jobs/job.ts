@@ -1,7 +1,7 @@
 import { type Observable, Subscription, timer } from 'rxjs'
 import { formatDuration } from '../../lib/pure/clock.js'
 import type { Diagnostic, Gossip, Namespace } from '../../gossip/index.js'
-import { type RetryPolicy, retryPolicyOf } from '../common/retry.js'
+import { type RetryPolicy, retryPolicyOf } from './retry.js'
 import { printable } from '../../lib/printable.js'
 import { messageOf } from '../../lib/show.js'
 import type { MapReplica } from '../shared-map/for-features.js'

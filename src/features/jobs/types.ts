@@ -1,5 +1,5 @@
 import type { Observable, Unsubscribable } from 'rxjs'
-import type { RetryOptions } from '../common/retry.js'
+import type { RetryOptions } from './retry.js'
 import type { Store } from '../storage/for-features.js'
 
 /**

@@ -1,8 +1,6 @@
 // All that other features may import from this one. It is not published.
-export { remoteErrorOf } from './calls/request-error.js'
 export { createAdapterMessages, createFeatureMessages } from './create-messages.js'
-export { maxEnvelopeBytes } from './delivery/envelope.js'
-export { endpointKey, messagesFormat, readEndpointRegistration } from './delivery/registration.js'
+export { endpointKey } from './delivery/registration.js'
 export {
   type Caller,
   type Messages,

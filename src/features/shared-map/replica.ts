@@ -4,6 +4,7 @@ import {
   EMPTY,
   exhaustMap,
   filter,
+  firstValueFrom,
   identity,
   interval,
   map,
@@ -16,6 +17,7 @@ import {
   takeUntil,
   takeWhile,
   throwError,
+  throwIfEmpty,
   timer,
   toArray,
 } from 'rxjs'
@@ -31,7 +33,6 @@ import {
 } from '../../gossip/index.js'
 import { show } from '../../lib/show.js'
 import type { StoreClient } from '../storage/for-features.js'
-import { firstOrThrow } from '../common/waits.js'
 import { CatchUp } from './catch-up.js'
 import { type MapContext, mapNamespaceOf } from './context.js'
 import { type DurableStorage, handoverSaveMs } from './durable-storage.js'
@@ -194,7 +195,8 @@ export class MapReplica implements MapContext {
   firstOf<T>(source$: Observable<T>): Promise<T> {
     const closed = () =>
       this.refusal ?? this.gossip.statusDetails.reason ?? new LifecycleError(`the shared map "${this.name}" has closed`)
-    return firstOrThrow(source$.pipe(takeUntil(this.closed$)), closed)
+    // eslint-disable-next-line rxjs-x/no-ignored-default-value -- an empty stream has become an error
+    return firstValueFrom(source$.pipe(takeUntil(this.closed$), throwIfEmpty(closed)))
   }
 
   /** Hands the entries over as `leave` does, and closes. */

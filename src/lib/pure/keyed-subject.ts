@@ -24,11 +24,6 @@ export class KeyedSubject<T> {
     return this.#subjects.has(key)
   }
 
-  /** The keys that have a subscriber. */
-  keys(): Iterable<string> {
-    return this.#subjects.keys()
-  }
-
   next(key: string, value: T): void {
     this.#subjects.get(key)?.next(value)
   }

@@ -1,7 +1,6 @@
 // Two nodes use the installed package over each transport. `.ci/run package` runs this on each runtime, and from each bundler.
 // It prints nothing, and ends by itself: nothing that the library opened may remain.
 import { createGossip, nssocketTransport } from 'grapevine-rx'
-import { createEntities } from 'grapevine-rx/entities'
 import { memoryStore } from 'grapevine-rx/testing'
 import { inspect } from 'grapevine-rx/inspector'
 import { createJobs } from 'grapevine-rx/jobs'
@@ -33,11 +32,7 @@ async function start(name, seeds, store, { transport, options }) {
   const file = process.argv.includes('--no-file') ? undefined : join(mkdtempSync('map-'), 'flags.json')
   const flags = createSharedMap(gossip, 'flags', { file })
   const node = { gossip, flags, presence: createPresence(gossip), jobs: createJobs(gossip) }
-  const counters = createEntities(gossip, 'counter', {
-    store,
-    initial: 0,
-    commands: { add: (n) => ({ state: n + 1, reply: n + 1 }) },
-  })
+  const counters = createSharedMap(gossip, 'counters', { store })
   await gossip.start()
   return { ...node, counters, messages: createMessages(gossip) }
 }
@@ -73,15 +68,21 @@ async function use(network) {
   await Promise.all([ada, bob].map(({ jobs }) => jobs.once('count', () => void runs++)))
   assert.equal(runs, 1)
 
-  assert.equal(await ada.counters.dispatch('visits', 'add'), 1)
+  ada.counters.set('visits', 1)
+  await ada.counters.replicated()
 
   await openDashboard(ada.gossip)
 
   const left = first(bob.gossip.membership$, ({ kind }) => kind === 'left')
   await ada.gossip.leave()
   await left
-  assert.equal(await bob.counters.dispatch('visits', 'add'), 2)
   await bob.gossip.leave()
+
+  // Only the store has the entry now.
+  const successor = await start('ada', [], store, network)
+  await successor.counters.ready()
+  assert.equal(successor.counters.get('visits'), 1)
+  await successor.gossip.leave()
 }
 
 // No top-level `await`, which a CommonJS bundle cannot contain.

@@ -24,10 +24,10 @@ export const breakingChanges: readonly BreakingChange[] = [
     feature: 'shared map',
   },
   {
-    change: 'the next version of the row of an entity',
-    edits: [{ file: 'features/entities/rows/row.ts', before: "'entity-row', 1", after: "'entity-row', 2" }],
+    change: 'the next version of the row of a map',
+    edits: [{ file: 'features/shared-map/format.ts', before: "'map-row', 1", after: "'map-row', 2" }],
     stage: 'upgrade of a',
-    feature: 'entities',
+    feature: 'start',
   },
   {
     change: 'one more state of the record of a job',

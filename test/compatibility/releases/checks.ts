@@ -1,7 +1,7 @@
 // What each feature promises during a deploy. Each check remembers what it has done, so a later stage finds what a deploy has lost.
 import { setTimeout as delay } from 'node:timers/promises'
 import { io, type Socket } from 'socket.io-client'
-import { watchedId } from './application/setting.js'
+import type { Storage } from './application/features.js'
 import { type Fleet, names } from './fleet.js'
 import type { Replica } from './replica.js'
 
@@ -90,13 +90,13 @@ const sharedMap = (fleet: Fleet): Check => {
   }
 }
 
-const mapFile = (fleet: Fleet): Check => {
+const ownMap = (fleet: Fleet, storage: Storage): Check => {
   const stages: string[] = []
   return {
     async atRest(stage) {
       await fleet.each(async (replica) => {
-        expectSameItems(await replica.call('fileKeys'), stages)
-        await replica.call('setInFile', stage)
+        expectSameItems(await replica.call('ownMapKeys', storage), stages)
+        await replica.call('setInOwnMap', storage, stage)
       })
       stages.push(stage)
     },
@@ -115,49 +115,6 @@ const jobs = (fleet: Fleet): Check => {
       const before = fleet.noted('scheduled run').length
       await eventually(() => expect(fleet.noted('scheduled run').length).toBeGreaterThan(before))
       expectSameItems(fleet.noted('scheduled run'), [...new Set(fleet.noted('scheduled run'))])
-    },
-  }
-}
-
-const entities = (fleet: Fleet): Check => {
-  const ids = [...keys, watchedId]
-  const alarmIds = keys.slice(0, 6)
-  const alarms: string[] = []
-  let count = 0
-
-  /** If an entity existed twice or lost a command, its replies would not be the next numbers. */
-  const addEverywhere = async (): Promise<void> => {
-    const replies = await fleet.each((replica) => replica.call('dispatch', ids, 'add'))
-    const next = replies.map((_, i) => count + i + 1)
-    count += replies.length
-    const isWrong = (_: string, i: number): boolean => !next.every((one) => replies.some((own) => own[i] === one))
-    expect({ wrongEntities: ids.filter(isWrong).length }).toEqual({ wrongEntities: 0 })
-  }
-
-  /** An event may arrive again, but a timer that fired twice would give it a second key. */
-  const rungAlarms = (): string[] => {
-    const events = fleet.noted<Record<'id' | 'label' | 'key', string>>('entity event')
-    return [...new Map(events.map(({ id, label, key }) => [`${id} ${key}`, `${id} ${label}`])).values()]
-  }
-
-  return {
-    async duringLeave() {
-      const label = String(count)
-      alarms.push(...alarmIds.map((id) => `${id} ${label}`))
-      await Promise.all([fleet.running[0]!.call('dispatch', alarmIds, 'arm', label), addEverywhere()])
-    },
-    async atRest() {
-      const newest = fleet.running.at(-1)!
-      await newest.call('dispatch', [watchedId, 'removed'], 'enlarge')
-      await newest.call('dispatch', ['removed'], 'remove')
-      await addEverywhere()
-      await fleet.each(async (replica) => {
-        expect(await replica.call('dispatch', alarmIds, 'refuse')).toEqual(alarmIds.map(() => 'REFUSED'))
-        expect(await replica.call('readCounts', alarmIds)).toEqual(alarmIds.map(() => count))
-        await eventually(() => expect(replica.noted('entity state').at(-1)).toBe(count))
-      })
-      expectSameItems(await newest.call('entityIds'), ids)
-      await eventually(() => expectSameItems(rungAlarms(), alarms))
     },
   }
 }
@@ -252,9 +209,9 @@ export const checksOf = (fleet: Fleet): Readonly<Record<string, Check>> => ({
     (replica) => replica.call('presence'),
   ),
   'shared map': sharedMap(fleet),
-  'file of a map': mapFile(fleet),
+  'file of a map': ownMap(fleet, 'file'),
+  'store of a map': ownMap(fleet, 'store'),
   jobs: jobs(fleet),
-  entities: entities(fleet),
   'rate limits': rateLimits(fleet),
   'Socket.IO': socketIo(fleet),
   'NestJS calls': nestCalls(fleet),

@@ -1,4 +1,4 @@
-import { createEntities } from 'grapevine-rx/entities'
+import { createSharedMap } from 'grapevine-rx/shared-map'
 import { type Fate, SimulatedDatabase } from '../storage/simulated-database.js'
 import { JobFleet, range } from './fleet.js'
 
@@ -17,18 +17,14 @@ const connectionPool = (): ((nowMs: number) => Fate) => {
   }
 }
 
-test('600 schedules that are due together make few extra calls, and delay no command of an entity by a second', async () => {
+test('600 schedules that are due together make few extra calls, and delay no write of a shared map by a second', async () => {
   const fleet = new JobFleet(({ jobs, work }) => {
     for (const i of range(1, schedules)) jobs.schedule(`tenant-${i}`, '5 0 0 * * *', work())
   })
   const { cluster } = fleet
   const database = new SimulatedDatabase(cluster.scheduler)
   fleet.storeFor = (host) => database.storeFor(host, () => cluster.time(host))
-  const carts = createEntities(fleet.startThree().on('a').gossip, 'cart', {
-    store: fleet.storeFor('a'),
-    initial: 0,
-    commands: { add: (items) => ({ state: items + 1 }) },
-  })
+  const carts = createSharedMap(fleet.startThree().on('a').gossip, 'carts', { store: fleet.storeFor('a') })
   await cluster.advanceByAsync(4900)
 
   const pools = new Map(cluster.names.map((host) => [host, connectionPool()]))
@@ -38,7 +34,8 @@ test('600 schedules that are due together make few extra calls, and delay no com
     return pools.get(host)!(fleet.nowMs)
   }
   for (const i of range(1, 15)) {
-    await cluster.settle(carts.dispatch(`cart-${i}`, 'add'), 1000)
+    carts.set(`cart-${i}`, 1)
+    await cluster.settle(carts.replicated(), 1000)
     await cluster.advanceByAsync(1000)
   }
   expect(fleet.calls).toHaveLength(schedules)

@@ -1,6 +1,5 @@
 // All entry points are created, awaited and closed in the same way.
 import { ConfigError, type Gossip, LifecycleError } from 'grapevine-rx'
-import { createEntities } from 'grapevine-rx/entities'
 import { createPubSub } from 'grapevine-rx/graphql'
 import { createJobs } from 'grapevine-rx/jobs'
 import { createMessages } from 'grapevine-rx/messages'
@@ -8,7 +7,7 @@ import { createPresence } from 'grapevine-rx/presence'
 import { createRateLimitStore, createThrottlerStorage } from 'grapevine-rx/rate-limit'
 import { createSharedMap } from 'grapevine-rx/shared-map'
 import { createAdapter } from 'grapevine-rx/socket.io'
-import { memoryStore, SimulatedCluster } from 'grapevine-rx/testing'
+import { SimulatedCluster } from 'grapevine-rx/testing'
 import { read } from '../../docs/support.js'
 
 interface Part extends AsyncDisposable {
@@ -18,13 +17,6 @@ interface Part extends AsyncDisposable {
 
 const factories: Record<string, (gossip: Gossip, options?: object) => Part> = {
   createAdapter,
-  createEntities: (gossip, options) =>
-    createEntities(gossip, 'room', {
-      store: memoryStore(),
-      initial: 0,
-      commands: { add: () => ({}) },
-      ...options,
-    }),
   createJobs,
   createMessages,
   createPresence,

@@ -1,10 +1,9 @@
 // Each entry point applies a schema once to a value, whichever library the schema comes from.
 import { clusterFeed, type Gossip, type Schema, ValueError } from 'grapevine-rx'
-import { createEntities } from 'grapevine-rx/entities'
 import { createMessages } from 'grapevine-rx/messages'
 import { createPresence } from 'grapevine-rx/presence'
 import { createSharedMap } from 'grapevine-rx/shared-map'
-import { memoryStore, SimulatedCluster } from 'grapevine-rx/testing'
+import { SimulatedCluster } from 'grapevine-rx/testing'
 import * as t from 'io-ts'
 import { filter, firstValueFrom, map, of } from 'rxjs'
 import * as v from 'valibot'
@@ -76,22 +75,6 @@ describe.each(Object.entries(schemas))('with %s, 19 euros become 1900 cents', (_
     ])
     a.broadcast('price', 19, { includeSelf: true })
     expect([...(await cluster.settle(Promise.all(received))), ...requests]).toEqual(Array(10).fill(1900))
-  })
-
-  test('in a command to an entity, from its owner and from another node', async () => {
-    const { cluster, nodes, schema } = startTwo(cents)
-    const store = memoryStore()
-    const tills = both(nodes, (gossip) =>
-      createEntities(gossip, 'till', {
-        store,
-        schema: { add: schema },
-        initial: 0,
-        commands: { add: (_, amount: number) => ({ reply: amount }) },
-      }),
-    )
-    expect(await cluster.settle(Promise.all(tills.map((till) => till.dispatch('one', 'add', 19))))).toEqual([
-      1900, 1900,
-    ])
   })
 })
 

@@ -1,12 +1,11 @@
 // Each cause in the runbooks of docs/guides/operations.md happens to a simulated cluster. No other alert may fire.
-import { BehaviorSubject, interval, throwError, timer } from 'rxjs'
-import { createEntities, Refusal } from '../../../src/features/entities/index.js'
-import { memoryStore } from '../../../src/tools/testing/index.js'
+import { BehaviorSubject, interval, throwError } from 'rxjs'
 import type { GossipOptions } from '../../../src/gossip/index.js'
 import { createMessages } from '../../../src/features/messages/index.js'
+import { createSharedMap } from '../../../src/features/shared-map/index.js'
+import { memoryStore } from '../../../src/tools/testing/index.js'
 import { generateKey } from '../../../src/gossip/network/security/keyring.js'
 import type { SimulatedNetwork } from '../../../src/tools/testing/simulated-network.js'
-import { commands, type GameOptions, initial } from '../../features/entities/games.js'
 import { MonitoredCluster } from './monitored-cluster.js'
 
 const minutes = 60
@@ -354,81 +353,6 @@ describe('GrapevineReplicaBehind', () => {
   })
 })
 
-describe('the alerts for side effects', () => {
-  const startGames = (options: GameOptions) => {
-    const games = createEntities(shop.start('a'), 'game', {
-      store: memoryStore(),
-      initial,
-      commands,
-      onEvent: undefined,
-      ...options,
-    })
-    shop.run(5)
-    return games
-  }
-
-  test('fire while a backlog drains', () => {
-    const games = startGames({ handlerConcurrency: 2, onEvent: { news: () => timer(10_000, shop.cluster.scheduler) } })
-    for (let id = 0; id < 110; id++) void games.dispatch(`${id}`, 'announce', ['hello'])
-    shop.run(8 * minutes)
-    shop.expectAlerts('HandlersSaturated', 'EventsLate')
-    shop.run(3 * minutes)
-    shop.expectAlerts()
-    shop.verify()
-  })
-
-  test.each([
-    { failures: 3, alerts: [] },
-    { failures: 100, alerts: ['HandlersFailing'] },
-  ])('are $alerts for a handler that fails $failures times', ({ failures, alerts }) => {
-    const games = startGames({
-      onEvent: { news: (_, { attempt }) => attempt > failures || throwError(() => new Error('down')) },
-    })
-    shop.run(30)
-    void games.dispatch('17', 'announce', ['hello'])
-    shop.run(20 * minutes)
-    shop.expectAlerts(...alerts)
-    shop.verify()
-  })
-
-  test('fire for a timer that keeps failing', () => {
-    const finish = (): never => {
-      throw new Error('a bug')
-    }
-    const games = startGames({ commands: { ...commands, finish }, timers: { finish: ({ endsAtMs }) => endsAtMs } })
-    void games.dispatch('17', 'start', 1000)
-    shop.run(7 * minutes)
-    shop.expectAlerts('Errors')
-    shop.verify()
-  })
-
-  test('fire for a timer whose result the database does not save', () => {
-    const store = memoryStore()
-    const games = startGames({ timers: { finish: ({ endsAtMs }) => endsAtMs }, store })
-    void games.dispatch('17', 'start', 10_000)
-    shop.run(5)
-    jest.spyOn(store, 'save').mockImplementation(() => {
-      throw new Error('the disk is full')
-    })
-    shop.run(7 * minutes)
-    shop.expectAlerts('TimersLate', 'Errors')
-    shop.verify()
-  })
-
-  test('fire for an hour after a dead letter, even if it comes before the first scrape', () => {
-    const games = startGames({ onEvent: { news: () => throwError(() => new Refusal('DECLINED')) } })
-    void games.dispatch('17', 'announce', ['hello'])
-    shop.run(1 * minutes)
-    shop.expectAlerts('DeadLetters', 'Errors')
-    shop.run(61 * minutes)
-    shop.expectAlerts()
-    void games.dispatch('18', 'announce', ['hello'])
-    shop.run(1 * minutes)
-    shop.expectAlerts('DeadLetters', 'Errors')
-    shop.verify()
-  })
-})
-
 describe('GrapevineErrors', () => {
   test.each([
     ['before its first scrape', 0],
@@ -443,6 +367,20 @@ describe('GrapevineErrors', () => {
     expectInLog(/^a: keys: /)
     shop.run(10 * minutes)
     shop.expectAlerts()
+    shop.verify()
+  })
+
+  test('fires while the database does not save the writes of a shared map', () => {
+    const store = memoryStore()
+    const flags = createSharedMap(shop.start('a'), 'flags', { store })
+    shop.run(30)
+    jest.spyOn(store, 'save').mockImplementation(() => {
+      throw new Error('the disk is full')
+    })
+    flags.set('beta', true)
+    shop.run(12 * minutes)
+    shop.expectAlerts('Errors')
+    expectInLog(/^a: store-failed: .*the disk is full/)
     shop.verify()
   })
 })

@@ -3,10 +3,9 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { execaSync } from 'execa'
 import type { Browser, Page } from 'playwright-core'
-import { createEntities, Refusal } from '../../../src/features/entities/index.js'
 import { createGossip } from '../../../src/gossip/index.js'
 import { inspect } from '../../../src/integrations/inspector/index.js'
-import { marblesOf, memoryStore, SimulatedCluster } from '../../../src/tools/testing/index.js'
+import { marblesOf, SimulatedCluster } from '../../../src/tools/testing/index.js'
 import { startBrowser, startFullBrowser } from '../../support/browser.js'
 import { isPackageBuilt } from '../../support/ci.js'
 import { afterIncident } from './incident.js'
@@ -173,28 +172,6 @@ it('the dashboard loads in seven tabs, and a hidden tab catches up when the read
   await untilTitled(tabs[0]!, 'second')
 }, 120_000)
 
-it('the dashboard lists dead letters on a phone, without their events and errors', async () => {
-  await using gossip = createGossip({ cluster: 'dashboard', name: 'ada' })
-  const { url } = await inspect(gossip)
-  await gossip.start()
-  const orders = createEntities(gossip, 'order', {
-    store: memoryStore(),
-    initial: 0,
-    commands: { pay: () => ({ events: [{ kind: 'charge' as const, card: 'confidential' }] }) },
-    onEvent: { charge: () => Promise.reject(new Refusal('confidential')) },
-  })
-  const { page, errors } = await open(url)
-  await page.locator('dead-letters').getByText('There were none').waitFor()
-
-  await orders.dispatch('17', 'pay')
-  await page.locator('event-list').getByText('has become a dead letter').waitFor()
-  await page.getByRole('button', { name: 'Refresh' }).click()
-  await page.getByRole('row', { name: /order 17 event charge refused 1/ }).waitFor()
-  expect(await page.content()).not.toContain('confidential')
-  expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(360)
-  expect(errors).toEqual([])
-}, 240_000)
-
 it('a dashboard that opens after an incident shows what happened, in the overview and on the page of a node', async () => {
   const { cluster, inspector, names } = await afterIncident(13, 60_000)
   timer = setInterval(() => cluster.advanceBy(1000), 1000)
@@ -210,13 +187,9 @@ it('a dashboard that opens after an incident shows what happened, in the overvie
   await shows('cluster-summary div', /Lost messages\s*12/)
   await shows('time-chart.large', /orders…x2k4p\s*max \d+.*web-0\s*max \d.*threshold\s*3/)
   await shows('job-table tr', /sync-prices.*Failed 00:01:00: Error: the supplier/)
-  await shows('cluster-summary div', /Failed requests and commands\s*\d+ of [\d.]+K?\s*\d+ (UNAVAILABLE|TIMEOUT)/)
+  await shows('cluster-summary div', /Failed requests\s*\d+ of [\d.]+K?\s*\d+ (UNAVAILABLE|TIMEOUT)/)
   await shows('cluster-summary div', /Relayed peers\s*1\s*orders…/)
   await shows('node-map .group', /orders…\w+\s*relayed/)
-  await shows('command-table tr', /basket add.*\d+ OUTCOME_UNKNOWN/)
-  await page.getByLabel('Id of the entity').fill('17')
-  await page.keyboard.press('Enter')
-  await shows('entity-look-up', /basket 17 at.*Owner.*Store.*State\s*2 bytes\s*50/s)
   await shows('key-owners tr', /worker\s*3 of 4, with 33/)
   await page.getByLabel('Find the owner of a key').fill('tenant-7')
   const owner = cluster.gossip(names.inspected).owner('tenant-7', { role: 'web' })!

@@ -2,7 +2,6 @@ import fc from 'fast-check'
 import * as t from 'io-ts'
 import { NEVER, take, throwError } from 'rxjs'
 import { labelsOf } from '../../../src/integrations/inspector/dashboard/labels.js'
-import { createEntities } from '../../../src/features/entities/index.js'
 import { History } from '../../../src/integrations/inspector/history.js'
 import { EventLog } from '../../../src/integrations/inspector/logs.js'
 import {
@@ -16,7 +15,7 @@ import { nodeMetrics } from '../../../src/integrations/metrics/node-metrics.js'
 import { createJobs } from '../../../src/features/jobs/index.js'
 import { createMessages } from '../../../src/features/messages/index.js'
 import { createSharedMap } from '../../../src/features/shared-map/index.js'
-import { memoryStore, SimulatedCluster } from '../../../src/tools/testing/index.js'
+import { SimulatedCluster } from '../../../src/tools/testing/index.js'
 
 /** The messages that a page gets from now on. */
 const open = (history: History): HistoryMessage[] => {
@@ -98,24 +97,6 @@ describe('the history of the inspector', () => {
     expect(snapshotOf(history).series!['24h'][0]!.requests).toEqual({ OK: 2, TIMEOUT: 1, NO_HANDLER: 1 })
     const metric = nodeMetrics(ada).metrics.find(({ name }) => name === 'grapevine.requests')!
     expect(metric.read()).toContainEqual({ attributes: { result: 'TIMEOUT' }, value: 1 })
-  })
-
-  it('counts and times the commands of entities, also those that time out', async () => {
-    const { cluster, ada, history } = inspected()
-    const commands = { add: (state: number) => ({ state }), unused: (state: number) => ({ state }) }
-    const carts = createEntities(ada, 'cart', {
-      store: memoryStore(),
-      initial: 0,
-      commands,
-      role: 'worker',
-      timeoutMs: 500,
-    })
-    await cluster.settle(Promise.allSettled(Array.from({ length: 50 }, () => carts.dispatch('17', 'add'))))
-    cluster.advanceBy(1000)
-    const { node, series } = snapshotOf(history)
-    expect(series!['24h'][0]).toMatchObject({ commands: { UNAVAILABLE: 50 }, commandsMs: 25_000, requests: {} })
-    expect(node.entityTypes).toEqual(['cart'])
-    expect(node.commands).toEqual([{ type: 'cart', name: 'add', results: { UNAVAILABLE: 50 }, durationMs: 25_000 }])
   })
 
   it('shows the members that own keys', () => {
@@ -281,8 +262,6 @@ test('the series keep a short peak for a day, in 300 samples of at most 8 peers 
     pauseMs: 0,
     relayed: 0,
     requests: { OK: 1 },
-    commands: {},
-    commandsMs: 0,
     phi: [0, 1, 2].map((i) => [`pod-${minute}-${i}`, minute === 600 ? 20 : 1]),
   })
   const series = Array.from({ length: 30 * 60 }, (_, minute) => sampleAt(minute)).reduce(addSample, emptySeries)

@@ -1,12 +1,10 @@
 // A simulated cluster that has had an incident, for the tests of the dashboard and for its screenshots.
 import { catchError, EMPTY, interval, map, mergeMap } from 'rxjs'
-import { createEntities, Refusal } from '../../../src/features/entities/index.js'
 import { inspect, type Inspector } from '../../../src/integrations/inspector/index.js'
 import { createJobs } from '../../../src/features/jobs/index.js'
 import { createMessages } from '../../../src/features/messages/index.js'
 import { createSharedMap } from '../../../src/features/shared-map/index.js'
-import type { Store } from '../../../src/features/storage/index.js'
-import { memoryStore, SimulatedCluster } from '../../../src/tools/testing/index.js'
+import { SimulatedCluster } from '../../../src/tools/testing/index.js'
 
 /** The cluster after the incident. Its time stands still until the caller advances it. */
 export interface Incident {
@@ -17,7 +15,7 @@ export interface Incident {
 }
 
 /**
- * Runs `size` nodes, at least 6. The first six have messages, jobs, shared maps and entities. One node hangs for a while, one crashes,
+ * Runs `size` nodes, at least 6. The first six have messages, jobs and shared maps. One node hangs for a while, one crashes,
  * one loses its link to the inspected node, and one begins to drain.
  *
  * @param phaseMs The time between these steps. The whole run takes four phases.
@@ -42,10 +40,9 @@ export const afterIncident = async (size: number, phaseMs: number): Promise<Inci
   }
   cluster.runUntilSettled()
   const gossip = cluster.gossip(inspected)
-  const store = memoryStore()
-  const own = await startApplication(cluster, store, inspected)
-  const other = await startApplication(cluster, store, crashed)
-  for (const name of all.slice(2, 6)) await startApplication(cluster, store, name)
+  const own = startApplication(cluster, inspected)
+  const other = startApplication(cluster, crashed)
+  for (const name of all.slice(2, 6)) startApplication(cluster, name)
   cluster.advanceBy(5000)
   own.flags.set('checkout-v2', true)
   own.flags.set('max-basket-items', 50)
@@ -58,10 +55,6 @@ export const afterIncident = async (size: number, phaseMs: number): Promise<Inci
   interval(250, cluster.time(inspected))
     .pipe(mergeMap((i) => ask$(i).pipe(catchError(() => EMPTY))))
     .subscribe()
-
-  interval(200, cluster.time(inspected)).subscribe((i) => {
-    own.baskets.dispatch(String(i % 20), 'add').catch(() => undefined)
-  })
 
   const leases = { 'lease:invoice-17': crashed, 'lease:report': draining, 'lease:video-4': cutOff }
   for (const [key, name] of Object.entries(leases)) {
@@ -84,7 +77,7 @@ export const afterIncident = async (size: number, phaseMs: number): Promise<Inci
   return { cluster, inspector, names: { inspected, crashed, hung, draining } }
 }
 
-const startApplication = async (cluster: SimulatedCluster, store: Store, name: string) => {
+const startApplication = (cluster: SimulatedCluster, name: string) => {
   const gossip = cluster.gossip(name)
   const jobs = createJobs(gossip)
   jobs.schedule('expire-baskets', '*/20 * * * * *', () => undefined)
@@ -95,20 +88,9 @@ const startApplication = async (cluster: SimulatedCluster, store: Store, name: s
   jobs.schedule('daily-report', '0 3 * * *', () => undefined)
   const flags = createSharedMap(gossip, 'flags')
   const secrets = createSharedMap(gossip, 'secrets')
-  const add = (items: number) => {
-    if (items === 50) throw new Refusal('FULL')
-    return { state: items + 1 }
-  }
-  const baskets = createEntities(gossip, 'basket', {
-    store,
-    initial: 0,
-    commands: { add },
-    timeoutMs: 2000,
-    showStates: true,
-  })
   const messages = createMessages(gossip)
   messages.answer('price', () => 19)
-  return { jobs, flags, secrets, baskets, messages }
+  return { jobs, flags, secrets, messages }
 }
 
 const roleOf = (i: number): string => (i % 6 === 2 ? 'web' : i % 3 === 0 && i > 0 ? 'worker' : 'api')

@@ -1,10 +1,9 @@
 import { MeterProvider, MetricReader } from '@opentelemetry/sdk-metrics'
 import { Registry } from 'prom-client'
-import { createEntities } from '../../../src/features/entities/index.js'
 import { createGossip } from '../../../src/gossip/index.js'
 import { inspect } from '../../../src/integrations/inspector/index.js'
 import { observe } from '../../../src/integrations/opentelemetry/index.js'
-import { memoryStore, SimulatedCluster } from '../../../src/tools/testing/index.js'
+import { SimulatedCluster } from '../../../src/tools/testing/index.js'
 
 class Reader extends MetricReader {
   protected override async onForceFlush(): Promise<void> {}
@@ -22,14 +21,6 @@ it('observe reports the same metrics as the inspector until the node stops', asy
   observe(gossip, meter)
   await inspect(gossip, { registry })
   await gossip.start()
-  // The SDK leaves out a metric without values, so the node has entities.
-  const rooms = createEntities(gossip, 'room', {
-    store: memoryStore(),
-    initial: 0,
-    commands: { enter: (count) => ({ state: count + 1, events: [{ kind: 'entered' as const }] }) },
-    onEvent: { entered: () => undefined },
-  })
-  await rooms.dispatch('lobby', 'enter')
 
   const metrics = await collect()
   const names = metrics.map(({ descriptor: { name, unit }, ...metric }) => {
@@ -42,11 +33,6 @@ it('observe reports the same metrics as the inspector until the node stops', asy
     ['alive', 1],
     ['failed', 0],
     ['left', 0],
-  ])
-
-  const commands = metrics.find(({ descriptor }) => descriptor.name === 'grapevine.commands')
-  expect(commands?.dataPoints.filter(({ value }) => value !== 0)).toMatchObject([
-    { attributes: { type: 'room', command: 'enter', result: 'OK' }, value: 1 },
   ])
 
   await gossip.stop()

@@ -12,7 +12,7 @@ afterEach(() => void jest.restoreAllMocks())
 test('the command takes both simulated clusters and real processes through the scenario', async () => {
   const { stdout } = await runNode(['bench/run.mjs', '--growth', '--quick'])
   expect(stdout.match(/lost machine: its processes +\| 1 /g)).toHaveLength(3)
-  expect(stdout.match(/committed commands +\| [1-9]/g)).toHaveLength(2)
+  expect(stdout.match(/completed requests +\| [1-9]/g)).toHaveLength(2)
 })
 
 test('a run fails if a node reports the failure of a process that the scenario has not ended', async () => {
@@ -21,7 +21,7 @@ test('a run fails if a node reports the failure of a process that the scenario h
   await expect(run({ ...platform, loseMachine, socketsOf: () => 0 })).rejects.toThrow('false failure of process-4')
 })
 
-test('a run fails if the database loses committed commands', async () => {
+test('a run fails if the database loses committed writes', async () => {
   const store: Store = { ...memoryStore(), save: (_type, writes) => writes.map(({ id }) => id) }
   await expect(run(simulatedPlatform(store))).rejects.toThrow(/counter|store-mismatch/)
 })

@@ -112,28 +112,9 @@ const invalidField = (errors: t.Errors): t.ContextEntry | undefined => {
 const fieldsOf = (context: t.Context): t.Context =>
   context.filter(({ actual }, i) => i > 0 && !Object.is(actual, context[i - 1]?.actual))
 
-/** One reason why a value is invalid. */
-export interface SchemaIssue {
-  readonly message: string
-  /** The keys that lead to the invalid part, such as `['items', 0, 'price']`. It is empty for the value as a whole. */
-  readonly path: readonly (string | number)[]
-}
-
-/** A Standard Schema validator has refused a value. The message names only the first issue. */
-export class SchemaError extends Error {
-  constructor(
-    message: string,
-    readonly issues: readonly SchemaIssue[],
-  ) {
-    super(message)
-  }
-}
-
 /** Standard Schema allows a segment of a path to be a key, or an object with a key. */
-const keyOf = (segment: unknown): string | number => {
-  const key = Object(segment) === segment ? (segment as { key: unknown }).key : segment
-  return typeof key === 'number' ? key : String(key)
-}
+const keyOf = (segment: unknown): string =>
+  String(Object(segment) === segment ? (segment as { key: unknown }).key : segment)
 
 type ValidationResult =
   | { readonly value: unknown; readonly issues?: undefined }
@@ -151,12 +132,9 @@ const ofStandardSchema = (schema: StandardSchema): ValueCodec => {
       throw new Error('the schema returned a promise: one of its checks or transforms has thrown, or is asynchronous')
     }
     if (answer.issues === undefined) return answer.value
-    const issues = answer.issues.map(({ message, path = [] }) => ({ message, path: Array.from(path, keyOf) }))
-    const at = issues[0]?.path.join('.')
-    throw new SchemaError(
-      `the schema refuses it: ${at ? `${at}: ` : ''}${issues[0]?.message ?? 'no reason given'}`,
-      issues,
-    )
+    const { message = 'no reason given', path = [] } = answer.issues[0] ?? {}
+    const at = Array.from(path, keyOf).join('.')
+    throw new Error(`the schema refuses it: ${at ? `${at}: ` : ''}${message}`)
   }
   const encode = (input: unknown): unknown => {
     const output = validate(input)

@@ -1,6 +1,6 @@
+import { types } from 'node:util'
 import { ValueError } from '../../../lib/errors.js'
 import { show } from '../../../lib/show.js'
-import { unixMsOf } from '../../../lib/time.js'
 import type { Expiry } from '../contract/types.js'
 
 const dayMs = 86_400_000
@@ -25,6 +25,12 @@ export const expiresInMs = (key: string, expiry: Expiry | undefined, wallMs: num
   if (!isTtl(expiry) && isSimulated(wallMs) && isFromRealClock(unixMsOf(expiry), wallMs))
     throw refusal('comes from the real clock, but this node has a simulated one')
   return Math.max(0, inMs)
+}
+
+/** Reads a point in time that user code has given: a `Date` of any realm, or Unix ms. Anything else gives `NaN`. */
+const unixMsOf = (time: unknown): number => {
+  if (types.isDate(time)) return time.getTime()
+  return typeof time === 'number' ? time : NaN
 }
 
 const isTtl = (expiry: Expiry): expiry is Exclude<Expiry, number | Date> =>

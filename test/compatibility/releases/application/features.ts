@@ -4,6 +4,8 @@ import type { Jobs } from 'grapevine-rx/jobs'
 import type { Messages } from 'grapevine-rx/messages'
 import type { Presence } from 'grapevine-rx/presence'
 import { createSharedMap } from 'grapevine-rx/shared-map'
+import { postgresStore } from 'grapevine-rx/storage'
+import pg from 'pg'
 import { firstValueFrom, of, toArray } from 'rxjs'
 import { note, patientMs, type Setting } from './setting.js'
 
@@ -33,17 +35,24 @@ export const usePresence = (gossip: Gossip, presence: Presence) => {
   }
 }
 
-export const useMaps = async (gossip: Gossip, { name, file }: Setting) => {
+/** Where a map keeps its entries. */
+export type Storage = 'file' | 'store'
+
+export const useMaps = async (gossip: Gossip, { name, file, connectionString }: Setting) => {
   const shared = createSharedMap(gossip, 'shared')
-  // No other process holds this map, so only the file can bring its entries to a successor.
-  const own = createSharedMap(gossip, `own-${name}`, { file })
-  await Promise.all([shared.ready(), own.ready()])
+  // No other process holds these maps, so only the file or the store can bring their entries to a successor.
+  const store = postgresStore(new pg.Pool({ connectionString, max: 3 }))
+  const own = {
+    file: createSharedMap(gossip, `own-${name}`, { file }),
+    store: createSharedMap(gossip, `stored-${name}`, { store }),
+  }
+  await Promise.all([shared.ready(), own.file.ready(), own.store.ready()])
   return {
     setInMap: (key: string) => shared.set(key, true, { ttlMs: 3_600_000 }),
     deleteInMap: (key: string) => shared.delete(key),
     mapKeys: () => [...shared.keys()],
-    setInFile: (key: string) => own.set(key, true),
-    fileKeys: () => [...own.keys()],
+    setInOwnMap: (storage: Storage, key: string) => own[storage].set(key, true),
+    ownMapKeys: (storage: Storage) => [...own[storage].keys()],
   }
 }
 

@@ -12,7 +12,6 @@ import {
 } from 'grapevine-rx/nestjs'
 import { GossipClient, gossipTransport } from 'grapevine-rx/nestjs/microservices'
 import { NestHandlers, useGraphQl, useNest, useNext, useRateLimits, useSocketIo } from './adapters.js'
-import { useEntities } from './entities.js'
 import { useJobs, useMaps, useMessages, usePresence, useValues } from './features.js'
 import { type Call, nodeOptions, note, type Setting, tell } from './setting.js'
 
@@ -31,7 +30,6 @@ const start = async (setting: Setting) => {
     ...usePresence(gossip, app.get(PresenceService)),
     ...(await useMaps(gossip, setting)),
     ...useJobs(app.get(JobsService)),
-    ...(await useEntities(gossip, setting)),
     ...(await useRateLimits(gossip)),
     ...(await useSocketIo(gossip, setting)),
     ...useNest(app.get(GossipClient)),

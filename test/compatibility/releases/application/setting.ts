@@ -35,9 +35,6 @@ export const tell = (message: FromProcess): void => {
 
 export const note = (topic: string, value: unknown): void => tell({ kind: 'note', topic, value })
 
-/** The entity that each process watches. */
-export const watchedId = 'watched'
-
 /** No wait of the application may end only because the machine is busy. */
 export const patientMs = 60_000
 

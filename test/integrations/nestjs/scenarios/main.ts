@@ -1,12 +1,12 @@
 // Runs the scenarios that `nestjs.slow.test.ts` names, and sends it what they have observed. Jest cannot load NestJS 12 itself.
-import * as entities from './entities.js'
+import * as features from './features.js'
 import * as handlers from './handlers.js'
 import * as inspector from './inspector.js'
 import * as startup from './startup.js'
 import * as transport from './transport.js'
 import * as shutdown from './shutdown.js'
 
-const scenarios = { ...startup, ...transport, ...shutdown, ...inspector, ...entities, ...handlers }
+const scenarios = { ...startup, ...transport, ...shutdown, ...inspector, ...features, ...handlers }
 export type Scenarios = typeof scenarios
 
 process.on('message', ([name, ...parameters]: [keyof Scenarios, ...never[]]) => {

@@ -8,8 +8,6 @@ import { PassThrough } from 'node:stream'
 import { count, filter, firstValueFrom, from, merge } from 'rxjs'
 import { z } from 'zod'
 import { runProgram } from '../../../../src/tools/cli/program.js'
-import { createEntities, Refusal } from '../../../../src/features/entities/index.js'
-import { memoryStore } from '../../../../src/tools/testing/index.js'
 import { createJobs } from '../../../../src/features/jobs/index.js'
 import { createMessages } from '../../../../src/features/messages/index.js'
 import { createGossip, type Gossip } from '../../../../src/gossip/index.js'
@@ -111,59 +109,6 @@ test('get prints one value or all, and reports an unknown member or key', async 
   expect(JSON.parse((await run(['get', 'bob', ...flags])).out)).toEqual({ role: 'api' })
   expect((await run(['get', 'eve', ...flags])).err).toBe('grapevine-rx: there is no member "eve"; there are ada, bob\n')
   expect((await run(['get', 'bob', 'load', ...flags])).err).toBe('grapevine-rx: bob has published no "load"\n')
-})
-
-test('entity names the process that runs the commands, also through a seed without the entities', async () => {
-  const { ada, bob, flags } = await twoNodes()
-  const commands = { put: (_: string, item: string) => ({ state: item }) }
-  await createEntities(bob, 'cart', { store: memoryStore(), initial: '', commands }).dispatch('17', 'put', 'tea')
-  await createEntities(bob, 'menu', { store: memoryStore(), initial: '', commands, showStates: true }).dispatch(
-    '17',
-    'put',
-    'tea\u009b',
-  )
-  while (ada.namespace('entities').value('bob', 'process/menu') === undefined) await delay(10)
-  const { status, out, err } = await run(['entity', 'cart', '17', ...flags])
-  expect({ status, err }).toEqual({ status: 0, err: '' })
-  expect(out.split('\n')).toEqual([
-    'cart 17 as bob sees it:',
-    '  Owner     bob',
-    expect.stringMatching(/ Store {5}has answered bob in /),
-    '  Commands  none waits',
-    '  Timers    none',
-    '  Events    none waits',
-    '  State     5 bytes; the option "showStates" of the entities would show it',
-    '',
-  ])
-  expect((await run(['entity', 'cart', '17', '--json', ...flags])).out).toMatch(/^(?![^]*tea)[^]*"owner": "bob"/)
-  expect((await run(['entity', 'menu', '17', ...flags])).out).toContain('7 bytes\n"tea\\u009b"\n')
-  expect(await run(['entity', 'game', '17', ...flags])).toMatchObject({
-    status: 1,
-    err: 'grapevine-rx: no live member holds the entities "game", only cart, menu\n',
-  })
-  expect((await run(['owner', '17', ...flags])).err).toContain('grapevine-rx entity TYPE ID')
-})
-
-test('dead-letters lists all pages through a seed without the type, and shows no event or error', async () => {
-  const { ada, bob, flags } = await twoNodes()
-  const orders = createEntities(bob, 'order', {
-    store: memoryStore(),
-    initial: 0,
-    commands: { pay: () => ({ events: [{ kind: 'charge' as const, card: 'secret' }] }) },
-    onEvent: { charge: () => Promise.reject(new Refusal('secret')) },
-  })
-  const list = async (...more: string[]) => (await run(['dead-letters', 'order', ...more, ...flags])).out
-  while (ada.namespace('entities').value('bob', 'process/order') === undefined) await delay(10)
-  expect(await list()).toBe('The entities "order" have no dead letters.\n')
-
-  await Promise.all(Array.from({ length: 201 }, (_, i) => orders.dispatch(`\u001b${i}`, 'pay')))
-  while ((await firstValueFrom(from(orders.deadLetters.list()).pipe(count()))) < 201) await delay(10)
-  const table = await list()
-  expect(table).toMatch(/^KEY +ENTITY +KIND +REASON +ATTEMPTS +GIVEN UP\n\S+ +\\u001b\d+ +event charge +refused +1 /)
-  const json = await list('--json')
-  expect(new Set((JSON.parse(json) as { id: string }[]).map(({ id }) => id)).size).toBe(201)
-  expect(table + json).not.toContain('secret')
-  await expectSentence(['dead-letters', 'game', ...flags], 'no live member holds the entities "game"')
 })
 
 test('watch prints events until Ctrl-C', async () => {
@@ -321,13 +266,6 @@ describe('with the format of a later release', () => {
     const flags = ['-c', 'shop', '-s', `127.0.0.1:${ada.address.port}`]
     await expectSentence(['map', 'flags', ...flags], 'has version 2 of the format "shared-map"')
     expect((await run(['top', ...flags], { columns: 200, until: bothVersions })).out).toMatch(bothVersions)
-  })
-
-  test('entity names both versions of a marker', async () => {
-    const ada = await startNode('ada')
-    ada.namespace('entities').set('process/game', { format: 2 })
-    const flags = ['-c', 'shop', '-s', `127.0.0.1:${ada.address.port}`]
-    await expectSentence(['entity', 'game', '17', ...flags], 'ada has version 2 of the format "entities"')
   })
 
   test('top names both versions of the record of a job', async () => {

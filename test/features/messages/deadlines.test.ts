@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { VirtualTimeScheduler } from 'rxjs'
-import { Deadlines } from '../../../src/features/common/deadlines.js'
+import { Deadlines } from '../../../src/features/messages/calls/deadlines.js'
 
 test('each item expires once and on time, unless it is cancelled before', () => {
   const item = fc.record({

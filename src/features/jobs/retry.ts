@@ -32,8 +32,8 @@ export interface RetryOptions {
 /** The option `retry`, validated and with its defaults. */
 export interface RetryPolicy {
   readonly maxRetries: number
-  /** The wait before the next attempt, after `failures` failed ones. Without `random`, it is the longest one. */
-  delayMs(failures: number, random?: Random): number
+  /** The wait before the next attempt, after `failures` failed ones. */
+  delayMs(failures: number, random: Random): number
 }
 
 /** Throws a `ConfigError` for an invalid option. */

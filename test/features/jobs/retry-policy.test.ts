@@ -1,4 +1,4 @@
-import { type RetryOptions, retryPolicyOf } from '../../../src/features/common/retry.js'
+import { type RetryOptions, retryPolicyOf } from '../../../src/features/jobs/retry.js'
 
 const delaysOf = (options: RetryOptions, random = () => 0): number[] => {
   const policy = retryPolicyOf(options)
