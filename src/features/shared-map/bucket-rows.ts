@@ -15,6 +15,7 @@ import {
 } from '../storage/for-features.js'
 import type { MapContext } from './context.js'
 import { entriesCodecOf, type MapEntry, storageEpochMs, withoutExpiredValue } from './entries.js'
+import { limitedHorizon } from './entry-sums.js'
 import { bucketOf, buckets } from './entry-table.js'
 import { rowFormat } from './format.js'
 
@@ -24,7 +25,12 @@ const rowsPerTurn = 8
 const erasureDelayMs = 300_000
 
 /** The entries are in the column `meta`, because `state` does not accept all strings. */
-const metaCodec = t.type({ format: t.literal(rowFormat.version), entries: entriesCodecOf(() => storageEpochMs) })
+const metaCodec = t.intersection([
+  t.type({ format: t.literal(rowFormat.version), entries: entriesCodecOf(() => storageEpochMs) }),
+  /** The writer of the row may have purged tombstones up to this time. Absent if it has purged none. */
+  t.partial({ purgedUntilMs: t.number }),
+])
+type RowMeta = Omit<t.TypeOf<typeof metaCodec>, 'format'>
 
 export const rowTypeOf = (mapName: string): string => `grapevine-rx:map:${mapName}`
 
@@ -142,38 +148,43 @@ export class BucketRows {
   #writeOf(bucket: number, entries: readonly MapEntry[]): StoreWrite {
     const id = String(bucket)
     const expectedVersion = this.#versions.get(id) ?? 0
-    const meta = JSON.stringify(metaCodec.encode({ format: rowFormat.version, entries }))
+    const { purgedUntilMs } = this.context.table
+    const purged = purgedUntilMs > 0 && { purgedUntilMs }
+    const meta = JSON.stringify(metaCodec.encode({ format: rowFormat.version, entries, ...purged }))
     // `list` skips a row whose state is null.
     return { id, expectedVersion, version: this.client.nextVersion(expectedVersion), state: '{}', meta, ...neverDue }
   }
 
   #merge(bucket: number, row: StoreRow | undefined): void {
-    const { table } = this.context
-    const entries = row === undefined ? [] : this.#decode(row)
-    if (entries === undefined) {
+    const { table, namespace } = this.context
+    const meta = row === undefined ? { entries: [] } : this.#decode(row)
+    if (meta === undefined) {
       this.unreadable.add(bucket)
       this.#forget(bucket)
       return
     }
+    const { entries, purgedUntilMs = 0 } = meta
     this.unreadable.delete(bucket)
     if (row === undefined) this.#forget(bucket)
     else this.#remember(bucket, row.version, entries)
     for (const entry of entries) table.put(entry)
 
     const storedByKey = new Map(entries.map((entry) => [entry.key, entry]))
+    // A tombstone that another replica has purged is not missing. Otherwise replicas would keep undoing each other's saves.
+    const horizonMs = limitedHorizon(purgedUntilMs, namespace.clock().wallMs)
     const isStored = (entry: MapEntry): boolean => {
       const stored = storedByKey.get(entry.key)
-      return stored !== undefined && !table.wins(entry, stored)
+      return stored === undefined ? (entry.expiresAt ?? Infinity) <= horizonMs : !table.wins(entry, stored)
     }
     if (this.#entriesToStore(bucket).every(isStored)) this.dirty.delete(bucket)
     else this.dirty.add(bucket)
   }
 
   /** Reports an unreadable row, and returns `undefined` for it. */
-  #decode({ id, meta }: StoreRow): readonly MapEntry[] | undefined {
+  #decode({ id, meta }: StoreRow): RowMeta | undefined {
     const json = parseJson(meta)
     const decoded = metaCodec.decode(json)
-    if (isRight(decoded)) return decoded.right.entries
+    if (isRight(decoded)) return decoded.right
     const subject = `the row ${id} of the type "${this.#type}" in the store`
     const consequence = 'this node neither uses nor overwrites it'
     this.context.namespace.report(rowFormat.diagnose({ subject, version: versionOf(json), consequence }))

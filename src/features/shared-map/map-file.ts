@@ -164,7 +164,7 @@ export class MapFile implements DurableStorage {
 
   /** The file must have a header, must end with the last line that this node knows, and must not have grown too large. */
   #canAppendTo(fileBytes: number): boolean {
-    const maxBytes = 2 * Math.max(this.context.table.bytes, this.#uncompactedBytes) + sliceBytes
+    const maxBytes = 2 * Math.max(this.context.table.sums.allBytes, this.#uncompactedBytes) + sliceBytes
     return fileBytes > 0 && fileBytes === this.#bytes && fileBytes < maxBytes
   }
 

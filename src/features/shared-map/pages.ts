@@ -1,11 +1,16 @@
 // A pull fetches buckets in pages of one slice each. The responder keeps no state between two pages.
 import { type MapEntry, takeSlice } from './entries.js'
 import type { MapRequests } from './requests.js'
+import { type Hashes, hashIn } from './entry-sums.js'
 import { bucketOf, type EntryTable } from './entry-table.js'
 
 /** `next` is the first key that did not fit. The last page has none. */
-export const pageFor = (table: EntryTable, request: PageRequest): { entries: MapEntry[]; next?: string } => {
-  const unsent = entriesFor(table, request)
+export const pageFor = (
+  table: EntryTable,
+  hashes: Hashes,
+  request: PageRequest,
+): { entries: MapEntry[]; next?: string } => {
+  const unsent = entriesFor(table, hashes, request)
   const entries = takeSlice(unsent)
   const next = unsent.next().value
   return next === undefined ? { entries } : { entries, next: next.key }
@@ -19,9 +24,9 @@ type PageRequest = MapRequests['pull']['request']
 export type WantedBucket = PageRequest['wanted'][number]
 
 /** The keys of a bucket are sorted, so that a pull can continue inside a bucket with large values. */
-function* entriesFor(table: EntryTable, { wanted, from }: PageRequest): Generator<MapEntry, undefined> {
+function* entriesFor(table: EntryTable, hashes: Hashes, { wanted, from }: PageRequest): Generator<MapEntry, undefined> {
   for (const [index, [bucket, hash]] of wanted.entries()) {
-    if (table.isEmpty(bucket) || hash === table.hash(bucket)) continue
+    if (table.isEmpty(bucket) || hash === hashIn(hashes.buckets, bucket)) continue
     const entries = table.entriesIn(bucket).filter(({ key }) => index > 0 || key >= from)
     yield* entries.sort((a, b) => (a.key < b.key ? -1 : 1))
   }

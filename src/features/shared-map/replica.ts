@@ -37,6 +37,7 @@ import { CatchUp } from './catch-up.js'
 import { type MapContext, mapNamespaceOf } from './context.js'
 import { type DurableStorage, handoverSaveMs } from './durable-storage.js'
 import { bytesOf, deletionOf, type MapEntry } from './entries.js'
+import { horizonAt } from './entry-sums.js'
 import { MapRpc } from './rpc.js'
 import { type RemoteReplica, MapReplicaSet } from './replica-set.js'
 import { MapFile } from './map-file.js'
@@ -101,7 +102,7 @@ export class MapReplica implements MapContext {
     private readonly options: MapReplicaOptions,
   ) {
     this.namespace = mapNamespaceOf(gossip, name)
-    this.table = new EntryTable(this.namespace.clock().wallMs, options.order)
+    this.table = new EntryTable(options.order)
     this.changes$ = this.table.changes$.pipe(takeUntil(this.closed$))
     const readers$ = serveReaders$(this)
     this.id = Math.floor(this.namespace.random() * 2 ** 30)
@@ -226,7 +227,7 @@ export class MapReplica implements MapContext {
     this.table.put(entry)
   }
 
-  /** A full map still takes deletions, and values that are no larger than those that they replace. */
+  /** Entries behind the horizon take no room. A full map still takes deletions, and values that are no larger than those that they replace. */
   #checkLimits(entry: MapEntry, replaced: MapEntry | undefined): void {
     const { maxMapBytes = defaultMaxMapBytes } = this.options
     const refuse = (limit: NonNullable<ValueError['limit']>, reason: string): never => {
@@ -234,10 +235,13 @@ export class MapReplica implements MapContext {
       throw new ValueError(message, { limit })
     }
     const bytes = bytesOf(entry)
-    const growth = entry.value === undefined ? 0 : bytes - bytesOf(replaced)
     if (bytes > maxEntryBytes)
       refuse({ name: 'maxValueBytes', max: maxEntryBytes }, `with its key it has ${bytes} bytes`)
-    if (growth > 0 && this.table.bytes + growth > maxMapBytes)
+    const { sums } = this.table
+    if (entry.value === undefined || sums.allBytes + bytes <= maxMapBytes) return
+    const horizonMs = horizonAt(this.namespace.clock().wallMs)
+    const growth = bytes - ((replaced?.expiresAt ?? Infinity) > horizonMs ? bytesOf(replaced) : 0)
+    if (growth > 0 && sums.bytesAfter(horizonMs) + growth > maxMapBytes)
       refuse({ name: 'maxMapBytes', max: maxMapBytes }, 'the map is full; delete keys, or raise the option')
   }
 

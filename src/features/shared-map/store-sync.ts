@@ -201,7 +201,7 @@ export class StoreSync implements DurableStorage {
   /** While all is saved, the rows are about as large as the buckets. The poll of a small map then needs only one load. */
   get #batchSize(): number {
     if (!this.isLoaded || !this.isSaved || this.#failure !== undefined) return rowsPerBatch
-    const rowBytes = this.context.table.bytes / allBuckets.length
+    const rowBytes = this.context.table.sums.allBytes / allBuckets.length
     return Math.max(rowsPerBatch, Math.floor(maxBatchBytes / rowBytes))
   }
 

@@ -37,10 +37,12 @@ describe('the format of shared maps', () => {
   const golden = goldenExamples(mapFormat)
 
   it('has the golden buckets and hashes', () => {
-    const store = new EntryTable(0)
+    const store = new EntryTable()
     const entries = entriesOf(golden['entries'], 0) ?? []
     for (const entry of entries) store.put(entry)
-    expect({ buckets: entries.map(({ key }) => bucketOf(key)), root: store.root }).toEqual(golden['hashes'])
+    expect({ buckets: entries.map(({ key }) => bucketOf(key)), root: store.sums.hashesAfter(0).root }).toEqual(
+      golden['hashes'],
+    )
   })
 
   it('registers a replica, and answers the golden requests', async () => {

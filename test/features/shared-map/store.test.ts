@@ -321,7 +321,7 @@ describe('the identity of the store of a map', () => {
 })
 
 describe('the format of the rows of a map', () => {
-  const golden = goldenExamples(rowFormat) as { type: string; id: string; meta: object; erased: object }
+  const golden = goldenExamples(rowFormat) as { type: string; id: string; meta: object; erased: object; purged: object }
 
   it.each([
     [JSON.stringify(golden.meta), { beta: true }],
@@ -332,6 +332,11 @@ describe('the format of the rows of a map', () => {
     database.edit(golden.type, golden.id, { meta: '{"format":1,"entries":[]}' })
     cluster.advanceBy(5100)
     expect(rowOf('beta')).toMatchObject({ state: '{}', meta })
+  })
+
+  it('is read as in the golden example of a writer that has purged tombstones', () => {
+    database.edit(golden.type, golden.id, { state: '{}', meta: JSON.stringify(golden.purged) })
+    expect(contentOf(join('a'))).toEqual({ beta: true })
   })
 
   it('is neither overwritten nor taken for empty in a later version', () => {
