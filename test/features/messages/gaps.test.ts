@@ -169,3 +169,62 @@ test('a peer that fails causes a gap after 25 s, and another when it returns [sl
   cluster.advanceBy(10_000)
   expect(b.received).toEqual([possibleGap(a.name), possibleGap(a.name)])
 })
+
+describe('a peer that crashes for good', () => {
+  const graceMs = 120_000
+
+  test('causes one gap, and none when gossip forgets it [slow]', () => {
+    const { cluster, a, b } = startThree({}, { options: { tuning: { failedGraceMs: graceMs } } })
+    cluster.crash('a')
+    cluster.advanceBy(graceMs + 20_000)
+    expect(cluster.gossip('b').peers.has(a.name)).toBe(false)
+    expect(b.received).toEqual([possibleGap(a.name)])
+  })
+
+  test('causes its gap also if gossip forgets it early, to make room for another peer [slow]', () => {
+    const { cluster, a, b } = startThree({}, { options: { limits: { maxPeers: 2 } } })
+    cluster.crash('a')
+    cluster.advanceBy(8000)
+    cluster.start('d', { seeds: ['b'] })
+    cluster.advanceBy(8000)
+    expect(cluster.gossip('b').peers.has(a.name)).toBe(false)
+    cluster.advanceBy(30_000)
+    expect(b.received).toEqual([possibleGap(a.name)])
+  })
+
+  test('has each broadcast reported on lost$ until gossip forgets it [slow]', () => {
+    const { cluster, a, b } = startThree({}, { options: { tuning: { failedGraceMs: graceMs } } })
+    cluster.crash('a')
+    for (const waitMs of [10_000, graceMs - 15_000, 20_000]) {
+      cluster.advanceBy(waitMs)
+      b.broadcast('x', 0)
+    }
+    cluster.advanceBy(60_000)
+    expect(b.lost).toMatchObject([
+      { peer: a.name, reason: 'unreachable' },
+      { peer: a.name, reason: 'gone' },
+    ])
+  })
+})
+
+test('quiet senders cause no gap after 1,000 other endpoints have come and gone, also when they leave [slow]', () => {
+  const { cluster, a, b, c } = startThree()
+  cluster.start('d')
+  const passEndpoints = (count: number): void => {
+    for (let i = 0; i < count; i++) {
+      const visitor = attach(cluster, 'd')
+      visitor.send(b.name, 'hello', i)
+      cluster.advanceBy(20)
+      void visitor.close()
+      cluster.advanceBy(80)
+    }
+  }
+  cluster.advanceBy(15_000) // the connections of the senders close
+  passEndpoints(1010)
+  a.broadcast('x', 1)
+  cluster.leave('c')
+  passEndpoints(50)
+  cluster.advanceBy(5000)
+  expect(cluster.gossip('b').peers.get(c.name)?.status).toBe('left')
+  expect(b.received.filter((one) => !JSON.stringify(one).includes('d:7000'))).toEqual([1])
+})
