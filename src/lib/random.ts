@@ -3,14 +3,25 @@ import { uniformInt } from 'pure-rand/distribution/uniformInt'
 import { xoroshiro128plus } from 'pure-rand/generator/xoroshiro128plus'
 import type { Random } from './pure/random.js'
 
+/** For jitter and other choices that need not differ between processes. */
 export const systemRandom: Random = () => Math.random()
 
 /**
- * An id of this process or of one of its parts, as twice as many hex digits as it has bytes.
- *
- * `randomUUID` takes its ids from a cache, so all processes that start from one snapshot would get the same ones.
+ * At least four random bytes that differ between processes, even if they were restored from one memory snapshot. Such processes share
+ * the state of `Math.random` and that of `randomBytes`, so this mixes in the clock at its full resolution.
  */
-export const randomId = (bytes = 16): string => randomBytes(bytes).toString('hex')
+export const uniqueBytes = (count: number): Buffer => {
+  const bytes = randomBytes(count)
+  const nowNs = performance.now() * 1e6
+  bytes.writeInt32LE(bytes.readInt32LE() ^ nowNs)
+  return bytes
+}
+
+/** An id of this process or of one of its parts, as twice as many hex digits as it has bytes. */
+export const randomId = (bytes = 16): string => uniqueBytes(bytes).toString('hex')
+
+/** A generator whose sequence differs from that of other nodes. It gives the ids of replicas. */
+export const uniqueRandom = (): Random => seededRandom(uniqueBytes(4).readInt32LE())
 
 /** How many numbers to discard. Similar seeds begin with similar numbers. */
 const warmUp = 32

@@ -6,7 +6,7 @@ import type { WatchedNode } from '../../core/node.js'
 import type { Effect } from '../../core/state/journal.js'
 import { aFunction, anObject, checkValue, hasMethod, type Overrides, type Rule, where } from '../../../lib/arguments.js'
 import { ConfigError } from '../../../lib/errors.js'
-import { systemRandom } from '../../../lib/random.js'
+import { uniqueRandom } from '../../../lib/random.js'
 import { processScheduler } from '../../../lib/schedulers.js'
 import { nssocketTransport } from '../../network/transport/tcp/transport.js'
 import type { Transport } from '../../network/transport/transport.js'
@@ -20,7 +20,7 @@ export interface GossipEnvironment {
   readonly scheduler: SchedulerLike
   /** Reads the monotonic and the wall clock. Default `performance.now()` and `Date.now()`. */
   readonly clock: Clock
-  /** Returns a random number in [0, 1). Default `Math.random`. */
+  /** Returns a random number in [0, 1). Default: a generator with a seed of its own for each node. */
   readonly random: Random
   /** Is called after each step of the node, before its effects are carried out. For simulations and debugging. @experimental */
   readonly watch: (node: WatchedNode, input: Input, effects: readonly Effect[]) => void
@@ -34,7 +34,7 @@ export const completeEnvironment = (given: Overrides<GossipEnvironment>): Gossip
     transport: given.transport ?? nssocketTransport(),
     scheduler: given.scheduler ?? processScheduler,
     clock: given.clock ?? (() => ({ monotonicMs: performance.now(), wallMs: Date.now() })),
-    random: given.random ?? systemRandom,
+    random: given.random ?? uniqueRandom(),
     watch: given.watch ?? (() => undefined),
   }
 }
