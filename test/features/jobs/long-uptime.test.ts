@@ -9,11 +9,17 @@ import { JobFleet, kindsOf, type Member, range } from './fleet.js'
 const hourMs = 3_600_000
 const dayMs = 24 * hourMs
 
-const namesOf = ({ jobs }: Member): string[] => {
+const listedJobs = ({ jobs }: Member): string[] => {
   const statuses: JobStatus[] = []
   jobs.statuses$.subscribe((status) => statuses.push(status)).unsubscribe()
   return statuses.map(({ name }) => name)
 }
+
+/** A bucket of the map keeps only its ten newest expired entries, so the first of these names loses its record. */
+const names = range(1, 20_000)
+  .map((user) => `sync-${user}`)
+  .filter((name) => bucketOf(`once:${name}`) === 0)
+  .slice(0, 12)
 
 describe.each([
   ['without a store', undefined],
@@ -24,11 +30,6 @@ describe.each([
     const store = createStore?.()
     fleet.storeFor = store && (() => store)
     const { jobs, work } = fleet.start('a')
-    // A bucket of the map keeps only its ten newest expired entries.
-    const names = range(1, 20_000)
-      .map((user) => `sync-${user}`)
-      .filter((name) => bucketOf(`once:${name}`) === 0)
-      .slice(0, 12)
     const sync = (name: string) => fleet.cluster.settle(jobs.once(name, work(10), { keepMs: 1000 }), 10_000)
     for (const name of names) await sync(name)
     fleet.cluster.time('a').step(2 * hourMs)
@@ -36,6 +37,20 @@ describe.each([
     await sync(names[0]!)
     expect([names.length, fleet.calls.map(({ job }) => job), fleet.diagnostics]).toEqual([12, [...names, names[0]], []])
   })
+})
+
+test('a once runs again while only a peer with a slow clock still has its expired record [slow]', async () => {
+  const fleet = new JobFleet(() => undefined, { link: { latencyMs: 5 } })
+  const { jobs, work } = fleet.start('a')
+  fleet.start('b')
+  fleet.start('slow', { clockOffsetMs: -hourMs / 2 })
+  fleet.cluster.advanceBy(5000)
+  const sync = (name: string) => fleet.cluster.settle(jobs.once(name, work(10), { keepMs: 1000 }), 10_000)
+  for (const name of names) await sync(name)
+  for (const host of fleet.cluster.names) fleet.cluster.time(host).step(1.1 * hourMs)
+  fleet.cluster.advanceBy(30_000)
+  await sync(names[0]!)
+  expect(fleet.calls.map(({ job }) => job)).toEqual([...names, names[0]])
 })
 
 test('an attempt that runs for more than a week keeps its record, and is reported once a day', () => {
@@ -50,7 +65,7 @@ test('an attempt that runs for more than a week keeps its record, and is reporte
   void a.jobs.once('import', a.work(8.5 * dayMs))
   fleet.untilNextCall()
   range(1, 8).forEach(skipDay)
-  expect([namesOf(a), kindsOf(fleet.diagnostics)]).toEqual([['import'], Array(8).fill('job-late')])
+  expect([listedJobs(a), kindsOf(fleet.diagnostics)]).toEqual([['import'], Array(8).fill('job-late')])
   skipDay()
   expect(kindsOf(fleet.events)).toEqual(['started', 'completed'])
 })
