@@ -67,9 +67,9 @@ test('the reference begins with the main types, and createGossip links to its op
 })
 
 test('the reference gives each error code an item of a list', async () => {
-  const page = await visit('/docs/api/grapevine-rx.entities.html')
+  const page = await visit('/docs/api/grapevine-rx.messages.html')
   expect(await page.locator('main li > code:first-child').allTextContents()).toEqual(
-    expect.arrayContaining(['INVALID_INPUT', 'OUTCOME_UNKNOWN', 'CLOSED']),
+    expect.arrayContaining(['INVALID_INPUT', 'HANDLER_FAILED', 'TIMEOUT']),
   )
 })
 

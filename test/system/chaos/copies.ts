@@ -12,8 +12,8 @@ export interface Copy {
   readonly holder: string
   readonly flags: ReadonlyMap<string, unknown>
   readonly likes: Likes
-  /** The store has none. */
-  readonly presence?: ClusterFeedMessage['presence']
+  /** The entries of each user, by the room. The store has none. */
+  readonly presence?: ReadonlyMap<string, ReadonlyMap<string, readonly unknown[]>>
 }
 
 export const copyInStore = async (databaseUrl: string): Promise<Copy> => ({
@@ -24,18 +24,26 @@ export const copyInStore = async (databaseUrl: string): Promise<Copy> => ({
 
 export const copyOn = async ({ name, url }: Pod): Promise<Copy> => {
   const query = rooms.map((room) => `topic=${room}`).join('&')
-  const { maps = [], presence = [] } = await firstEventOf(`${url}/feed?${query}`)
-  const entriesOf = (mapName: string) => new Map(maps.find((map) => map.name === mapName)?.set)
-  return { holder: name, flags: entriesOf('flags'), likes: entriesOf('likes') as Likes, presence }
+  const messages = await snapshotOf(`${url}/feed?${query}`)
+  const entriesOf = (list: 'maps' | 'presence', mapName: string) =>
+    new Map(messages.flatMap((message) => message[list] ?? []).flatMap((map) => (map.name === mapName ? map.set : [])))
+  return {
+    holder: name,
+    flags: entriesOf('maps', 'flags'),
+    likes: entriesOf('maps', 'likes') as Likes,
+    presence: new Map(rooms.map((room) => [room, entriesOf('presence', room) as Map<string, unknown[]>])),
+  }
 }
 
-const firstEventOf = async (url: string): Promise<ClusterFeedMessage> => {
+/** A feed begins with the whole state, which takes several messages if it is large. */
+const snapshotOf = async (url: string): Promise<ClusterFeedMessage[]> => {
   const { body } = await fetch(url, { headers: { authorization: 'Bearer reader' } })
   let text = ''
   for await (const part of body!.pipeThrough(new TextDecoderStream())) {
     text += part
-    const data = /^data: (.*)\n/m.exec(text)?.[1]
-    if (data !== undefined) return JSON.parse(data) as ClusterFeedMessage
+    const messages = [...text.matchAll(/^data: (.*)\n/gm)].map(([, data]) => JSON.parse(data!) as ClusterFeedMessage)
+    const last = messages.findIndex(({ hasMore }) => hasMore !== true)
+    if (last >= 0) return messages.slice(0, last + 1)
   }
-  throw new Error(`${url} has no event: ${text}`)
+  throw new Error(`${url} has ended before its state was complete: ${text}`)
 }

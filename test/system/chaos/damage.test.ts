@@ -27,7 +27,7 @@ test('the chaos test notices a confirmed flag that only the store lacks', () => 
   const written = new Map(Object.entries({ confirmed: true, failed: undefined }))
   const copies = [
     { holder: 'the store', flags: new Map(), likes: new Map() },
-    { holder: 'web', flags: new Map([['confirmed', true]]), likes: new Map(), presence: [] },
+    { holder: 'web', flags: new Map([['confirmed', true]]), likes: new Map(), presence: new Map() },
   ]
   expect(wrongState(copies, { flags: written, residents: [] }).others).toEqual([
     'the store does not have confirmed as true',

@@ -135,8 +135,7 @@ export const wrongState = (
     }
     if (presence === undefined) continue
     total += residents.length
-    for (const room of rooms) {
-      const shown = new Map(presence.find(({ name }) => name === room)?.set) as Map<string, unknown[]>
+    for (const [room, shown] of presence) {
       const there = residents.filter((resident) => resident.room === room).map(({ name }) => name)
       for (const user of new Set([...there, ...shown.keys()])) {
         const times = shown.get(user)?.length ?? 0
