@@ -178,3 +178,23 @@ describe('an expiry that has passed', () => {
     expect(diagnostics).toMatchObject([{ kind: 'handler-failed', key: 'lease' }])
   })
 })
+
+describe('a very long ttlMs', () => {
+  test('set refuses a point in time as ttlMs with advice, and a sink reports it', async () => {
+    const a = await cluster.start('a')
+    const diagnostics = record(a.diagnostics$)
+    const ttlMs = Date.UTC(2026, 0, 1) + 3000
+    expect(() => a.set('lease', 1, { ttlMs })).toThrow(/ttlMs is a duration; give \{ ttlMs: 10_000 \}, a Date/)
+    a.sink().next({ key: 'lease', value: 1, ttlMs })
+    expect(diagnostics).toMatchObject([
+      { kind: 'handler-failed', message: expect.stringContaining('ttlMs is a duration') as unknown },
+    ])
+    expect(a.get('lease')).toBeUndefined()
+  })
+
+  test('set accepts 30 years as ttlMs', async () => {
+    const a = await cluster.start('a')
+    a.set('lease', 1, { ttlMs: 30 * 365 * 86_400_000 })
+    expect(a.get('lease')).toBe(1)
+  })
+})

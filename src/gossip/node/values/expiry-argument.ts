@@ -5,7 +5,7 @@ import type { Expiry } from '../contract/types.js'
 
 const dayMs = 86_400_000
 
-/** September 2001. A smaller number is a duration or Unix seconds, and never a time that has just passed. */
+/** September 2001. A smaller number is a duration or Unix seconds, and never a time that has just passed. A larger one is no duration. */
 const minUnixMs = 1e12
 
 /** In how many milliseconds a value expires; `Infinity` for never, and 0 if its time has passed. Throws a `ValueError` if it is invalid. */
@@ -22,6 +22,7 @@ export const expiresInMs = (key: string, expiry: Expiry | undefined, wallMs: num
   if (!isTime) throw refusal('is not a time')
   if (inMs <= 0 && typeof expiry === 'number' && expiry < minUnixMs)
     throw refusal('looks like a duration or Unix seconds')
+  if (isTtl(expiry) && inMs > minUnixMs) throw refusal('looks like a point in time, but ttlMs is a duration')
   if (!isTtl(expiry) && isSimulated(wallMs) && isFromRealClock(unixMsOf(expiry), wallMs))
     throw refusal('comes from the real clock, but this node has a simulated one')
   return Math.max(0, inMs)
