@@ -17,7 +17,6 @@ export declare const encryptionKeys: string[]
 export declare const app: INestApplication
 export declare const server: Server
 export declare const httpServer: Server
-export declare const cache: { delete(key: string): Promise<void>; clear(): Promise<void> }
 export declare const databaseUrl: string
 export declare const sku: string
 export declare const tenant: string

@@ -24,17 +24,19 @@ test('the gateway of the guide to streams requeues the job of a worker that ends
   expect(gateway.output.match(/^(running|requeue).*\n/gm)?.join('')).toBe(blockWith(page, 'running: 1'))
 }, 120_000)
 
-test('the worker of the guide to streams stops when it has blocked beyond its lease', async () => {
-  const port = await reservePorts()
-  const blockingWork = `take(20), tap({
-    next: (step) => step === 1 && Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 3000),
-    unsubscribe: () => console.log('stopped early'),
-  })`
-  const code = blockWith(page, '// worker.mts')
-    .replaceAll('7820-7829', `${port}-${port + 9}`)
-    .replace('take(20)', blockingWork)
-    .replace('commands$.subscribe(gossip.sink())', () => blockWith(page, 'leaseEnded$'))
-  const worker = start(`import { tap } from 'rxjs'\n${code}`, ['ada', 'report'], {}, { 'leases.mts': leases })
+test('the worker of the recipe for a lease stops when it has blocked beyond its lease', async () => {
+  const recipe = blockWith('docs/guides/recipes.md', '// run-with-lease.mts').replace('10_000', '2000')
+  const program = `
+    import { createGossip } from 'grapevine-rx'
+    import { tap, timer } from 'rxjs'
+    import { runWithLease } from './run-with-lease.mjs'
+    const gossip = createGossip({ cluster: 'fleet' })
+    await gossip.start()
+    runWithLease(gossip, 'report', timer(0, 500).pipe(tap({
+      next: (step) => step === 1 && Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 3000),
+      unsubscribe: () => console.log('stopped early'),
+    })))`
+  const worker = start(program, [], {}, { 'run-with-lease.mts': recipe })
   await worker.prints('stopped early')
   expect(worker.output).toContain('stopped early')
 }, 120_000)

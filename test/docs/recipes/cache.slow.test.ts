@@ -1,0 +1,98 @@
+import type { Gossip } from 'grapevine-rx'
+import { firstValueFrom, timer } from 'rxjs'
+import { appsOf, pause, recipe, startReplicas } from './replicas.js'
+
+interface Recipe {
+  readonly createCache: (
+    gossip: Gossip,
+    name: string,
+    readRecord: (key: string) => Promise<number>,
+  ) => { get(key: string): Promise<number>; invalidate(key: string): void }
+}
+
+/** The database has one price. Its answer takes 50 ms, and has the price from the start of the read. */
+const start = async () => {
+  const database = { price: 1, reads: 0, isDown: false }
+  const replicas = await startReplicas(recipe('cache.mts'), ({ createCache }: Recipe, gossip, time) =>
+    createCache(gossip, 'prices', async () => {
+      const { price, isDown } = database
+      database.reads += 1
+      await firstValueFrom(timer(50, time))
+      if (isDown) throw new Error('the database is down')
+      return price
+    }),
+  )
+  const { cluster } = replicas
+  const raisePriceOn = (host: string) => {
+    database.price += 1
+    replicas.on(host).invalidate('tea')
+  }
+  const pricesAfter = async (ms: number) => {
+    await cluster.advanceByAsync(ms)
+    return cluster.settle(Promise.all(appsOf(replicas).map((cache) => cache.get('tea'))))
+  }
+  return { replicas, cluster, database, raisePriceOn, pricesAfter }
+}
+
+test('each replica reads a record once, and again after a change', async () => {
+  const { database, raisePriceOn, pricesAfter } = await start()
+  await pricesAfter(0)
+  expect([await pricesAfter(1000), database.reads]).toEqual([[1, 1, 1], 3])
+  raisePriceOn('a')
+  expect([await pricesAfter(100), database.reads]).toEqual([[2, 2, 2], 6])
+})
+
+test('a slow read that began before a change does not stay in the cache', async () => {
+  const { replicas, cluster, raisePriceOn, pricesAfter } = await start()
+  const slowRead = replicas.on('b').get('tea')
+  await cluster.advanceByAsync(5)
+  raisePriceOn('a')
+  expect(await cluster.settle(slowRead)).toBe(1)
+  expect(await pricesAfter(0)).toEqual([2, 2, 2])
+})
+
+test('a failed read does not stay in the cache', async () => {
+  const { database, pricesAfter } = await start()
+  database.isDown = true
+  await expect(pricesAfter(0)).rejects.toThrow('down')
+  database.isDown = false
+  expect(await pricesAfter(100)).toEqual([1, 1, 1])
+})
+
+test('in a deploy, no replica misses a change, from its first moment or from a replica that leaves', async () => {
+  const { replicas, cluster, database, raisePriceOn, pricesAfter } = await start()
+  for (const old of ['a', 'b', 'c']) {
+    const firstRead = replicas.start(`after-${old}`).get('tea')
+    raisePriceOn(old)
+    await cluster.settle(firstRead)
+    expect(new Set(await pricesAfter(100))).toEqual(new Set([database.price]))
+    raisePriceOn(old)
+    await replicas.leave(old)
+    expect(new Set(await pricesAfter(0))).toEqual(new Set([database.price]))
+  }
+})
+
+test('a replica that was paused drops its old copy when it continues', async () => {
+  const { replicas, raisePriceOn, pricesAfter } = await start()
+  await pricesAfter(0)
+  await pause(replicas, 'c', 15_000, () => raisePriceOn('a'))
+  expect(await pricesAfter(1000)).toEqual([2, 2, 2])
+})
+
+test('the gap after a crash drops the copies whose message was lost', async () => {
+  const { replicas, cluster, raisePriceOn, pricesAfter } = await start()
+  await pricesAfter(0)
+  cluster.network.partition(['a'])
+  raisePriceOn('a')
+  replicas.crash('a')
+  expect(await pricesAfter(1000)).toEqual([1, 1])
+  expect(await pricesAfter(35_000)).toEqual([2, 2])
+})
+
+test('a copy is at most a minute old if its change is never announced', async () => {
+  const { database, pricesAfter } = await start()
+  await pricesAfter(0)
+  database.price = 2
+  expect(await pricesAfter(50_000)).toEqual([1, 1, 1])
+  expect(await pricesAfter(5000)).toEqual([2, 2, 2])
+})

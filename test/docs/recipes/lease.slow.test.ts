@@ -1,0 +1,78 @@
+import type { Gossip } from 'grapevine-rx'
+import { concatWith, interval, NEVER, type Observable, take, tap, throwError } from 'rxjs'
+import { blockWith } from '../support.js'
+import { pause, recipe, startReplicas } from './replicas.js'
+
+interface Recipe {
+  readonly runWithLease: (gossip: Gossip, job: string, percent$: Observable<number>) => void
+  readonly lostJobs$: (gossip: Gossip) => Observable<string>
+}
+
+/** Both files as one module. The recipe already imports two of the operators of `leases.mts`. */
+const code =
+  blockWith('docs/guides/streams.md', '// leases.mts').replace('{ filter, map, ', '{ ') + recipe('run-with-lease.mts')
+
+const start = async () => {
+  /** The node of each report of a lost job. */
+  const reporters: string[] = []
+  const ends: ('completed' | 'stopped')[] = []
+  const replicas = await startReplicas(code, ({ runWithLease, lostJobs$ }: Recipe, gossip, time) => {
+    lostJobs$(gossip).subscribe(() => reporters.push(gossip.name))
+    return (steps: number, stepMs: number, after$: Observable<never> | [] = []) => {
+      const percent$ = interval(stepMs, time).pipe(take(steps), concatWith(after$))
+      const observer = { complete: () => ends.push('completed'), unsubscribe: () => ends.push('stopped') }
+      runWithLease(gossip, `job of ${gossip.name}`, percent$.pipe(tap(observer)))
+    }
+  })
+  return { replicas, cluster: replicas.cluster, ends, reporters: () => reporters.toSorted() }
+}
+
+test('in a deploy, each replica finishes its job before it leaves, and no job is lost', async () => {
+  const { replicas, cluster, ends, reporters } = await start()
+  await replicas.deploy('new', undefined, () => Promise.resolve(replicas.on(cluster.names[0]!)(3, 8000)))
+  await cluster.advanceByAsync(15_000)
+  expect([ends, reporters()]).toEqual([['completed', 'completed', 'completed'], []])
+})
+
+test('both other replicas report the job of a crashed worker 10 s after its last progress', async () => {
+  const { replicas, cluster, reporters } = await start()
+  replicas.on('a')(3, 1000, NEVER)
+  await cluster.advanceByAsync(3500)
+  replicas.crash('a')
+  await cluster.advanceByAsync(9400)
+  expect(reporters()).toEqual([])
+  await cluster.advanceByAsync(200)
+  expect(reporters()).toEqual(['b:7000', 'c:7000'])
+})
+
+test.each([
+  ['is stuck', NEVER, ['stopped']],
+  ['fails', throwError(() => new Error('no paper')), []],
+])('the lease of work that %s expires, and does not delay the end of its worker', async (_, after$, expectedEnds) => {
+  const { replicas, cluster, ends, reporters } = await start()
+  replicas.on('a')(1, 1000, after$)
+  await cluster.advanceByAsync(11_100)
+  expect([ends, reporters()]).toEqual([expectedEnds, ['b:7000', 'c:7000']])
+  await replicas.leave('a')
+  expect(replicas.diagnosticsOf('leave-timeout')).toEqual([])
+})
+
+test('a job survives a pause of 7 s', async () => {
+  const { replicas, cluster, ends, reporters } = await start()
+  replicas.on('a')(10, 1000)
+  await cluster.advanceByAsync(1500)
+  await pause(replicas, 'a', 7000)
+  await cluster.advanceByAsync(25_000)
+  expect([ends, reporters()]).toEqual([['completed'], []])
+})
+
+test('after a pause beyond its lease, the worker stops, and each peer reports the job at most twice', async () => {
+  const { replicas, cluster, ends, reporters } = await start()
+  replicas.on('a')(100, 1000)
+  await cluster.advanceByAsync(1500)
+  await pause(replicas, 'a', 12_000)
+  await cluster.advanceByAsync(100)
+  expect([ends, reporters()]).toEqual([['stopped'], ['b:7000', 'c:7000']])
+  await cluster.advanceByAsync(30_000)
+  expect(reporters().join()).toMatch(/^(b:7000,?){1,2}(c:7000,?){1,2}$/)
+})

@@ -1,0 +1,50 @@
+import type { Gossip } from 'grapevine-rx'
+import { BehaviorSubject, type Observable } from 'rxjs'
+import { appsOf, recipe, startReplicas } from './replicas.js'
+
+interface Recipe {
+  readonly shareLoad: (gossip: Gossip, readLoad: () => number) => Observable<number>
+}
+
+/** Each replica begins with a load of 10. */
+const start = async () => {
+  const replicas = await startReplicas(recipe('load.mts'), ({ shareLoad }: Recipe, gossip) => {
+    const app = { load: 10, sum$: new BehaviorSubject(0) }
+    shareLoad(gossip, () => app.load).subscribe(app.sum$)
+    return app
+  })
+  return { replicas, cluster: replicas.cluster, sums: () => appsOf(replicas).map(({ sum$ }) => sum$.value) }
+}
+
+test('the sum follows a change of a load within a second', async () => {
+  const { replicas, cluster, sums } = await start()
+  replicas.on('b').load = 100
+  cluster.advanceBy(1010)
+  expect(sums()).toEqual([120, 120, 120])
+})
+
+test('in a deploy, the sum has the loads of the running replicas', async () => {
+  const { replicas, cluster, sums } = await start()
+  await replicas.deploy('new', undefined, () => Promise.resolve(expect(sums()).toEqual([40, 40, 40, 40])))
+  cluster.advanceBy(50)
+  expect(sums()).toEqual([30, 30, 30])
+})
+
+test('the sum drops about a second after a crash', async () => {
+  const { replicas, cluster, sums } = await start()
+  replicas.crash('a')
+  cluster.advanceBy(1500)
+  expect(sums()).toEqual([20, 20])
+})
+
+test('a replica that hangs counts until it is reported as failed, and again when it continues', async () => {
+  const { cluster, sums } = await start()
+  cluster.pause('a')
+  cluster.advanceBy(3000)
+  expect(sums().slice(1)).toEqual([30, 30])
+  cluster.advanceBy(7000)
+  expect(sums().slice(1)).toEqual([20, 20])
+  cluster.resume('a')
+  cluster.advanceBy(2000)
+  expect(sums()).toEqual([30, 30, 30])
+})

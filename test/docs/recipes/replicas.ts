@@ -1,0 +1,68 @@
+import * as crypto from 'node:crypto'
+import type { Gossip } from 'grapevine-rx'
+import * as messages from 'grapevine-rx/messages'
+import * as operators from 'grapevine-rx/operators'
+import * as sharedMap from 'grapevine-rx/shared-map'
+import * as t from 'io-ts'
+import * as rxjs from 'rxjs'
+import { SimulatedDeployment } from '../../support/simulated-deployment.js'
+import { load } from '../load.js'
+import { blockWith } from '../support.js'
+
+/** The code of a file on the page of recipes. */
+export const recipe = (file: string): string => blockWith('docs/guides/recipes.md', `// ${file}\n`)
+
+/**
+ * Starts the replicas `a`, `b` and `c`. Each process loads the code, whose timers and dates then follow the time of that process.
+ *
+ * @param createApp Gets the exports of the code before the node starts.
+ */
+export const startReplicas = async <Exports, App>(
+  code: string,
+  createApp: (exports: Exports, gossip: Gossip, time: rxjs.SchedulerLike) => App,
+): Promise<SimulatedDeployment<App>> => {
+  const deployment: SimulatedDeployment<App> = new SimulatedDeployment(
+    ({ host, gossip }) => {
+      const time = deployment.cluster.time(host)
+      const imports = {
+        'node:crypto': crypto,
+        'grapevine-rx/messages': messages,
+        'grapevine-rx/operators': operators,
+        'grapevine-rx/shared-map': sharedMap,
+        'io-ts': t,
+        rxjs: {
+          ...rxjs,
+          interval: (periodMs: number) => rxjs.interval(periodMs, time),
+          timer: (dueMs: number, periodMs: number) => rxjs.timer(dueMs, periodMs, time),
+        },
+      }
+      class ProcessDate extends Date {
+        constructor() {
+          super(time.clock().wallMs)
+        }
+      }
+      return createApp(load(code, imports, { Date: ProcessDate }) as Exports, gossip, time)
+    },
+    { createsAppFirst: true, link: { latencyMs: 2 } },
+  )
+  for (const host of ['a', 'b', 'c']) deployment.start(host)
+  await deployment.cluster.advanceByAsync(5000)
+  return deployment
+}
+
+/** The applications of the running processes. */
+export const appsOf = <App>(deployment: SimulatedDeployment<App>): App[] =>
+  deployment.cluster.names.map((host) => deployment.on(host))
+
+/** Pauses a process for this long, and runs `during` at the start of the pause. */
+export const pause = async <App>(
+  { cluster }: SimulatedDeployment<App>,
+  host: string,
+  durationMs: number,
+  during?: () => unknown,
+): Promise<void> => {
+  cluster.pause(host)
+  await during?.()
+  await cluster.advanceByAsync(durationMs)
+  cluster.resume(host)
+}

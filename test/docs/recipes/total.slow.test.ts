@@ -1,0 +1,66 @@
+import type { Gossip } from 'grapevine-rx'
+import { appsOf, pause, recipe, startReplicas } from './replicas.js'
+
+interface Recipe {
+  readonly createTotal: (gossip: Gossip, name: string) => { add(amount: number): void; read(day?: string): number }
+}
+
+const start = async (code = recipe('total.mts')) => {
+  const replicas = await startReplicas(code, ({ createTotal }: Recipe, gossip) => createTotal(gossip, 'orders'))
+  const addOnAll = () => appsOf(replicas).forEach((total) => total.add(1))
+  const totalsAfter = async (ms: number, day?: string) => {
+    await replicas.cluster.advanceByAsync(ms)
+    return appsOf(replicas).map((total) => total.read(day))
+  }
+  return { replicas, cluster: replicas.cluster, addOnAll, totalsAfter }
+}
+
+test('two deploys lose no addition, although each replica adds just before it leaves', async () => {
+  const { replicas, addOnAll, totalsAfter } = await start()
+  for (const prefix of ['second', 'third']) await replicas.deploy(prefix, undefined, () => Promise.resolve(addOnAll()))
+  expect(await totalsAfter(100)).toEqual([24, 24, 24])
+})
+
+test('a crash keeps the additions that have reached a peer, also if the same name counts again at once', async () => {
+  const { replicas, addOnAll, totalsAfter } = await start()
+  addOnAll()
+  addOnAll()
+  expect(await totalsAfter(100)).toEqual([6, 6, 6])
+  replicas.crash('a')
+  replicas.start('a').add(1)
+  expect(await totalsAfter(5000)).toEqual([7, 7, 7])
+})
+
+test('a crash loses what the replica has counted since it was cut off', async () => {
+  const { replicas, cluster, addOnAll, totalsAfter } = await start()
+  addOnAll()
+  await totalsAfter(100)
+  cluster.network.partition(['a'])
+  await totalsAfter(10_000)
+  addOnAll()
+  replicas.crash('a')
+  expect(await totalsAfter(5000)).toEqual([5, 5])
+})
+
+test('a pause loses no addition', async () => {
+  const { replicas, addOnAll, totalsAfter } = await start()
+  addOnAll()
+  await pause(replicas, 'c', 20_000, () => replicas.on('a').add(10))
+  addOnAll()
+  expect(await totalsAfter(3000)).toEqual([16, 16, 16])
+})
+
+test('a new day begins at zero, and the keys of replaced processes expire', async () => {
+  // The simulation of two days would take too long.
+  const code = recipe('total.mts').replace('48 * 3_600_000', '60_000')
+  const { replicas, cluster, addOnAll, totalsAfter } = await start(code)
+  addOnAll()
+  await replicas.deploy('new')
+  expect(await totalsAfter(50_000)).toEqual([3, 3, 3])
+  expect(await totalsAfter(0, '2026-01-02')).toEqual([0, 0, 0])
+  expect(await totalsAfter(10_000)).toEqual([0, 0, 0])
+
+  addOnAll()
+  for (const host of cluster.names) cluster.time(host).step(86_400_000)
+  expect(await totalsAfter(0)).toEqual([0, 0, 0])
+})
