@@ -1,6 +1,7 @@
 import { gate, logged, moduleOf, nodeBeside, quiet, startSeed, until } from './support.js'
 import { Controller, Get, Inject, type MessageEvent, Post, Sse } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
+import { EventPattern } from '@nestjs/microservices'
 import { ExpressAdapter } from '@nestjs/platform-express'
 import { FastifyAdapter } from '@nestjs/platform-fastify'
 import { WebSocketGateway, WebSocketServer } from '@nestjs/websockets'
@@ -9,8 +10,9 @@ import { connect } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Gossip } from 'grapevine-rx'
 import { GossipHealthIndicator, GossipModule, GossipService, MessagesService } from 'grapevine-rx/nestjs'
+import { GossipClient, gossipTransport } from 'grapevine-rx/nestjs/microservices'
 import { GossipIoAdapter } from 'grapevine-rx/nestjs/socket.io'
-import { NEVER, type Observable, startWith } from 'rxjs'
+import { interval, NEVER, type Observable, startWith } from 'rxjs'
 import type { Server } from 'socket.io'
 import { io } from 'socket.io-client'
 
@@ -166,6 +168,47 @@ export const overdueRequest = async (platform: Platform) => {
   await entered.passed
   await app.close()
   return { answer: await answer, warnings: logged.splice(0) }
+}
+
+/** A hybrid application gets events so often that one of its handlers always runs. */
+export const overlappingEvents = async () => {
+  const handlers = { begun: 0, running: 0, runningAtDestroy: NaN, begunAfterDestroy: 0 }
+
+  @Controller()
+  class Orders {
+    @EventPattern('placed')
+    async placed(): Promise<void> {
+      handlers.begun += 1
+      if (!Number.isNaN(handlers.runningAtDestroy)) handlers.begunAfterDestroy += 1
+      handlers.running += 1
+      await delay(500)
+      handlers.running -= 1
+    }
+
+    onModuleDestroy(): void {
+      handlers.runningAtDestroy = handlers.running
+    }
+  }
+
+  const seed = await startSeed()
+  const imports = [nodeBeside(seed, 'hybrid', { shutdown: { timeoutMs: 10_000 } })]
+  const app = await NestFactory.create(moduleOf({ imports, controllers: [Orders] }), quiet)
+  app.connectMicroservice(gossipTransport())
+  await app.startAllMicroservices()
+  await app.listen(0, '127.0.0.1')
+  const shopModule = moduleOf({ imports: [nodeBeside(seed, 'shop')], providers: [GossipClient] })
+  const shop = await NestFactory.createApplicationContext(shopModule, quiet)
+  const events = interval(20).subscribe(() => shop.get(GossipClient).emit('placed', 1))
+  await until(() => handlers.begun >= 5)
+  await app.close()
+  events.unsubscribe()
+  await Promise.all([shop.close(), seed.leave()])
+  const { runningAtDestroy, begunAfterDestroy } = handlers
+  return {
+    runningAtDestroy,
+    begunAfterDestroy,
+    timeouts: logged.splice(0).filter((line) => line.includes('leave-timeout')),
+  }
 }
 
 /** The seed belongs to another cluster, so the node never joins. */
