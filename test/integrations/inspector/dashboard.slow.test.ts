@@ -118,7 +118,7 @@ it('the dashboard begins with the values and their remaining time, lists expirie
   await page.getByRole('row', { name: /worker restarted .* lease:c: x{200} 5 h left/ }).waitFor()
   await page.locator('event-list li', { hasText: /2 values\s+of worker\s+expired\s*lease:\w, lease:\w/ }).waitFor()
   expect(await page.locator('h2').first().textContent()).toBe('Members and values')
-  expect(await page.locator('main').textContent()).not.toMatch(/jobs|shared values|requests|relayed|lost messages/i)
+  expect(await page.locator('main').textContent()).not.toMatch(/jobs|shared maps|requests|relayed|lost messages/i)
   expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(360)
   await page.locator('member-table').getByRole('link', { name: 'worker' }).click()
   await page.locator('value-list').getByText('5 h left').waitFor()
@@ -194,7 +194,7 @@ it('a dashboard that opens after an incident shows what happened, in the overvie
   await page.getByLabel('Find the owner of a key').fill('tenant-7')
   const owner = cluster.gossip(names.inspected).owner('tenant-7', { role: 'web' })!
   await shows('key-owners tr', new RegExp(`web\\s*${owner}\\s*, then`))
-  await shows('shared-values', /max-basket-items\s*50/)
+  await shows('shared-maps', /max-basket-items\s*50/)
   expect(await page.content()).not.toMatch(/payment-key|sk-live/)
 
   await page.locator('event-list li', { hasText: 'orders…x2k4p failed' }).hover()

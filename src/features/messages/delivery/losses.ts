@@ -30,7 +30,7 @@ const advice: Readonly<Record<LossCause['reason'], string>> = {
   gone: 'messages.peers$ lists the peers that take messages',
   full: 'use sendPaced or broadcastPaced, or raise the limit',
   unreachable:
-    'unless the peer has crashed or lacks CPU, check that this node can open TCP connections to its address, and that the MTU of the path lets large packets through',
+    'unless the peer has crashed, was paused or lacks CPU, check that this node can open TCP connections to its address, and that the MTU of the path lets large packets through',
   invalid: 'use compatible schemas and releases on all nodes',
 }
 const gapAdvice = 'it could not reach this node in time; subscribe to gaps$ to repair the effects'

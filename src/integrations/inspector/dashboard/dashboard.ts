@@ -11,7 +11,7 @@ import { NodeDetails } from './node-details.js'
 import { NodeMap } from './node-map.js'
 import { Ownership } from './ownership.js'
 import { Summary } from './summary.js'
-import { SharedValues, ValueList } from './values.js'
+import { SharedMaps, ValueList } from './values.js'
 import { View } from './view.js'
 
 const connectionTexts = {
@@ -40,7 +40,7 @@ const spans: readonly { readonly span: Span; readonly label: string }[] = [
 /** The whole page: the overview, or the page of one member. */
 @Component({
   selector: 'grapevine-dashboard',
-  imports: [Charts, Events, Jobs, Members, NodeDetails, NodeMap, Ownership, SharedValues, Summary, ValueList],
+  imports: [Charts, Events, Jobs, Members, NodeDetails, NodeMap, Ownership, SharedMaps, Summary, ValueList],
   template: `
     @let node = connection() === 'denied' ? undefined : history.latest();
     <header>
@@ -108,7 +108,7 @@ const spans: readonly { readonly span: Span; readonly label: string }[] = [
           }
           <history-charts class="panel" />
           @if (node.maps.length > 0) {
-            <shared-values class="panel wide" />
+            <shared-maps class="panel wide" />
           }
           @if (node.hasJobs) {
             <job-table class="panel wide" />

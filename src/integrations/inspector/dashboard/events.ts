@@ -148,7 +148,7 @@ export class Events {
     const times = this.timesOf({ first, events })
     if (times === 1 || (first.severity === undefined && times === this.peersOf({ first, events }).length)) return ''
     const lost = events.reduce((sum, { lostMessages = 0 }) => sum + lostMessages, 0)
-    return `${formatCount(times)} times${lost > 0 ? `, ${formatCount(lost)} messages in all` : ''}.`
+    return `This happened ${formatCount(times)} times${lost > 0 ? `, with ${formatCount(lost)} messages in all` : ''}.`
   }
 }
 

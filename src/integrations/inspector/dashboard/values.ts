@@ -79,16 +79,16 @@ export class ValueList {
 
 /** The shared maps that the inspector may show. */
 @Component({
-  selector: 'shared-values',
+  selector: 'shared-maps',
   imports: [ValueList],
   template: `
-    <h2>Shared values</h2>
+    <h2>Shared maps</h2>
     @for (map of maps(); track map.name) {
       <value-list [heading]="map.name" [entries]="map.entries()" />
     }
   `,
 })
-export class SharedValues {
+export class SharedMaps {
   readonly #history = inject(History)
   readonly #injector = inject(Injector)
   readonly #names = computed(() => this.#history.node().maps, { equal: (a, b) => a.join('/') === b.join('/') })
