@@ -1,4 +1,3 @@
-import type { StoreWrite } from 'grapevine-rx/storage'
 import { type Fate, SimulatedDatabase, type StoreCall } from '../../features/storage/simulated-database.js'
 import type { History } from './history.js'
 
@@ -19,8 +18,6 @@ export class DatabaseFaults {
    */
   readonly kind: 'sound' | 'flaky' | 'failing'
   readonly database: SimulatedDatabase
-  /** The writes that were visible and never committed, and that the failover has dropped. */
-  rolledBack: readonly StoreWrite[] = []
   #outage: Outage | undefined
 
   constructor(private readonly history: History) {
@@ -59,8 +56,8 @@ export class DatabaseFaults {
   }
 
   #failOver(): void {
-    this.rolledBack = this.database.failOver()
-    this.history.note(`FAULT: the database fails over, and drops ${this.rolledBack.length} visible writes`)
+    const lost = this.database.failOver()
+    this.history.note(`FAULT: the database fails over, and drops ${lost.length} visible writes`)
     this.history.count('failovers of the database')
   }
 }

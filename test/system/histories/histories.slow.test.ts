@@ -5,12 +5,11 @@ import { together, type Workload } from './workload.js'
 import { workloads } from './workloads/index.js'
 import { rateLimits } from './workloads/rate-limits.js'
 import { faultClassOf, socketIo } from './workloads/socket-io.js'
-import { storedEntities } from './workloads/stored-entities.js'
 import { storedJobs } from './workloads/stored-jobs.js'
 import { storedMap } from './workloads/stored-map.js'
 import { storedSeeds } from './workloads/stored-seeds.js'
 
-// The workloads with a store run a second cluster or kill all processes, so they have histories of their own.
+// The workloads with a store add faults of their own, such as a kill of all processes, so they have histories of their own.
 // The one for rate limits adds a partition.
 const all = together(workloads.filter(({ name }) => !name.startsWith('stored-') && name !== rateLimits.name))
 
@@ -21,16 +20,6 @@ test.each(faultKinds.map((_, i) => drawPlan(i + 1)))(
     const history = await runHistory(all, seed)
     expect(history.violations.length === 0 ? '' : describeHistory(all, history)).toBe('')
     expect([...history.counts.keys()]).toEqual(expect.arrayContaining(['broadcasts received', 'scheduled runs']))
-  },
-)
-
-// In 200096, a process is cut off for 25 s before it sees any peer fail.
-test.each([1, 4, 8, 9, 200_096].map(drawPlan))(
-  'entities keep their promises through the fault "$fault.kind"',
-  async ({ seed }) => {
-    const history = await runHistory(storedEntities, seed)
-    expect(history.violations.length === 0 ? '' : describeHistory(storedEntities, history)).toBe('')
-    expect(history.counts.get('events')).toBeGreaterThan(0)
   },
 )
 
@@ -101,8 +90,6 @@ test.each([
 })
 
 test('a seed always gives the same history', async () => {
-  // The key of an event must be unique across runs, so its prefix does not come from the seed.
-  const keyPrefixes = /\b[0-9a-f]{16}(?=-\d)/g
-  const describeRun = async () => describeHistory(all, await runHistory(all, 3), true).replace(keyPrefixes, '')
+  const describeRun = async () => describeHistory(all, await runHistory(all, 3), true)
   expect(await describeRun()).toBe(await describeRun())
 })

@@ -65,8 +65,6 @@ export class History {
   longestCpuWaitMs = 0
   /** When the applications stopped acting. */
   quietMs = Infinity
-  /** The warnings that the application causes on purpose, even in a calm deploy. */
-  readonly expectedWarnings = new Set<Diagnostic['kind']>()
   readonly violations: Violation[] = []
   readonly counts = new Map<string, number>()
   readonly lines: Timed<{ readonly text: string; readonly isDetail: boolean }>[] = []

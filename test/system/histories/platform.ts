@@ -18,7 +18,6 @@ import {
 } from 'rxjs'
 import { simulatedPort } from '../../../src/tools/testing/simulated-cluster.js'
 import type { History, Process } from './history.js'
-import { recoveryWithinMs } from './slow-core.js'
 import type { Application, Run } from './workload.js'
 
 /** The DNS name that lists all running processes. It is the default seed of each. */
@@ -149,15 +148,8 @@ export class Platform {
   }
 
   /** Lets the users cause this many times the normal load. */
-  beginPeak(factor: number): void {
-    this.run.beginPeak?.()
+  setLoad(factor: number): void {
     this.#extraLoad.next(factor - 1)
-  }
-
-  /** Resolves when the limit of the workload, if it has one, should no longer show. */
-  async endPeak(): Promise<void> {
-    this.#extraLoad.next(0)
-    if (this.run.beginPeak !== undefined) await this.history.sleep(recoveryWithinMs)
   }
 
   #noteKill(process: Process): void {

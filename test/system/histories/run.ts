@@ -56,7 +56,7 @@ const checkDiagnostics = (history: History): void => {
   for (const { id, diagnostics } of history.processes) {
     for (const { kind, severity, message } of diagnostics) {
       if (kind === 'internal-error') history.violate('nothing throws', `${id}: ${message}`)
-      if (history.fault === undefined && severity !== 'info' && !history.expectedWarnings.has(kind))
+      if (history.fault === undefined && severity !== 'info')
         history.violate('a calm deploy causes no warning', `${id} reports ${kind}: ${message}`)
     }
   }

@@ -143,7 +143,7 @@ const runFault = async (history: History, platform: Platform, core: SlowCore): P
       return
     case 'peak':
       core.slowDown(fault)
-      platform.beginPeak(peakFactor)
-      return lasting(() => platform.endPeak())
+      platform.setLoad(peakFactor)
+      return lasting(() => platform.setLoad(1))
   }
 }

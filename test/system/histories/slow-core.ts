@@ -6,7 +6,7 @@ import { seconds } from './report.js'
 const overloadedFromMs = 500
 
 /** When work is late, the library must do less. So an overload ends within this time after the deploy and the peak. */
-export const recoveryWithinMs = 30_000
+const recoveryWithinMs = 30_000
 
 /** The core has recovered if it has not been overloaded for this long. */
 const calmForMs = 5000

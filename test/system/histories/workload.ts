@@ -23,8 +23,6 @@ export interface Run {
   readonly seedsOf?: (host: string, time: () => SchedulerLike) => SeedRegistry
   /** The main function of a process. The node starts after it has returned. */
   readonly start: (process: Process) => Application
-  /** Is called when a peak begins. It lets a workload meet a limit of its own, where a slow core would only make its batches larger. */
-  readonly beginPeak?: () => void
   /** Adds a fault of the workload's own, after the deploy and the fault of the plan. */
   readonly afterDeploy?: (platform: Platform) => Promise<void>
   /** Compares what the processes have recorded. It observes, and repairs nothing. */
@@ -41,7 +39,7 @@ export interface Application {
 
 /**
  * Runs several workloads in the same processes. That costs less than running each alone, and shows whether they disturb each other.
- * It skips `afterDeploy`, `beginPeak` and `seedsOf`, because no checker excuses the faults of another workload.
+ * It skips `afterDeploy` and `seedsOf`, because no checker excuses the faults of another workload.
  */
 export const together = (workloads: readonly Workload[]): Workload => {
   const actsPerMs = workloads.reduce((sum, { actEveryMs }) => sum + 1 / actEveryMs, 0)

@@ -1,13 +1,11 @@
 import type { Workload } from '../workload.js'
 import { broadcasts } from './broadcasts.js'
 import { calls } from './calls.js'
-import { entities } from './entities.js'
 import { jobs } from './jobs.js'
 import { map } from './map.js'
 import { presence } from './presence.js'
 import { rateLimits } from './rate-limits.js'
 import { socketIo } from './socket-io.js'
-import { storedEntities } from './stored-entities.js'
 import { storedJobs } from './stored-jobs.js'
 import { storedMap } from './stored-map.js'
 import { storedSeeds } from './stored-seeds.js'
@@ -22,9 +20,7 @@ export const workloads: readonly Workload[] = [
   jobs,
   presence,
   socketIo,
-  entities,
   rateLimits,
-  storedEntities,
   storedJobs,
   storedSeeds,
 ]
