@@ -85,6 +85,42 @@ describe('a claim', () => {
     )
   })
 
+  test('wins in one of two clusters that share the store', () => {
+    const { fleet, cluster, storeFor } = beforeRun('a', 500)
+    fleet.storeFor = (host) => ({ ...storeFor(host), shareWith: 'simulation' })
+    const guest = fleet.start('b', { ...alone, options: { cluster: 'batch' } })
+    cluster.advanceBy(5000)
+    expect([fleet.seconds, guest.gossip.status, fleet.diagnostics]).toEqual([[2], 'ready', []])
+  })
+
+  test('changes nothing if it arrives after its timeout, and after its retry', () => {
+    const { fleet, cluster, stored, onSave } = beforeRun('a', 0)
+    onSave('started', { requestMs: 7000, replyMs: 1 })
+    cluster.advanceBy(9000)
+    expect([fleet.seconds, stored().state]).toEqual([[2], 'completed'])
+  })
+
+  test.each([...'abc'])('comes from a peer if only %s cannot reach the database', (host) => {
+    const { fleet, cluster, outage } = withDatabase(({ jobs, work }) => jobs.schedule('report', '2 0 * * * *', work()))
+    fleet.startThree()
+    cluster.advanceBy(1000)
+    outage(10_000, host)
+    expect(fleet.calls.map(({ node }) => node === host)).toEqual([false])
+  })
+
+  test.each(['refused', 'hangs', 'violates a constraint'] as const)(
+    'that always has the fate "%s" delays no other job',
+    async (fate) => {
+      const { fleet, cluster, database } = withDatabase()
+      database.fateOf = ({ method, ids }) => (method === 'save' && ids.includes('once:stuck') ? fate : undefined)
+      const { jobs, work } = fleet.start('a')
+      await cluster.settle(jobs.ready())
+      jobs.once('stuck', work()).catch(nothing)
+      await cluster.settle(Promise.all(range(1, 12).map((i) => jobs.once(`other-${i}`, work()))), 1000)
+      expect(fleet.calls).toHaveLength(12)
+    },
+  )
+
   test('starts no work if its process is paused before it reads the reply', () => {
     const { fleet, cluster, onSave } = beforeRun('a', 0)
     onSave('started', { requestMs: 1, replyMs: 10 }, () => cluster.pause('a'))

@@ -1,10 +1,11 @@
-import { firstValueFrom } from 'rxjs'
+import { EMPTY, firstValueFrom } from 'rxjs'
 import { ConfigError } from '../../../src/gossip/index.js'
 import { createMessages } from '../../../src/features/messages/index.js'
 import { rowTypeOf } from '../../../src/features/shared-map/bucket-rows.js'
 import { bucketOf } from '../../../src/features/shared-map/entry-table.js'
 import { rowFormat } from '../../../src/features/shared-map/format.js'
 import { createSharedMap } from '../../../src/features/shared-map/index.js'
+import type { Store } from '../../../src/features/storage/index.js'
 import { memoryStore, type SimulatedCluster } from '../../../src/tools/testing/index.js'
 import { goldenExamples } from '../../compatibility/formats/golden.js'
 import { type Fate, SimulatedDatabase } from '../storage/simulated-database.js'
@@ -162,6 +163,31 @@ describe('a shared map with a store', () => {
     expect([saves, survivors()]).toEqual([3, { x: 1 }])
   })
 
+  it('keeps a later write if a save arrives after its timeout, and after its retry', async () => {
+    const a = join('a')
+    let saves = 0
+    database.fateOf = ({ method }) => (method === 'save' && ++saves === 1 ? { requestMs: 7000, replyMs: 1 } : undefined)
+    for (const value of ['late', 'newer']) {
+      a.set('x', value)
+      await cluster.settle(a.replicated())
+    }
+    cluster.crash('a')
+    cluster.advanceBy(3000)
+    expect([saves, survivors()]).toEqual([3, { x: 'newer' }])
+  })
+
+  it.each<[string, Store['save']]>([
+    ['returns nothing', () => undefined as never],
+    ['returns an empty Observable', () => EMPTY],
+  ])('confirms no write if the save %s, and reports that', async (_, save) => {
+    const rows = memoryStore()
+    const store: Store = { ...rows, save: (...input) => (input[0] === type ? save(...input) : rows.save(...input)) }
+    const a = deployment.join('a', { store })
+    a.set('x', 1)
+    await expect(cluster.settle(a.replicated({ timeoutMs: 500 }))).rejects.toThrow('"save" of the store has failed')
+    expect(deployment.diagnosticsOf('store-failed')).toHaveLength(1)
+  })
+
   it('merges concurrent writes to one row, and spreads writes that have reached only the store', async () => {
     const a = join('a')
     const b = join('b')
@@ -270,6 +296,17 @@ describe('the identity of the store of a map', () => {
     await expect(staging.cluster.settle(staging.start('a', { store }).ready())).rejects.toThrow(
       /belongs to the cluster/,
     )
+  })
+
+  it('lets a cluster with shareWith use the same entries', async () => {
+    const a = join('a')
+    const store = { ...database.storeFor('b', () => cluster.time('b')), shareWith: 'simulation' }
+    const b = deployment.join('b', { store }, { seeds: [], options: { cluster: 'batch' } })
+    a.set('ofA', 1)
+    b.set('ofB', 2)
+    await cluster.settle(Promise.all([a.replicated(), b.replicated()]))
+    cluster.advanceBy(5100)
+    expect([contentOf(a), contentOf(b)]).toEqual(Array(2).fill({ ofA: 1, ofB: 2 }))
   })
 
   it('refuses a joining process with another store, and keeps its node unready', async () => {

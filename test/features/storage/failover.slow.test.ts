@@ -1,6 +1,7 @@
-// Entities on a real PostgreSQL with a synchronous standby.
+// A shared map and jobs on a real PostgreSQL with a synchronous standby. The nodes never meet, so only the database connects them.
 import { createGossip, type Gossip } from 'grapevine-rx'
-import { createEntities } from 'grapevine-rx/entities'
+import { createJobs } from 'grapevine-rx/jobs'
+import { createSharedMap } from 'grapevine-rx/shared-map'
 import { postgresStore } from 'grapevine-rx/storage'
 import pg from 'pg'
 import { defer, first, firstValueFrom, repeat, timeout } from 'rxjs'
@@ -10,32 +11,50 @@ import { PostgresServer } from '../../support/postgres-server.js'
 
 jest.setTimeout(90_000)
 
+const nodes: Gossip[] = []
 let server: PostgresServer
-let gossip: Gossip
+/** The name of a job for each start of its work. */
+let starts: string[]
+
+const stopNodes = () => Promise.all(nodes.splice(0).map((gossip) => gossip.stop()))
 
 beforeEach(async () => {
+  starts = []
   server = new PostgresServer({ port: await reservePorts() })
   await server.start()
   await server.addStandby()
-  gossip = createGossip({ cluster: 'theater', host: '127.0.0.1', port: 0 })
-  // The outage is expected, and would otherwise be printed.
-  gossip.diagnostics$.subscribe()
 })
 
 afterEach(async () => {
-  await gossip.stop()
+  await stopNodes()
   await endPools()
   await server.remove()
 })
 
-/** Returns a function that buys the next seat of a show, and resolves with its number. */
-const startSelling = async (driver: Driver): Promise<(show: string) => Promise<number>> => {
+const startNode = async (driver: Driver) => {
+  const gossip = createGossip({ cluster: 'theater', host: '127.0.0.1', port: 0 })
+  nodes.push(gossip)
+  // The outage is expected, and would otherwise be printed.
+  gossip.diagnostics$.subscribe()
   const store = postgresStore(poolOfGuide(driver, server.connectionString))
-  const commands = { buy: (sold: number) => ({ state: sold + 1, reply: sold + 1 }) }
-  const shows = createEntities(gossip, 'show', { store, initial: 0, commands, timeoutMs: 60_000 })
+  const seats = createSharedMap(gossip, 'seats', { store })
+  const jobs = createJobs(gossip, { store })
   await gossip.start()
-  await shows.ready()
-  return (show) => shows.dispatch(show, 'buy')
+  await gossip.ready()
+  return {
+    keys: () => [...seats.keys()].sort(),
+    write: (key: string) => {
+      seats.set(key, true)
+      return seats.replicated({ timeoutMs: 60_000 })
+    },
+    runOnce: (name: string) => jobs.once(name, () => starts.push(name)),
+  }
+}
+
+/** A running node would repair the rows, or answer from its memory. */
+const replaceNodes = async (driver: Driver) => {
+  await stopNodes()
+  return startNode(driver)
 }
 
 const untilCommitWaitsForStandby = async (): Promise<void> => {
@@ -48,32 +67,66 @@ const untilCommitWaitsForStandby = async (): Promise<void> => {
   await firstValueFrom(waiting$).finally(() => admin.end())
 }
 
-describe.each(drivers)('with the package %s, each seat is sold once', (driver) => {
-  test('through a promotion under load', async () => {
-    const buy = await startSelling(driver)
+/** Makes the save of the action visible on the primary only, and resolves when the node has reacted to that row. */
+const revealUnreplicatedSave = async (action: () => Promise<unknown>) => {
+  await server.stopStandby()
+  const result = action()
+  await untilCommitWaitsForStandby()
+  await server.stop()
+  await server.start()
+  const reaction = await Promise.race([
+    untilCommitWaitsForStandby().then(() => 'saves again'),
+    result.then(() => 'confirms'),
+  ])
+  return { reaction, result }
+}
+
+describe.each(drivers)('with the package %s', (driver) => {
+  test('a promotion under load fails no call, loses no write, and repeats no job', async () => {
+    const [a, b] = [await startNode(driver), await startNode(driver)]
     let isPromoted = false
-    const keepBuying = async (show: string): Promise<number[]> => {
-      const seats: number[] = []
-      while (!isPromoted) seats.push(await buy(show))
-      return [...seats, await buy(show)]
+    const keepCalling = async (call: (name: string) => Promise<unknown>, prefix: string): Promise<string[]> => {
+      const names: string[] = []
+      for (let isLast = false; !isLast;) {
+        isLast = isPromoted
+        const name = `${prefix} ${names.length}`
+        await call(name)
+        names.push(name)
+      }
+      return names
     }
-    const buyers = Promise.all(['hamlet', 'lear', 'macbeth', 'othello'].map(keepBuying))
-    for (let i = 0; i < 20; i++) await buy('rehearsal')
+    const writers = Promise.all([keepCalling(a.write, 'hamlet'), keepCalling(b.write, 'lear')])
+    const rivals = Promise.all([keepCalling(a.runOnce, 'mail'), keepCalling(b.runOnce, 'mail')])
+    for (let i = 0; i < 20; i++) await a.write('rehearsal')
     await server.failOver()
     isPromoted = true
-    for (const seats of await buyers) expect(seats).toEqual(seats.map((_, i) => i + 1))
+    const [keys, names] = [(await writers).flat(), new Set((await rivals).flat())]
+
+    const next = await replaceNodes(driver)
+    await Promise.all([...names].map(next.runOnce))
+    expect(next.keys()).toEqual([...keys, 'rehearsal'].sort())
+    expect(starts.toSorted()).toEqual([...names].sort())
   })
 
-  test('if a restart of the primary reveals a save that the standby lacks, and a promotion follows', async () => {
-    const buy = await startSelling(driver)
-    const firstSeat = await buy('hamlet')
-    await server.stopStandby()
-    const secondSeat = buy('hamlet')
-    await untilCommitWaitsForStandby()
-    await server.stop()
-    await server.start()
-    await Promise.race([untilCommitWaitsForStandby(), secondSeat])
-    await server.failOver()
-    expect([firstSeat, await secondSeat, await buy('hamlet')]).toEqual([1, 2, 3])
+  describe('if a restart of the primary reveals a save that the standby lacks, and a promotion follows,', () => {
+    test('a write is confirmed only by the new primary', async () => {
+      const node = await startNode(driver)
+      await node.write('first')
+      const { reaction, result } = await revealUnreplicatedSave(() => node.write('second'))
+      await server.failOver()
+      await result
+      expect([reaction, (await replaceNodes(driver)).keys()]).toEqual(['saves again', ['first', 'second']])
+    })
+
+    test('a job starts once, and only when the new primary has its claim', async () => {
+      const node = await startNode(driver)
+      await node.runOnce('first')
+      const { reaction, result } = await revealUnreplicatedSave(() => node.runOnce('second'))
+      expect([reaction, starts]).toEqual(['saves again', ['first']])
+      await server.failOver()
+      await result
+      await Promise.all(['first', 'second'].map((await replaceNodes(driver)).runOnce))
+      expect(starts).toEqual(['first', 'second'])
+    })
   })
 })

@@ -1,17 +1,15 @@
-import { createEntities } from '../../../src/features/entities/index.js'
 import { createJobs } from '../../../src/features/jobs/index.js'
 import { createSharedMap } from '../../../src/features/shared-map/index.js'
 import { storeSeeds } from '../../../src/features/storage/index.js'
 import { SimulatedCluster } from '../../../src/tools/testing/index.js'
 import { SimulatedDatabase } from './simulated-database.js'
 
-test('three idle nodes with seeds, entities, jobs and a map of 5,000 keys make at most 5 queries a second', async () => {
+test('three idle nodes with seeds, jobs and a map of 5,000 keys make at most 3 queries a second', async () => {
   const cluster = new SimulatedCluster()
   const database = new SimulatedDatabase(cluster.scheduler)
   const [map] = ['a', 'b', 'c'].map((host) => {
     const store = database.storeFor(host, () => cluster.scheduler)
     const gossip = cluster.start(host, { options: { seeds: storeSeeds(store) } })
-    createEntities(gossip, 'counter', { store, initial: 0, commands: { add: (count) => ({ state: count + 1 }) } })
     createJobs(gossip, { store }).schedule('report', '0 3 * * *', () => undefined)
     return createSharedMap(gossip, 'flags', { store })
   })
@@ -22,5 +20,5 @@ test('three idle nodes with seeds, entities, jobs and a map of 5,000 keys make a
 
   const queries = jest.spyOn(database, 'fateOf')
   await cluster.advanceByAsync(60_000)
-  expect(queries.mock.calls.length / 60).toBeLessThanOrEqual(5)
+  expect(queries.mock.calls.length / 60).toBeLessThanOrEqual(3)
 })

@@ -1,5 +1,5 @@
 import { ConfigError, createGossip } from 'grapevine-rx'
-import { createEntities } from 'grapevine-rx/entities'
+import { createJobs } from 'grapevine-rx/jobs'
 import { storeSeeds } from 'grapevine-rx/storage'
 import { memoryStore } from 'grapevine-rx/testing'
 import { timer } from 'rxjs'
@@ -166,20 +166,13 @@ describe('a node that is cut off from the members does not bootstrap', () => {
   )
 })
 
-test('after the loss of all machines, a new process serves its entities within 20 s', async () => {
+test('after the loss of all machines, a new process runs a job within 20 s', async () => {
   const shop = await new SeededCluster().form(['old'])
   shop.cluster.switchOff('machine-old')
-  const orders = createEntities(shop.start('new'), 'order', {
-    store: shop.database.storeFor('new', () => shop.cluster.time('new')),
-    initial: 0,
-    commands: { place: () => ({ state: 1, reply: 'placed' }) },
-  })
-  expect(
-    await shop.cluster.settle(
-      orders.ready().then(() => orders.dispatch('1', 'place')),
-      20_000,
-    ),
-  ).toBe('placed')
+  const jobs = createJobs(shop.start('new'), { store: shop.database.storeFor('new', () => shop.cluster.time('new')) })
+  const work = jest.fn()
+  await shop.cluster.settle(jobs.once('import', work), 20_000)
+  expect(work).toHaveBeenCalledTimes(1)
 })
 
 test('an observer finds the cluster, and never lists itself', async () => {

@@ -13,17 +13,19 @@ const node = nodeWithSqlite()
 const contents = `
   import { existsSync } from 'node:fs'
   import { createGossip } from 'grapevine-rx'
-  import { createEntities } from 'grapevine-rx/entities'
+  import { createSharedMap } from 'grapevine-rx/shared-map'
   import { sqliteStore, storeSeeds } from 'grapevine-rx/storage'
 
   const file = process.argv[2]
   const store = sqliteStore(file)
-  const commands = { add: (count) => ({ state: count + 1, reply: count + 1 }) }
   const useUntil = async (end) => {
     const gossip = createGossip({ cluster: 'sqlite', seeds: storeSeeds(store) })
-    const counters = createEntities(gossip, 'counter', { store, initial: 0, commands })
+    const counters = createSharedMap(gossip, 'counters', { store })
     await gossip.start()
-    const count = await counters.dispatch('x', 'add')
+    await counters.ready()
+    const count = (counters.get('x') ?? 0) + 1
+    counters.set('x', count)
+    await counters.replicated()
     const wasOpen = existsSync(file + '-wal')
     await gossip[end]()
     console.log(JSON.stringify({ count, wasOpen, isOpen: existsSync(file + '-wal') }))

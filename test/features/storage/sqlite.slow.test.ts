@@ -10,7 +10,7 @@ afterAll(() => rmSync(folder, { recursive: true }))
 
 // Node 20 has no node:sqlite.
 test('the store for SQLite passes its checks on Node 22', () => {
-  const program = ['--import=tsx', 'test/features/storage/sqlite-program.mjs', 'check', join(folder, 'entities.db')]
+  const program = ['--import=tsx', 'test/features/storage/sqlite-program.mjs', 'check', join(folder, 'app.db')]
   const { stdout: output } = execaSync(nodeOf(22), ['--no-warnings', ...program])
   expect(output.split('\n')).toEqual([
     'several processes create the table at once',

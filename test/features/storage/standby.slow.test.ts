@@ -1,8 +1,11 @@
 // A real PostgreSQL whose standby has the tables and the identity of the store, but no later commit.
 import { createGossip, type Gossip } from 'grapevine-rx'
-import { createEntities } from 'grapevine-rx/entities'
+import { createJobs } from 'grapevine-rx/jobs'
+import { createSharedMap, ReplicationError } from 'grapevine-rx/shared-map'
 import { postgresStore } from 'grapevine-rx/storage'
 import { checkStore } from 'grapevine-rx/testing'
+import { filter, firstValueFrom } from 'rxjs'
+import { rowTypeOf } from '../../../src/features/shared-map/bucket-rows.js'
 import { queryOf } from '../../../src/features/storage/postgres-driver.js'
 import { reservePorts } from '../../support/ports.js'
 import { type Driver, drivers, endPools, poolOfGuide } from '../../support/postgres-pools.js'
@@ -19,16 +22,13 @@ const nodes: Gossip[] = []
 const poolAt = (target: keyof typeof ports, driver: Driver = 'pg') =>
   poolOfGuide(driver, `postgresql://postgres@127.0.0.1:${ports[target]}/postgres`)
 
-const ordersAt = async (target: keyof typeof ports) => {
+const nodeAt = async (target: keyof typeof ports) => {
   const gossip = createGossip({ cluster: 'shop', host: '127.0.0.1', port: 0 })
   nodes.push(gossip)
-  const commands = {
-    place: () => ({ state: 'placed' }),
-    cancel: (status: string) => (status === 'placed' ? { state: 'canceled' } : {}),
-  }
-  const orders = createEntities(gossip, 'order', { store: postgresStore(poolAt(target)), initial: 'new', commands })
+  const store = postgresStore(poolAt(target))
+  const node = { gossip, orders: createSharedMap(gossip, 'orders', { store }), jobs: createJobs(gossip, { store }) }
   await gossip.start()
-  return orders
+  return node
 }
 
 beforeAll(async () => {
@@ -36,10 +36,11 @@ beforeAll(async () => {
   ports = { primary: port, standby: port + 1, pgpool: port + 2 }
   server = new PostgresServer({ port })
   await server.start()
-  const orders = await ordersAt('primary')
-  await orders.ready()
+  const { gossip, orders, jobs } = await nodeAt('primary')
+  await gossip.ready()
   await server.addLaggingStandby()
-  await orders.dispatch('17', 'place')
+  orders.set('17', 'placed')
+  await Promise.all([orders.replicated(), jobs.once('invoice', () => undefined)])
   pgpool = await startPgpool(server, ports.pgpool)
 })
 
@@ -53,9 +54,17 @@ afterAll(async () => {
   await server.remove()
 })
 
-test('a process that reaches only the standby confirms no command', async () => {
-  const orders = await ordersAt('standby')
-  await expect(orders.dispatch('17', 'cancel', undefined, { timeoutMs: 2000 })).rejects.toThrow('is a standby')
+test('a process that reaches only the standby says so, stays unready, confirms no write and repeats no job', async () => {
+  const { gossip, orders, jobs } = await nodeAt('standby')
+  const report = firstValueFrom(gossip.diagnostics$.pipe(filter(({ kind }) => kind === 'store-failed')))
+  const work = jest.fn()
+  const run = jobs.once('invoice', work, { whileStarting: true })
+  orders.set('17', 'canceled')
+  // This outlasts the time after which a node turns from its store to its peers.
+  await expect(orders.replicated({ timeoutMs: 6000 })).rejects.toThrow(ReplicationError)
+  expect((await report).message).toContain('is a standby')
+  expect([gossip.status, orders.isReady, work.mock.calls]).toEqual(['starting', false, []])
+  await Promise.all([expect(run).rejects.toThrow('closed'), gossip.stop()])
 })
 
 describe.each(drivers)('with the package %s', (driver) => {
@@ -71,7 +80,7 @@ describe.each(drivers)('with the package %s', (driver) => {
     'the schema %s keeps the rules of a store behind pgpool-II',
     async (schema) => {
       const pool = poolAt('pgpool', driver)
-      const balancedRead = await queryOf(pool)(`SELECT id FROM grapevine.rows WHERE type = 'order'`)
+      const balancedRead = await queryOf(pool)(`SELECT id FROM grapevine.rows WHERE type = '${rowTypeOf('orders')}'`)
       expect(balancedRead).toHaveLength(0)
       await expect(checkStore(postgresStore(pool, { schema }))).resolves.toBe(undefined)
     },

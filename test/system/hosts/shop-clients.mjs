@@ -1,11 +1,11 @@
-// Clients that keep writing to shop.ts, and the check of what it has promised them.
+// Clients that keep calling shop.ts, and the check of what it has promised them.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { get } from 'node:http'
 import { json } from 'node:stream/consumers'
 import { setTimeout as delay } from 'node:timers/promises'
 
-const cartIds = ['a', 'b', 'c', 'd', 'e', 'f']
+const clientsPerOperation = 3
 const pauseMs = 100
 
 /** Resolves with `{ value }`, or with the code of an error as `{ error }`. */
@@ -21,8 +21,10 @@ export const request = async ({ socketPath }, path) => {
 export class ShopClients {
   /** The processes that get requests, as in a load balancer. */
   targets = []
-  /** The reply to each command is the index of its item in the cart. */
-  commands = []
+  /** The ids of the orders whose job is confirmed as completed. */
+  orders = []
+  /** The path and the error of each request that has failed. */
+  failures = []
   /** Whether each key must be in the map. A key is left out while its last write is unconfirmed. */
   flags = new Map()
   #sequence = 0
@@ -31,12 +33,10 @@ export class ShopClients {
 
   start() {
     this.#isRunning = true
-    const operations = [
-      ...cartIds.map((id) => (item) => this.#add(id, item)),
-      (key) => this.#set(key),
-      (key) => this.#setAndDelete(key),
-    ]
-    this.#loops = operations.map((operation) => this.#repeat(operation))
+    const operations = [(id) => this.#order(id), (key) => this.#set(key), (key) => this.#setAndDelete(key)]
+    this.#loops = operations.flatMap((operation) =>
+      Array.from({ length: clientsPerOperation }, () => this.#repeat(operation)),
+    )
   }
 
   async stop() {
@@ -44,20 +44,9 @@ export class ShopClients {
     await Promise.all(this.#loops)
   }
 
-  get committed() {
-    return this.commands.filter(({ error }) => error === undefined)
-  }
-
+  /** It also repeats each confirmed order, which starts its job again if the record is lost. */
   async check(target) {
-    for (const cartId of cartIds) {
-      const { value: items, error: readError } = await request(target, `/cart/${cartId}`)
-      assert.ifError(readError)
-      assert.deepEqual(items, [...new Set(items)], 'a command was applied twice')
-      for (const { item, value: index, error } of this.commands.filter(({ id }) => id === cartId)) {
-        if (error === undefined) assert.equal(items[index], item, `the committed command ${item} is lost`)
-        if (error === 'STORE_FAILED') assert.ok(!items.includes(item), `the failed command ${item} was applied`)
-      }
-    }
+    for (const id of this.orders) assert.ifError((await request(target, `/order/${id}`)).error)
     const { value: keys } = await request(target, '/flags')
     for (const [key, isSet] of this.flags) assert.equal(keys.includes(key), isSet, `the write of ${key} is lost`)
   }
@@ -69,8 +58,9 @@ export class ShopClients {
     }
   }
 
-  async #add(id, item) {
-    this.commands.push({ id, item, ...(await this.#request(`/add/${id}/${item}`)) })
+  async #order(id) {
+    const { error } = await this.#request(`/order/${id}`)
+    if (error === undefined) this.orders.push(id)
   }
 
   async #set(key) {
@@ -83,7 +73,9 @@ export class ShopClients {
     if (replies.every(({ error }) => error === undefined)) this.flags.set(key, false)
   }
 
-  #request(path) {
-    return request(this.targets[this.#sequence % this.targets.length], path)
+  async #request(path) {
+    const reply = await request(this.targets[this.#sequence % this.targets.length], path)
+    if (reply.error !== undefined) this.failures.push({ path, ...reply })
+    return reply
   }
 }

@@ -1,7 +1,6 @@
-// The application of docs/guides/vms-and-paas.md, with entities, a job and a map. Its only settings are those in its environment.
+// The application of docs/guides/vms-and-paas.md, with jobs and a map. Its only settings are those in its environment.
 import { createServer } from 'node:http'
 import { createGossip, shutDownOnSignal } from 'grapevine-rx'
-import { createEntities } from 'grapevine-rx/entities'
 import { createJobs } from 'grapevine-rx/jobs'
 import { createSharedMap } from 'grapevine-rx/shared-map'
 import { postgresStore, storeSeeds } from 'grapevine-rx/storage'
@@ -16,27 +15,21 @@ const gossip = createGossip({
   seeds: storeSeeds(store),
 })
 
-const carts = createEntities(gossip, 'cart', {
-  store,
-  initial: [] as string[],
-  commands: { add: (items, item: string) => ({ state: [...items, item], reply: items.length }) },
-})
 const flags = createSharedMap(gossip, 'flags', { store })
 const jobs = createJobs(gossip, { store })
 jobs.schedule('report', '*/10 * * * * *', ({ scheduledAt }) => console.log(`ran ${scheduledAt.getTime()}`), {
   catchUpMs: 3_600_000,
 })
-jobs.statuses$.subscribe(({ lastRun }) => {
-  if (lastRun?.state === 'completed') console.log(`recorded ${lastRun.scheduledAt?.getTime()}`)
+jobs.statuses$.subscribe(({ name, lastRun }) => {
+  if (name === 'report' && lastRun?.state === 'completed') console.log(`recorded ${lastRun.scheduledAt?.getTime()}`)
 })
 
-const routes: Record<string, (key: string, item: string) => unknown> = {
+const routes: Record<string, (key: string) => unknown> = {
   health: () => ({
     status: gossip.status,
     members: [...gossip.members.values()].filter(({ status }) => status === 'alive').length,
   }),
-  add: (id, item) => carts.dispatch(id, 'add', item),
-  cart: (id) => carts.read(id),
+  order: (id) => jobs.once(`order-${id}`, ({ attempt }) => console.log(`started order ${id}, attempt ${attempt}`)),
   set: (key) => {
     flags.set(key, true)
     return flags.replicated()
@@ -49,8 +42,8 @@ const routes: Record<string, (key: string, item: string) => unknown> = {
 }
 
 const server = createServer((request, response) => {
-  const [, route = '', key = '', item = ''] = request.url!.split('/')
-  Promise.resolve(routes[route]!(key, item)).then(
+  const [, route = '', key = ''] = request.url!.split('/')
+  Promise.resolve(routes[route]!(key)).then(
     (value) => response.end(JSON.stringify({ value })),
     (error: unknown) => response.end(JSON.stringify({ error: (error as { code: string }).code })),
   )

@@ -1,5 +1,5 @@
 // `.ci/run hosts` runs this program. To run it alone: npx tsx test/system/hosts/store.mjs
-// Three processes on separate hosts keep their entities, jobs, maps and seeds in one PostgreSQL. Under load, they go through a deploy,
+// Three processes on separate hosts keep their jobs, maps and seeds in one PostgreSQL. Under load, they go through a deploy,
 // a failover of the database, and a kill of all. No address is used twice.
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
@@ -11,7 +11,7 @@ import { killProcesses, startProcess } from '../../support/processes.js'
 import { checkRequirements, Network } from './network.mjs'
 import { request, ShopClients } from './shop-clients.mjs'
 
-/** The schedule of the job in shop.ts. */
+/** The schedule of the report in shop.ts. */
 const jobIntervalMs = 10_000
 /** Only ends a run that hangs. The simulations check the time bounds. */
 const stepTimeoutMs = 120_000
@@ -61,15 +61,16 @@ const untilOneCluster = (shops) =>
   })
 
 const untilMoreWrites = () => {
-  const commands = clients.committed.length
+  const orders = clients.orders.length
   const flags = clients.flags.size
-  return until('writes succeed', () => clients.committed.length > commands + 30 && clients.flags.size > flags + 10)
+  return until('writes succeed', () => clients.orders.length > orders + 30 && clients.flags.size > flags + 30)
 }
+
+const printed = (pattern) => allShops.flatMap((shop) => [...shop.process.output.matchAll(pattern)])
 
 /** The scheduled times of the job that any process has printed after this word, in their order. */
 const jobTimes = (word) =>
-  allShops
-    .flatMap((shop) => [...shop.process.output.matchAll(new RegExp(`^${word} (\\d+)$`, 'gm'))])
+  printed(new RegExp(`^${word} (\\d+)$`, 'gm'))
     .map(([, unixMs]) => Number(unixMs))
     .sort((a, b) => a - b)
 
@@ -91,16 +92,17 @@ const deploy = async () => {
     await until(`${old.name} has left`, () => old.process.child.exitCode === 0)
   }
   await untilMoreWrites()
-  assert.deepEqual(
-    clients.commands.filter(({ error }) => error !== undefined),
-    [],
-  )
+  assert.deepEqual(clients.failures, [])
 }
 
 const failOver = async () => {
   await database.failOver()
   await untilMoreWrites()
   await untilOneCluster(clients.targets)
+  assert.deepEqual(
+    clients.failures.filter(({ path }) => path.startsWith('/order')),
+    [],
+  )
 }
 
 /** The kill comes between two runs, because the library rightly repeats a run whose end is not recorded. */
@@ -116,12 +118,16 @@ const check = async () => {
   for (const shop of clients.targets) await clients.check(shop)
   await until('the job has caught up', () => jobTimes('ran').at(-1) > Date.now() - jobIntervalMs)
   await killProcesses()
+  const starts = printed(/^started order (\d+), attempt (\d+)$/gm)
+  assert.equal(new Set(starts.map(([line]) => line)).size, starts.length, 'an attempt has started twice')
+  for (const id of clients.orders)
+    assert.equal(starts.filter((start) => start[1] === id).length, 1, `the order ${id} has not run exactly once`)
   const runs = jobTimes('ran')
   assert.deepEqual(
     runs,
     runs.map((_, i) => runs[0] + i * jobIntervalMs),
   )
-  console.log(`${clients.committed.length} commands, ${clients.flags.size} keys and ${runs.length} runs are correct`)
+  console.log(`${clients.orders.length} orders, ${clients.flags.size} keys and ${runs.length} runs are correct`)
 }
 
 try {
