@@ -3,7 +3,7 @@ import * as t from 'io-ts'
 import { defer, map, type Observable, Subject, tap } from 'rxjs'
 import type { Namespace } from '../../gossip/index.js'
 import { versionOf } from '../../gossip/for-features.js'
-import { neverDue, RetryableError, type StoreClient, valueOf } from '../storage/for-features.js'
+import { RetryableError, type StoreClient, valueOf } from '../storage/for-features.js'
 import { isRunning, jobsFormat, nameOf, recordsName, runRecord, type RunRecord } from './record.js'
 
 /** The contents of a row. */
@@ -50,7 +50,7 @@ export class JobRows {
       const sentMs = this.namespace.clock().monotonicMs
       const version = this.client.nextVersion(expectedVersion)
       const meta = JSON.stringify({ ...(expiresAt < Infinity && { expiresAt }), renewal })
-      const write = { id: key, expectedVersion, version, state: JSON.stringify(record), meta, ...neverDue }
+      const write = { id: key, expectedVersion, version, state: JSON.stringify(record), meta }
       return this.client.save$(recordsName, [write]).pipe(
         tap((reply) => {
           if (reply.kind === 'store-failed' && reply.isPermanent) this.#refusals.next({ key, reason: reply.reason })

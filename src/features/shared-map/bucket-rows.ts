@@ -6,7 +6,6 @@ import { parseJson } from '../../lib/pure/json.js'
 import { slices$ } from '../common/slices.js'
 import {
   type LoadedRows,
-  neverDue,
   type StoreClient,
   type StoreReply,
   type StoreRow,
@@ -65,7 +64,7 @@ export class BucketRows {
 
   /** Emits the buckets that have a row, or had one: a failover or a restore of the database can remove rows. */
   list$(): Observable<readonly number[]> {
-    return this.client.list$(this.#type, '', buckets.length).pipe(
+    return this.client.list$(this.#type).pipe(
       map(valueOf),
       map((ids) => [...new Set([...ids, ...this.#versions.keys()])].map(Number).filter((bucket) => bucket in buckets)),
     )
@@ -151,8 +150,7 @@ export class BucketRows {
     const { purgedUntilMs } = this.context.table
     const purged = purgedUntilMs > 0 && { purgedUntilMs }
     const meta = JSON.stringify(metaCodec.encode({ format: rowFormat.version, entries, ...purged }))
-    // `list` skips a row whose state is null.
-    return { id, expectedVersion, version: this.client.nextVersion(expectedVersion), state: '{}', meta, ...neverDue }
+    return { id, expectedVersion, version: this.client.nextVersion(expectedVersion), state: '{}', meta }
   }
 
   #merge(bucket: number, row: StoreRow | undefined): void {

@@ -74,7 +74,7 @@ export function createSharedMap(gossip: Gossip, name: string, options: SharedMap
   if (store !== undefined && file !== undefined)
     throw new ConfigError('the options "file" and "store" of createSharedMap exclude each other: remove "file"')
   const codecs = new Codecs(name, options.schema)
-  const storeClient = store && new StoreClient(gossip, store, { subject: `the shared map "${name}"` })
+  const storeClient = store && new StoreClient(gossip, store, `the shared map "${name}"`)
   const replica = new MapReplica(gossip, name, { ...options, storeClient, syncsWithStore: true })
   const values = new Values(replica, codecs)
   if (options.delaysReady !== false) replica.gateReadiness(`the shared map ${name}`)

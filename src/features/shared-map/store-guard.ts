@@ -12,7 +12,7 @@ import {
   timer,
 } from 'rxjs'
 import { ConfigError, type PeerName } from '../../gossip/index.js'
-import { type IdentityVerdict, otherStoreReport, type StoreClient } from '../storage/for-features.js'
+import type { IdentityVerdict, StoreClient } from '../storage/for-features.js'
 import type { MapContext } from './context.js'
 
 /**
@@ -95,7 +95,7 @@ export class StoreGuard {
 
   #reportMismatch(peer: PeerName, { refuses }: { readonly refuses: boolean }): void {
     if (this.client === undefined) return
-    const report = otherStoreReport(this.client.user, peer)
+    const report = this.client.otherStoreReport(peer)
     this.context.namespace.report(report)
     if (refuses) this.#refused.next(new ConfigError(report.message))
   }

@@ -4,7 +4,7 @@ import { type Rule, where } from '../../lib/arguments.js'
 import { type Awaitable, awaited$ } from '../common/awaited.js'
 import { show } from '../../lib/show.js'
 import { afterSteps$ } from '../common/waits.js'
-import type { DueRow, Store, StoreRow, StoreWrite, UnchangedRow } from './store.js'
+import type { Store, StoreRow, StoreWrite, UnchangedRow } from './store.js'
 
 /** The result of a load. An id that is in neither part has no row. */
 export interface LoadedRows {
@@ -45,31 +45,28 @@ export class GuardedStore {
     return this.#items$(() => this.store.load(type, ids, knownVersions)).pipe(map(loadedRowsOf))
   }
 
-  save$(type: string, writes: readonly StoreWrite[], timeoutMs?: number): Observable<ReadonlySet<string>> {
-    return this.#items$(() => this.store.save(type, writes), timeoutMs).pipe(map(idsOf))
+  save$(type: string, writes: readonly StoreWrite[]): Observable<ReadonlySet<string>> {
+    return this.#items$(() => this.store.save(type, writes)).pipe(map(idsOf))
   }
 
-  due$(types: readonly string[], nowMs: number, limit: number): Observable<readonly DueRow[]> {
-    return this.#items$(() => this.store.due(types, nowMs, limit)).pipe(map(dueRowsOf))
-  }
-
-  list$(type: string, afterId: string, limit: number): Observable<ReadonlySet<string>> {
-    return this.#items$(() => this.store.list(type, afterId, limit)).pipe(map(idsOf))
+  list$(type: string): Observable<ReadonlySet<string>> {
+    return this.#items$(() => this.store.list(type)).pipe(map(idsOf))
   }
 
   /** The first value of the source, or an error after the timeout. */
-  inTime$<T>(source$: Observable<T>, timeoutMs = this.limits.timeoutMs): Observable<T> {
+  inTime$<T>(source$: Observable<T>): Observable<T> {
+    const { timeoutMs, scheduler } = this.limits
     const tooLate$ = () => throwError(() => new Error(`it has not answered within ${timeoutMs} ms`))
-    const timeout$ = afterSteps$(timeoutSteps, timeoutMs / timeoutSteps, this.limits.scheduler).pipe(mergeMap(tooLate$))
+    const timeout$ = afterSteps$(timeoutSteps, timeoutMs / timeoutSteps, scheduler).pipe(mergeMap(tooLate$))
     return merge(timeout$, source$).pipe(take(1))
   }
 
-  #call$<T>(call$: () => Awaitable<T>, timeoutMs?: number): Observable<T | undefined> {
-    return this.inTime$(awaited$(call$, this.limits.teardownFailed).pipe(take(1), defaultIfEmpty(undefined)), timeoutMs)
+  #call$<T>(call$: () => Awaitable<T>): Observable<T | undefined> {
+    return this.inTime$(awaited$(call$, this.limits.teardownFailed).pipe(take(1), defaultIfEmpty(undefined)))
   }
 
-  #items$<T>(call$: () => Awaitable<readonly T[]>, timeoutMs?: number): Observable<readonly T[]> {
-    return this.#call$(call$, timeoutMs).pipe(map((items) => checked('its result', items as readonly T[], anArray)))
+  #items$<T>(call$: () => Awaitable<readonly T[]>): Observable<readonly T[]> {
+    return this.#call$(call$).pipe(map((items) => checked('its result', items as readonly T[], anArray)))
   }
 }
 
@@ -77,24 +74,13 @@ const anArray = where('an array', Array.isArray)
 const aRow = where('an object', t.UnknownRecord.is)
 const aString = where('a string', t.string.is)
 const aNumber = where('a number', t.number.is)
-const orNull = (rule: Rule): Rule => t.union([rule, t.null], `${rule.name} or null`)
 
 const rowColumns = Object.entries({
   id: aString,
   version: aNumber,
-  state: orNull(aString),
+  state: t.union([aString, t.null], 'a string or null'),
   meta: aString,
-  dueMs: orNull(aNumber),
-  eventKind: orNull(aString),
-  eventDueMs: orNull(aNumber),
 } satisfies Record<keyof StoreRow, Rule>)
-
-const dueColumns = Object.entries({
-  type: aString,
-  id: aString,
-  eventKind: orNull(aString),
-  dueMs: aNumber,
-} satisfies Record<keyof DueRow, Rule>)
 
 const checked = <T>(subject: string, value: T, rule: Rule): T => {
   if (!rule.is(value)) throw new Error(`${subject} must be ${rule.name}, not ${show(value)}`)
@@ -102,8 +88,8 @@ const checked = <T>(subject: string, value: T, rule: Rule): T => {
 }
 
 /** Database clients tend to return a 64-bit number as a string or a bigint, and JSON as an object. */
-const checkedRow = <Row extends object>(row: Row, columns: readonly (readonly [string, Rule])[]): Row => {
-  for (const [name, rule] of columns) checked(`the column "${name}"`, Reflect.get(row, name), rule)
+const checkedRow = (row: StoreRow): StoreRow => {
+  for (const [name, rule] of rowColumns) checked(`the column "${name}"`, Reflect.get(row, name), rule)
   return row
 }
 
@@ -113,14 +99,11 @@ const loadedRowsOf = (items: readonly (StoreRow | UnchangedRow)[]): LoadedRows =
   for (const item of items) {
     checked('each row', item, aRow)
     if (isUnchanged(item)) unchanged.add(item.id)
-    else rows.set(item.id, checkedRow(item, rowColumns))
+    else rows.set(item.id, checkedRow(item))
   }
   return { rows, unchanged }
 }
 
 const isUnchanged = (item: StoreRow | UnchangedRow): item is UnchangedRow => 'isUnchanged' in item && item.isUnchanged
-
-const dueRowsOf = (rows: readonly DueRow[]): readonly DueRow[] =>
-  rows.map((row) => checkedRow(checked('each row', row, aRow), dueColumns)).sort((a, b) => a.dueMs - b.dueMs)
 
 const idsOf = (ids: readonly string[]): ReadonlySet<string> => new Set(ids.map((id) => checked('each id', id, aString)))

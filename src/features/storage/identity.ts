@@ -29,7 +29,7 @@ import { Format, versionOf } from '../../gossip/for-features.js'
 import { randomId } from '../../lib/random.js'
 import { show } from '../../lib/show.js'
 import type { GuardedStore } from './guarded-store.js'
-import { neverDue, NotSavedError, type StoreOptions } from './store.js'
+import { RowRefusedError, type StoreOptions } from './store.js'
 import { versionAfter } from './versions.js'
 
 export const identityFormat = new Format('store-identity', 1)
@@ -132,7 +132,7 @@ export class IdentityCheck {
 
   #save$(identity: Identity, expectedVersion: number, version: number): Observable<ReadonlySet<string>> {
     const state = JSON.stringify(identity)
-    return this.store.save$(identityType, [{ id: rowId, expectedVersion, version, state, meta: '{}', ...neverDue }])
+    return this.store.save$(identityType, [{ id: rowId, expectedVersion, version, state, meta: '{}' }])
   }
 
   #load$(): Observable<IdentityRow> {
@@ -163,9 +163,8 @@ export class IdentityCheck {
 
 const refusalOrFailure$ = (error: unknown): Observable<IdentityVerdict> => {
   if (error instanceof ConfigError) return of({ kind: 'refused', error })
-  const isPermanent = error instanceof NotSavedError && error.isPermanent
-  if (!isPermanent) return throwError(() => error as Error)
-  const message = `the database refuses the identity row of the store: ${error.message}; keep the primary key of the table, and limit your constraints to your own types`
+  if (!(error instanceof RowRefusedError)) return throwError(() => error as Error)
+  const message = `the database refuses the identity row of the store: ${error.message}; keep the primary key of the table, and remove your own constraints from it`
   return of({ kind: 'refused', error: new ConfigError(message, { cause: error }) })
 }
 

@@ -10,7 +10,6 @@ import { defer, EMPTY, filter, map, type Observable, of, switchMap, tap } from '
 import type { Clock } from '../../lib/pure/clock.js'
 import { parseJson } from '../../lib/pure/json.js'
 import type { StoreClient } from './store-client.js'
-import { neverDue } from './store.js'
 
 /** The most that one poll adds. A longer time between two polls may hide an outage. */
 export const maxAgeStepMs = 3000
@@ -70,7 +69,7 @@ export class LeaseWatch {
   #save$(expectedVersion: number, agesMs: AgesMs): Observable<AgesMs> {
     const version = this.client.nextVersion(expectedVersion)
     const meta = JSON.stringify({ agesMs: [...agesMs] })
-    const write = { id: this.#agesId, expectedVersion, version, state: null, meta, ...neverDue }
+    const write = { id: this.#agesId, expectedVersion, version, state: null, meta }
     return this.client.save$(this.type, [write]).pipe(
       filter((reply) => reply.kind !== 'store-failed' && reply.value.size > 0),
       map(() => agesMs),

@@ -1,4 +1,4 @@
-/** What the store needs to know about the clients of PostgreSQL: how to run a statement, and what their errors prove. */
+/** What the store needs to know about the clients of PostgreSQL: how to run a statement, and what their errors mean. */
 import { checkValue, hasMethod, where } from '../../lib/arguments.js'
 import { ConfigError } from '../../lib/errors.js'
 import { show } from '../../lib/show.js'
@@ -57,28 +57,9 @@ const rowsOfUnsafe = (result: unknown): unknown[] => {
   throw new ConfigError(`${subject} must be ${aPool.name}, but its "unsafe" returns no rows`)
 }
 
-/**
- * The SQLSTATEs with which the server refuses a connection or rolls a statement back. Others, such as a shutdown or an I/O error, can
- * come after the commit.
- */
-const refusals = /^(0A...|2....|3[DF]...|40001|40P01|4[24]...|53300|5[45]...|57014|57P03|P0...)$/
 /** Invalid data, a violated constraint, a missing primary key, a value that is too large for an index, and an exception of a trigger. */
 const rowRefusals = /^(2[23]...|42P10|54000|P0001)$/
-const diskFull = '53100'
 const insufficientPrivilege = '42501'
-
-/** `pg` gives these errors no code. */
-const connectTimeouts = /^(timeout exceeded when trying to connect|Connection terminated due to connection timeout)$/
-
-export const provesNoCommit = (error: unknown): boolean => {
-  const { code, severity, message, syscall, errors } = fieldsOf(error)
-  // Node tries each address of a host, and collects the errors.
-  if (Array.isArray(errors)) return errors.length > 0 && errors.every(provesNoCommit)
-  if (syscall === 'connect' || syscall === 'getaddrinfo') return true
-  if (code === 'CONNECT_TIMEOUT' || code === 'QUEUE_TIMEOUT' || connectTimeouts.test(String(message))) return true
-  // A table that cannot grow rolls the statement back. A write-ahead log that cannot grow is a PANIC, which may follow the commit.
-  return code === diskFull ? severity === 'ERROR' : refusals.test(String(code))
-}
 
 export const isRowRefused = (error: unknown): boolean => rowRefusals.test(String(fieldsOf(error).code))
 

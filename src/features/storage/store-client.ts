@@ -5,26 +5,14 @@ import { reasonOf } from '../../lib/show.js'
 import { withBackoff } from '../common/waits.js'
 import { GuardedStore, type LoadedRows } from './guarded-store.js'
 import { IdentityCheck, type IdentityVerdict, ifAccepted$ } from './identity.js'
-import { type DueRow, NotSavedError, type Store } from './store.js'
+import { RowRefusedError, type Store } from './store.js'
 import { versionAfter } from './versions.js'
-
-/** The feature that uses a store. */
-export interface StoreUser {
-  /** Names it in diagnostics, such as `the map "flags"`. */
-  readonly subject: string
-  /** The `key` of those diagnostics. */
-  readonly key?: string
-  /** How long a call may take. Default: 5,000. */
-  readonly timeoutMs?: number
-}
 
 export type StoreReply<T> = { readonly kind: 'value'; readonly value: T } | FailedCall
 
 export interface FailedCall {
   readonly kind: 'store-failed'
   readonly reason: string
-  /** Whether the call may have written its rows, or still may. */
-  readonly isInDoubt: boolean
   /** Whether the database refuses the contents of one of its rows, so that the same save would fail again. */
   readonly isPermanent: boolean
 }
@@ -37,9 +25,8 @@ export const valueOf = <T>(reply: StoreReply<T>): T => {
   return reply.value
 }
 
-type Operation = 'setUp' | 'load' | 'save' | 'due' | 'list' | 'unsubscribe'
+type Operation = 'setUp' | 'load' | 'save' | 'list' | 'unsubscribe'
 
-const defaultTimeoutMs = 5000
 const reportIntervalMs = 60_000
 const identityBackoff = { firstMs: 100, maxMs: 1000 }
 
@@ -55,23 +42,22 @@ const identityChecks = new WeakMap<Gossip, WeakMap<Store, IdentityCheck>>()
  * - A conflict does not prove that nothing was written, because a database client may resend a save. Only a later load shows the outcome.
  */
 export class StoreClient {
-  readonly timeoutMs: number
+  /** How long a call may take. */
+  readonly timeoutMs = 5000
   /** Emits once whether this node may use the store. While the store fails, it reports that and retries. */
   readonly identity$: Observable<IdentityVerdict>
-  /** Why the last attempt of `identity$` has failed, until it has emitted. */
-  setUpFailure: FailedCall | undefined
   readonly #node: Namespace
   readonly #store: GuardedStore
   readonly #identity: IdentityCheck
   readonly #reports = new RateLimiter({ intervalMs: reportIntervalMs })
 
+  /** @param subject Names the feature in diagnostics, such as `the shared map "flags"`. */
   constructor(
     gossip: Gossip,
     store: Store,
-    readonly user: StoreUser,
+    private readonly subject: string,
   ) {
     this.#node = gossip.namespace('storage')
-    this.timeoutMs = user.timeoutMs ?? defaultTimeoutMs
     const { scheduler } = this.#node
     const teardownFailed = (thrown: unknown) => this.#fail('unsubscribe', thrown)
     this.#store = new GuardedStore(store, { scheduler, timeoutMs: this.timeoutMs, teardownFailed })
@@ -82,20 +68,12 @@ export class StoreClient {
     this.#identity = checks.get(store) ?? new IdentityCheck(gossip, this.#store, store)
     identityChecks.set(gossip, checks.set(store, this.#identity))
 
-    const report = (error: unknown): void => {
-      this.setUpFailure = this.#fail('setUp', error)
-    }
     // Any call may bring the verdict during the backoff. The feature must compare it with its peers before that call goes on.
     const attempts$ = this.#identity.verdict$.pipe(
-      tap({ error: report }),
+      tap({ error: (error: unknown) => this.#fail('setUp', error) }),
       retry(withBackoff(identityBackoff, this.#node)),
     )
-    this.identity$ = merge(this.#identity.settled$, attempts$).pipe(
-      take(1),
-      tap(() => {
-        this.setUpFailure = undefined
-      }),
-    )
+    this.identity$ = merge(this.#identity.settled$, attempts$).pipe(take(1))
   }
 
   /** The id that the feature publishes, so that its peers can compare their stores. `undefined` until the store has accepted the node. */
@@ -118,14 +96,14 @@ export class StoreClient {
     return this.#reply$('save', this.#store.save$(...args))
   }
 
-  /** Emits up to `limit` rows of each queue, the earliest first. */
-  due$(types: readonly string[], nowMs: number, limit: number): Observable<StoreReply<readonly DueRow[]>> {
-    return this.#reply$('due', this.#store.due$(types, nowMs, limit))
+  list$(type: string): Observable<StoreReply<ReadonlySet<string>>> {
+    return this.#reply$('list', this.#store.list$(type))
   }
 
-  /** Emits the next ids, in the order of the store. */
-  list$(type: string, afterId: string, limit: number): Observable<StoreReply<ReadonlySet<string>>> {
-    return this.#reply$('list', this.#store.list$(type, afterId, limit))
+  /** The diagnostic about a peer that publishes another `storeId` for the same feature. */
+  otherStoreReport(peer: PeerName): Omit<Diagnostic, 'severity'> {
+    const message = `${this.subject}: ${peer} uses another store than this node, so they exchange no work; give all processes of a cluster the same database and schema, or give these two different cluster names`
+    return { kind: 'store-mismatch', peer, message }
   }
 
   #reply$<T>(operation: Operation, call$: Observable<T>): Observable<StoreReply<T>> {
@@ -137,23 +115,10 @@ export class StoreClient {
   }
 
   #fail(operation: Operation, error: unknown): FailedCall {
-    const isUnsaved = error instanceof NotSavedError
-    const reason = `"${operation}" of the store has failed: ${reasonOf(isUnsaved ? error.cause : error)}`
+    const isPermanent = error instanceof RowRefusedError
+    const reason = `"${operation}" of the store has failed: ${reasonOf(isPermanent ? error.cause : error)}`
     if (this.#reports.tryAcquire(operation, this.#node.scheduler.now()))
-      this.#node.report({ kind: 'store-failed', ...about(this.user, reason) })
-    const wasSent = this.storeId !== undefined
-    const isInDoubt = operation === 'save' && wasSent && !isUnsaved
-    return { kind: 'store-failed', reason, isInDoubt, isPermanent: isUnsaved && error.isPermanent }
+      this.#node.report({ kind: 'store-failed', message: `${this.subject}: ${reason}` })
+    return { kind: 'store-failed', reason, isPermanent }
   }
 }
-
-/** The diagnostic about a peer that publishes another `storeId` for the same feature. */
-export const otherStoreReport = (user: StoreUser, peer: PeerName): Omit<Diagnostic, 'severity'> => {
-  const problem = `${peer} uses another store than this node, so they exchange no work; give all processes of a cluster the same database and schema, or give these two different cluster names`
-  return { kind: 'store-mismatch', peer, ...about(user, problem) }
-}
-
-const about = ({ subject, key }: StoreUser, problem: string): Pick<Diagnostic, 'message' | 'key'> => ({
-  message: `${subject}: ${problem}`,
-  ...(key !== undefined && { key }),
-})

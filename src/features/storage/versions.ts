@@ -4,13 +4,13 @@ import { ConfigError } from '../../lib/errors.js'
 import { Format } from '../../gossip/for-features.js'
 
 /** Small enough that the sum in `versionAfter` stays a safe integer. */
-export const maxRowVersion = 2 ** 52
+const maxRowVersion = 2 ** 52
 
 /**
  * The version for the next write of a row: a random number from 1 to 2^52, other than the present one.
  *
  * Compare-and-set is only safe if a version never stands for two different contents. A counter or a clock could repeat a version after a
- * row was purged, or after a failover has dropped a write that a process has already read.
+ * row was deleted, or after a failover has dropped a write that a process has already read.
  */
 export const versionAfter = (version: number, { random }: Pick<Namespace, 'random'>): number =>
   ((version + randomBelow(random, maxRowVersion - 1)) % maxRowVersion) + 1

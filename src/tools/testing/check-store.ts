@@ -4,15 +4,15 @@ import { asyncScheduler, firstValueFrom } from 'rxjs'
 import { randomId } from '../../lib/random.js'
 import { reasonOf } from '../../lib/show.js'
 import { GuardedStore } from '../../features/storage/guarded-store.js'
-import { type DueRow, neverDue, type Store, type StoreRow, type StoreWrite } from '../../features/storage/store.js'
+import type { Store, StoreRow, StoreWrite } from '../../features/storage/store.js'
 
 const callTimeoutMs = 30_000
 
 /**
  * Sets a store up and tests it against the rules of `Store`, in any test framework. Rejects with an `AggregateError` that names
- * each broken rule. It writes about 600 rows, under types that begin with `check-`, and leaves them there.
+ * each broken rule. It writes about 1,100 rows, under types that begin with `check-`, and leaves them there.
  *
- * @see docs/guides/sql.md
+ * @see docs/guides/database.md
  * @example test('my store keeps the rules', () => checkStore(myStore(client)))
  * @experimental
  */
@@ -51,25 +51,12 @@ class Table {
     return [...(await firstValueFrom(this.store.save$(this.type, writes)))].sort()
   }
 
-  async due(nowMs: number, limit: number): Promise<string[]> {
-    return (await this.dueRows(nowMs, limit)).map(({ id }) => id)
-  }
-
-  async dueRows(nowMs: number, limit: number, ...others: Table[]): Promise<DueRow[]> {
-    const types = [this, ...others].map(({ type }) => type)
-    const rows = await firstValueFrom(this.store.due$(types, nowMs, limit))
-    return Array.from(rows, ({ type, id, eventKind, dueMs }) => ({ type, id, eventKind, dueMs }))
-  }
-
-  async list(afterId: string, limit: number): Promise<string[]> {
-    return [...(await firstValueFrom(this.store.list$(this.type, afterId, limit)))]
+  async list(): Promise<string[]> {
+    return [...(await firstValueFrom(this.store.list$(this.type)))].sort()
   }
 }
 
-const fieldsOf = (row: StoreRow): StoreRow => {
-  const { id, version, state, meta, dueMs, eventKind, eventDueMs } = row
-  return { id, version, state, meta, dueMs, eventKind, eventDueMs }
-}
+const fieldsOf = ({ id, version, state, meta }: StoreRow): StoreRow => ({ id, version, state, meta })
 
 /** The first write of a row, unless `fields` say otherwise. */
 const write = (id: string, fields: Partial<StoreWrite> = {}): StoreWrite => ({
@@ -78,7 +65,6 @@ const write = (id: string, fields: Partial<StoreWrite> = {}): StoreWrite => ({
   version: 1,
   state: '{}',
   meta: '{}',
-  ...neverDue,
   ...fields,
 })
 
@@ -137,9 +123,9 @@ const rules: Record<string, (table: Table, other: Table) => Promise<void>> = {
     assert.deepEqual(await table.loadChanges(known), { changed: ['newer', 'older'], unchanged: ['same'] })
   },
 
-  'versions and times are numbers of up to 53 bits': async (table) => {
+  'versions are numbers of up to 53 bits': async (table) => {
     const max = Number.MAX_SAFE_INTEGER
-    const last = write('a', { expectedVersion: max - 1, version: max, dueMs: max, eventKind: 'paid', eventDueMs: max })
+    const last = write('a', { expectedVersion: max - 1, version: max })
     await table.save(write('a', { version: max - 1 }))
     await table.save(last)
     assert.deepEqual(await table.load('a'), [fieldsOf(last)])
@@ -152,15 +138,15 @@ const rules: Record<string, (table: Table, other: Table) => Promise<void>> = {
   },
 
   'each type has its own rows': async (table, other) => {
-    await table.save(write('a', { dueMs: 1 }))
-    assert.deepEqual([await other.load('a'), await other.due(1, 10), await other.list('', 10)], [[], [], []])
+    await table.save(write('a'))
+    assert.deepEqual([await other.load('a'), await other.list()], [[], []])
     assert.deepEqual(await other.save(write('a')), ['a'])
     await other.save(write('a', { expectedVersion: 1, version: 2 }))
     assert.equal((await table.load('a'))[0]?.version, 1)
   },
 
   'save writes only the rows that have the expected version, and gives their ids': async (table) => {
-    const before = ['current', 'exists', 'newer', 'older'].map((id) => write(id, { version: 5, dueMs: 1 }))
+    const before = ['current', 'exists', 'newer', 'older'].map((id) => write(id, { version: 5 }))
     const current = write('current', { expectedVersion: 5, version: 9, state: '1', meta: '2' })
     const refused = [
       write('exists', { version: 9 }),
@@ -189,56 +175,24 @@ const rules: Record<string, (table: Table, other: Table) => Promise<void>> = {
     for (let version = 0; version < 5; version++) await saveTogether(table, version)
   },
 
-  'a call takes 500 rows': async (table) => {
-    const ids = Array.from({ length: 500 }, (_, i) => String(i)).sort()
+  // A shared map has this many rows.
+  'a call takes 1,024 rows': async (table) => {
+    const ids = Array.from({ length: 1024 }, (_, i) => String(i)).sort()
     assert.deepEqual(await table.save(...ids.map((id) => write(id))), ids)
     assert.deepEqual(await table.save(...ids.map((id) => write(id, { expectedVersion: 1, version: 2 }))), ids)
     assert.equal((await table.load(...ids)).length, ids.length)
+    assert.deepEqual(await table.list(), ids)
   },
 
-  'a tombstone keeps its row, and can be due, but is not listed': async (table) => {
-    const tombstone = write('a', { expectedVersion: 1, version: 2, state: null, dueMs: 1 })
-    await table.save(write('a'), write('b', { state: 'null' }))
-    await table.save(tombstone)
+  'a row whose state is null still exists': async (table) => {
+    const stateless = write('a', { state: null })
+    await table.save(stateless)
     assert.deepEqual(await table.save(write('a')), [])
-    assert.deepEqual(await table.load('a'), [fieldsOf(tombstone)])
-    assert.deepEqual([await table.due(1, 10), await table.list('', 1)], [['a'], ['b']])
+    assert.deepEqual([await table.load('a'), await table.list()], [[fieldsOf(stateless)], ['a']])
   },
 
-  'due returns the earliest rows whose time has come': async (table) => {
-    const times = { a: 100, b: 0, c: 101, d: 20, e: null }
-    await table.save(...Object.entries(times).map(([id, dueMs]) => write(id, { dueMs })))
-    assert.deepEqual(await table.due(100, 10), ['b', 'd', 'a'])
-    assert.deepEqual(await table.due(100, 2), ['b', 'd'])
-    await table.save(write('b', { expectedVersion: 1, version: 2 }))
-    assert.deepEqual(await table.due(100, 10), ['d', 'a'])
-  },
-
-  'the limit of due counts for each type and each kind of event': async (table, other) => {
-    const event = (id: string, eventKind: string, eventDueMs: number) => write(id, { eventKind, eventDueMs })
-    await table.save(event('a', 'mail', 2), event('b', 'mail', 1), event('c', 'late', 101))
-    await table.save({ ...event('d', 'paid', 3), dueMs: 4 })
-    await other.save({ ...event('a', 'mail', 5), dueMs: 100 })
-    assert.deepEqual(await table.dueRows(100, 1, other), [
-      { type: table.type, id: 'b', eventKind: 'mail', dueMs: 1 },
-      { type: table.type, id: 'd', eventKind: 'paid', dueMs: 3 },
-      { type: table.type, id: 'd', eventKind: null, dueMs: 4 },
-      { type: other.type, id: 'a', eventKind: 'mail', dueMs: 5 },
-      { type: other.type, id: 'a', eventKind: null, dueMs: 100 },
-    ])
-    await table.save(...['b', 'd'].map((id) => write(id, { expectedVersion: 1, version: 2 })))
-    assert.deepEqual(await table.due(100, 1), ['a'])
-  },
-
-  'the pages of list have each id once': async (table) => {
+  'list returns each id as it was saved': async (table) => {
     await table.save(...oddIds.map((id) => write(id)))
-    const listed: string[] = []
-    while (listed.length < oddIds.length) {
-      const page = await table.list(listed.at(-1) ?? '', 2)
-      assert.equal(page.length, 2)
-      listed.push(...page)
-    }
-    assert.deepEqual(listed.toSorted(), oddIds.toSorted())
-    assert.deepEqual(await table.list(listed.at(-1) ?? '', 2), [])
+    assert.deepEqual(await table.list(), oddIds.toSorted())
   },
 }

@@ -16,7 +16,6 @@ test.each<[string, <T>(result$: Observable<T>) => Awaitable<T>]>([
   const wrapped: Store = {
     load: (...input) => wrap(resultOf$(() => store.load(...input))),
     save: (...input) => wrap(resultOf$(() => store.save(...input))),
-    due: (...input) => wrap(resultOf$(() => store.due(...input))),
     list: (...input) => wrap(resultOf$(() => store.list(...input))),
   }
   await expect(checkStore(wrapped)).resolves.toBe(undefined)
@@ -51,7 +50,7 @@ describe('checkStore names the rule that is broken by a store that', () => {
       }),
     },
     'gives a bigint as a string': {
-      rule: 'versions and times are numbers of up to 53 bits: the column "version" must be a number',
+      rule: 'versions are numbers of up to 53 bits: the column "version" must be a number',
       change: (store) => ({
         load: (type, ids) =>
           resultOf$(() => store.load(type, ids)).pipe(
@@ -69,9 +68,9 @@ describe('checkStore names the rule that is broken by a store that', () => {
           ),
       }),
     },
-    'ignores the limit of due': {
-      rule: 'due returns the earliest rows whose time has come',
-      change: (store) => ({ due: (types, nowMs) => store.due(types, nowMs, Infinity) }),
+    'lists only the first page of its rows': {
+      rule: 'a call takes 1,024 rows',
+      change: (store) => ({ list: (type) => resultOf$(() => store.list(type)).pipe(map((ids) => ids.slice(0, 1000))) }),
     },
   }
 

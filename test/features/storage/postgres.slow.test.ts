@@ -1,10 +1,8 @@
-import { randomBytes } from 'node:crypto'
 import { ConfigError } from 'grapevine-rx'
-import { NotSavedError, postgresStore, type SqlStore, type Store, type StoreWrite } from 'grapevine-rx/storage'
+import { postgresStore, RowRefusedError, type SqlStore, type Store, type StoreWrite } from 'grapevine-rx/storage'
 import { checkStore } from 'grapevine-rx/testing'
 import pg from 'pg'
 import postgres from 'postgres'
-import { neverDue } from '../../../src/features/storage/store.js'
 import { blockWith } from '../../docs/support.js'
 import { reservePorts } from '../../support/ports.js'
 import { drivers, endPools, poolOfGuide } from '../../support/postgres-pools.js'
@@ -12,6 +10,8 @@ import { PostgresServer, startPgBouncer } from '../../support/postgres-server.js
 import type { RunningProcess } from '../../support/processes.js'
 
 jest.setTimeout(60_000)
+
+const lockNotAvailable = '55P03'
 
 let ports: Record<'PostgreSQL' | 'PgBouncer' | 'closed', number>
 let server: PostgresServer
@@ -27,7 +27,6 @@ const write = (id: string, expectedVersion = 0, state = '1'): StoreWrite => ({
   version: expectedVersion + 1,
   state,
   meta: '{}',
-  ...neverDue,
 })
 
 const dropTables = () => admin.query('DROP SCHEMA IF EXISTS grapevine CASCADE')
@@ -37,13 +36,13 @@ const beforeEachInsert = (statement: string) =>
     CREATE FUNCTION grapevine.fault() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN ${statement}; RETURN NEW; END';
     CREATE TRIGGER fault BEFORE INSERT ON grapevine.rows FOR EACH ROW EXECUTE FUNCTION grapevine.fault()`)
 
-type Plan = Record<'Shared Hit Blocks' | 'Shared Read Blocks' | 'WAL Bytes', number>
+type Plan = Record<'Shared Hit Blocks' | 'Shared Read Blocks', number>
 
 /** Runs a call of the store, and returns what its statement has cost. */
 const planOf = async (call: (store: Store) => unknown): Promise<Plan> => {
   const plans: Plan[] = []
   const query = async (text: string, values?: unknown[]) => {
-    const explain = `EXPLAIN (ANALYZE, BUFFERS, WAL, FORMAT JSON) ${text}`
+    const explain = `EXPLAIN (ANALYZE, BUFFERS, FORMAT JSON) ${text}`
     const { rows } = await admin.query<{ 'QUERY PLAN': [{ Plan: Plan }] }>(explain, values)
     plans.push(rows[0]!['QUERY PLAN'][0].Plan)
     return { rows: [] }
@@ -120,7 +119,7 @@ describe.each(drivers)('with the package %s', (driver) => {
       await other.setUp()
       await other.save('kept', [write('a')])
       await Promise.all([store.setUp(), other.setUp()])
-      expect([await store.list('kept', '', 10), await other.list('kept', '', 10)]).toEqual([[], ['a']])
+      expect([await store.list('kept'), await other.list('kept')]).toEqual([[], ['a']])
     })
   })
 
@@ -138,19 +137,6 @@ describe.each(drivers)('with the package %s', (driver) => {
       await expect(store.setUp()).rejects.toThrow(/the schema "grapevine" has version 2 .* only version 1/)
     })
 
-    test('a manual UPDATE changes the version, so a save from a cache cannot undo it', async () => {
-      await admin.query(`UPDATE grapevine.rows SET state = '7'`)
-      expect(await store.save('any', [write('a', 1)])).toEqual([])
-      expect(await store.load('any', ['a'])).toMatchObject([{ state: '7' }])
-    })
-
-    test('a manual UPDATE cannot set a state to NULL, but may pass over a tombstone', async () => {
-      await store.save('any', [{ ...write('b', 1), state: null }])
-      await expect(admin.query('UPDATE grapevine.rows SET state = NULL')).rejects.toThrow("state of any 'a' to NULL")
-      await admin.query('UPDATE grapevine.rows SET state = to_json(state::text::int + 1)')
-      expect(await store.list('any', '', 10)).toEqual(['a'])
-    })
-
     test.each(['TRUNCATE', 'DROP TABLE'])('the store is new after a %s of all tables', async (statement) => {
       const { rows } = await admin.query<{ tablename: string }>(
         `SELECT * FROM pg_tables WHERE schemaname = 'grapevine'`,
@@ -162,26 +148,14 @@ describe.each(drivers)('with the package %s', (driver) => {
 
     test('no row is created while the table lacks its primary key', async () => {
       await admin.query('ALTER TABLE grapevine.rows DROP CONSTRAINT rows_pkey')
-      await expect(store.save('any', [write('a')])).rejects.toMatchObject({ code: 'NOT_SAVED', isPermanent: true })
+      await expect(store.save('any', [write('a')])).rejects.toThrow(RowRefusedError)
     })
-
-    test.each([[['a']], [['a', 'b']]])(
-      'a save of %j does not write an unchanged state of 100 kB again',
-      async (ids) => {
-        const state = JSON.stringify(randomBytes(50_000).toString('hex'))
-        const writesAt = (version: number) => ids.map((id) => write(id, version, state))
-        await store.save('any', writesAt(1))
-        const plan = await planOf((one) => one.save('any', writesAt(2)))
-        expect(plan['WAL Bytes']).toBeLessThan(2500)
-        expect(await store.load('any', ['a'])).toMatchObject([{ version: 3, state }])
-      },
-    )
 
     test('an open transaction blocks no other row, and an insert soon stops waiting for it', async () => {
       await admin.query(`BEGIN; UPDATE grapevine.rows SET state = '7' WHERE id = 'a'`)
       expect(await store.save('any', [write('a', 1), write('b', 1)])).toEqual(['b'])
       expect(await store.save('any', [write('a', 1)])).toEqual([])
-      await expect(store.save('any', [write('a')])).rejects.toThrow(NotSavedError)
+      await expect(store.save('any', [write('a')])).rejects.toMatchObject({ code: lockNotAvailable })
       await admin.query('ROLLBACK')
     })
 
@@ -191,26 +165,22 @@ describe.each(drivers)('with the package %s', (driver) => {
       { error: 'program_limit_exceeded', isPermanent: true },
       { error: 'raise_exception', isPermanent: true },
       { error: 'disk_full', isPermanent: false },
-    ])(
-      'a save that meets $error says that it has written nothing, and whether a retry can help',
-      async ({ error, isPermanent }) => {
-        await beforeEachInsert(`RAISE ${error}`)
-        await expect(store.save('any', [write('a', 1), write('c')])).rejects.toMatchObject({
-          code: 'NOT_SAVED',
-          isPermanent,
-        })
-        expect(await store.load('any', ['a', 'c'])).toMatchObject([{ id: 'a', version: 1 }])
-      },
-    )
+    ])('a save that meets $error writes nothing, and says whether a retry can help', async ({ error, isPermanent }) => {
+      await beforeEachInsert(`RAISE ${error}`)
+      const save = Promise.resolve(store.save('any', [write('a', 1), write('c')]))
+      await expect(save).rejects.toThrow(error)
+      expect(await save.catch((thrown: unknown) => thrown instanceof RowRefusedError)).toBe(isPermanent)
+      expect(await store.load('any', ['a', 'c'])).toMatchObject([{ id: 'a', version: 1 }])
+    })
 
-    test('a save whose connection ends leaves its outcome open', async () => {
+    test('a save whose connection ends may be retried', async () => {
       await beforeEachInsert('PERFORM pg_terminate_backend(pg_backend_pid()), pg_sleep(10)')
-      await expect(store.save('any', [write('c')])).rejects.not.toBeInstanceOf(NotSavedError)
+      await expect(store.save('any', [write('c')])).rejects.not.toBeInstanceOf(RowRefusedError)
     })
   })
 
-  test('a save that cannot connect says that it has written nothing', () =>
-    expect(storeAt('closed').save('any', [write('a')])).rejects.toThrow(NotSavedError))
+  test('a save that cannot connect may be retried', () =>
+    expect(storeAt('closed').save('any', [write('a')])).rejects.not.toBeInstanceOf(RowRefusedError))
 })
 
 test('a single connection is refused, because it may be in a transaction', async () => {
@@ -236,28 +206,10 @@ test('setUp refuses a database whose encoding cannot hold all strings', async ()
   await expect(checkStore(await storeWith('SQL_ASCII'))).resolves.toBe(undefined)
 })
 
-test('an empty poll does not keep visiting the rows of timers that have fired', async () => {
-  await postgresStore(poolOfGuide('pg', server.connectionString)).setUp()
-  await admin.query(`
-    ALTER TABLE grapevine.rows SET (autovacuum_enabled = false);
-    INSERT INTO grapevine.rows (type, id, state, meta, due_ms)
-    SELECT i % 3, i, '{}', repeat('m', 300), CASE WHEN i % 199 = 0 THEN i END FROM generate_series(1, 60000) i;
-    ANALYZE grapevine.rows`)
-  await admin.query('UPDATE grapevine.rows SET due_ms = id::int WHERE id::int % 23 = 0')
-  await admin.query('UPDATE grapevine.rows SET due_ms = NULL WHERE due_ms IS NOT NULL')
-  const poll = () => planOf((store) => store.due(['0', '1', '2'], Date.now(), 500))
-  await poll()
-  expect(pagesOf(await poll())).toBeLessThan(100)
-})
-
 describe('the server reads only a few pages for each row of a call', () => {
   const batchSize = 16
   const writes = (length: number, expectedVersion: number): StoreWrite[] =>
-    Array.from({ length }, (_, i) => ({
-      ...write(`id-${i}`, expectedVersion, `"${'x'.repeat(200)}"`),
-      eventKind: 'mail',
-      eventDueMs: i,
-    }))
+    Array.from({ length }, (_, i) => write(`id-${i}`, expectedVersion, `"${'x'.repeat(200)}"`))
 
   const pagesPerRow = async (call: (store: Store) => unknown): Promise<number> =>
     pagesOf(await planOf(call)) / batchSize
@@ -272,7 +224,6 @@ describe('the server reads only a few pages for each row of a call', () => {
     const batch = writes(batchSize, 1)
     const ids = batch.map(({ id }) => id)
     expect(await pagesPerRow((one) => one.load(type, ids))).toBeLessThan(5)
-    expect(await pagesPerRow((one) => one.due([type], 10_000, batchSize))).toBeLessThan(2)
     expect(await pagesPerRow((one) => one.save(type, batch))).toBeLessThan(25)
   })
 })

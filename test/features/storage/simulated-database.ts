@@ -1,14 +1,12 @@
-import { type Store, NotSavedError, type StoreRow, type StoreWrite } from 'grapevine-rx/storage'
+import { RowRefusedError, type Store, type StoreRow, type StoreWrite } from 'grapevine-rx/storage'
 import { memoryStore } from 'grapevine-rx/testing'
 import { AsyncSubject, NEVER, type Observable, observeOn, type SchedulerLike } from 'rxjs'
-import { neverDue } from '../../../src/features/storage/store.js'
 
 /** A call of a store's method. */
 export interface StoreCall {
   readonly host: string
-  readonly method: 'load' | 'save' | 'due' | 'list'
-  /** Of all methods but `due`. */
-  readonly type: string | undefined
+  readonly method: 'load' | 'save' | 'list'
+  readonly type: string
   /** Of `load` and `save`. */
   readonly ids: readonly string[]
   readonly writes: readonly StoreWrite[]
@@ -16,7 +14,7 @@ export interface StoreCall {
 
 /** What happens to a call. */
 export type Fate =
-  /** It fails at once, and says that it has written nothing. */
+  /** It fails at once, without an effect. */
   | 'refused'
   /** It fails at once, and says that a retry would fail, too. */
   | 'violates a constraint'
@@ -63,15 +61,17 @@ export class SimulatedDatabase {
 
   /** @param time The scheduler of the process, so that a reply waits while that is paused. */
   storeFor(host: string, time: () => SchedulerLike): Store {
-    const call$ = <T>(method: StoreCall['method'], parts: Partial<StoreCall>, work: Work): Observable<T> =>
-      this.#send<T>({ host, method, type: undefined, ids: [], writes: [], ...parts }, work).pipe(observeOn(time()))
+    const call$ = <T>(
+      method: StoreCall['method'],
+      parts: Partial<StoreCall> & { type: string },
+      work: Work,
+    ): Observable<T> => this.#send<T>({ host, method, ids: [], writes: [], ...parts }, work).pipe(observeOn(time()))
     return {
       load: (type, ids, knownVersions) =>
         call$('load', { type, ids }, () => this.#store.load(type, ids, knownVersions)),
       save: (type, writes) =>
         call$('save', { type, ids: writes.map(({ id }) => id), writes }, (fate) => this.#save(type, writes, fate)),
-      due: (...input) => call$('due', {}, () => this.#store.due(...input)),
-      list: (type, ...input) => call$('list', { type }, () => this.#store.list(type, ...input)),
+      list: (type) => call$('list', { type }, () => this.#store.list(type)),
     }
   }
 
@@ -81,7 +81,7 @@ export class SimulatedDatabase {
 
   /** Writes a row as an operator would, with the next version unless `fields` has one. */
   edit(type: string, id: string, fields: Partial<StoreRow>): void {
-    const row = this.rowOf(type, id) ?? { id, version: 0, state: null, meta: '{"format":1}', ...neverDue }
+    const row = this.rowOf(type, id) ?? { id, version: 0, state: null, meta: '{"format":1}' }
     this.#save(type, [{ ...row, version: row.version + 1, ...fields, expectedVersion: row.version }], usual)
   }
 
@@ -110,9 +110,9 @@ export class SimulatedDatabase {
     const reply = new AsyncSubject<T>()
     const { requestMs, replyMs } = typeof fate === 'string' ? usual : fate
     const respond = (result: T): void => {
-      if (fate === 'refused') return reply.error(new NotSavedError(new Error('the database refuses')))
+      if (fate === 'refused') return reply.error(new Error('the database refuses'))
       if (fate === 'violates a constraint')
-        return reply.error(new NotSavedError(new Error('a row violates a constraint'), { isPermanent: true }))
+        return reply.error(new RowRefusedError(new Error('a row violates a constraint')))
       if (fate === 'reply lost' || (fate === 'not durable' && call.method === 'save'))
         return reply.error(new Error('the connection was reset'))
       reply.next(result)

@@ -1,6 +1,6 @@
 // Tests the store for SQLite on a Node that has node:sqlite. With the argument `create FILE`, it only creates the table when told to.
 import { execaNode } from 'execa'
-import { NotSavedError, sqliteStore } from 'grapevine-rx/storage'
+import { RowRefusedError, sqliteStore } from 'grapevine-rx/storage'
 import { checkStore } from 'grapevine-rx/testing'
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
@@ -14,9 +14,6 @@ const write = (id, expectedVersion = 0, state = '1') => ({
   expectedVersion,
   version: expectedVersion + 1,
   state,
-  dueMs: null,
-  eventKind: null,
-  eventDueMs: null,
   meta: '{}',
 })
 
@@ -37,37 +34,16 @@ const checks = {
 
   'the store keeps the rules of a store': (store) => checkStore(store),
 
-  async 'a manual UPDATE changes the version'(store, admin) {
-    await store.save('manual', [write('a')])
-    admin.exec(`UPDATE grapevine_rows SET state = '7' WHERE type = 'manual'`)
-    assert.deepEqual(await store.save('manual', [write('a', 1)]), [])
-  },
-
-  async 'a manual UPDATE cannot destroy a state, but may pass over a tombstone'(store, admin) {
-    await store.save('backfill', [write('a', 0, '{}'), write('b', 0, null)])
-    const setState = (value) => admin.exec(`UPDATE grapevine_rows SET state = ${value} WHERE type = 'backfill'`)
-    for (const value of ['NULL', `'{'`, 'CAST(state AS BLOB)']) assert.throws(() => setState(value), /invalid JSON/)
-    setState(`json_set(state, '$.phone', 1)`)
-    assert.deepEqual(await store.list('backfill', '', 10), ['a'])
-  },
-
-  async 'a plain INSERT gives a row that is due'(store, admin) {
-    admin.exec(`INSERT INTO grapevine_rows (type, id, state) VALUES ('imported', 'a', '1')`)
-    const [{ version, meta }] = await store.load('imported', ['a'])
-    assert.deepEqual([version > 0, meta], [true, '{"format":1}'])
-    assert.equal((await store.due(['imported'], Date.now(), 10)).length, 1)
-  },
-
   async 'a unique index refuses a row for good, by its name'(store, admin) {
     admin.exec(`CREATE UNIQUE INDEX one_account ON grapevine_rows (state->>'$') WHERE type = 'user'`)
-    await assert.rejects(store.save('user', [write('a'), write('b')]), { isPermanent: true, message: /one_account/ })
+    await assert.rejects(store.save('user', [write('a'), write('b')]), { code: 'ROW_REFUSED', message: /one_account/ })
   },
 
   async 'a table without its primary key refuses a new row for good'() {
     const database = new DatabaseSync(':memory:')
     const store = sqliteStore(database)
     database.exec(store.setUpSql.replace(/,\s+PRIMARY KEY \(type, id\)/, ''))
-    await assert.rejects(store.save('any', [write('a')]), { isPermanent: true, message: /PRIMARY KEY/ })
+    await assert.rejects(store.save('any', [write('a')]), { code: 'ROW_REFUSED', message: /PRIMARY KEY/ })
   },
 
   async 'emptied tables are a new store'(store, admin) {
@@ -79,13 +55,16 @@ const checks = {
   async 'a save with a rejected row says that it has written nothing'(store, admin) {
     admin.exec(`CREATE TRIGGER reject BEFORE INSERT ON grapevine_rows WHEN new.state = '13'
       BEGIN SELECT RAISE(ABORT, 'unlucky'); END`)
-    await assert.rejects(store.save('rejected', [write('a'), write('b', 0, '13')]), NotSavedError)
+    await assert.rejects(store.save('rejected', [write('a'), write('b', 0, '13')]), RowRefusedError)
     assert.deepEqual(await store.load('rejected', ['a', 'b']), [])
   },
 
   async 'a save gives up while another process writes, and works afterwards'(store, admin) {
     admin.exec('BEGIN IMMEDIATE')
-    await assert.rejects(store.save('busy', [write('a')]), NotSavedError)
+    await assert.rejects(
+      store.save('busy', [write('a')]),
+      (error) => /database is locked/.test(error.message) && !(error instanceof RowRefusedError),
+    )
     admin.exec('ROLLBACK')
     assert.deepEqual(await store.save('busy', [write('a')]), ['a'])
   },

@@ -15,9 +15,6 @@ test('the store for SQLite passes its checks on Node 22', () => {
   expect(output.split('\n')).toEqual([
     'several processes create the table at once',
     'the store keeps the rules of a store',
-    'a manual UPDATE changes the version',
-    'a manual UPDATE cannot destroy a state, but may pass over a tombstone',
-    'a plain INSERT gives a row that is due',
     'a unique index refuses a row for good, by its name',
     'a table without its primary key refuses a new row for good',
     'emptied tables are a new store',

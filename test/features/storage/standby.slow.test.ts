@@ -72,8 +72,7 @@ describe.each(drivers)('with the package %s', (driver) => {
     const store = postgresStore(poolAt('standby', driver))
     await expect(store.setUp()).rejects.toThrow('is a standby')
     await expect(store.load('order', ['17'])).rejects.toThrow('is a standby')
-    await expect(store.list('order', '', 10)).rejects.toThrow('is a standby')
-    await expect(store.due(['order'], 0, 10)).rejects.toThrow('is a standby')
+    await expect(store.list('order')).rejects.toThrow('is a standby')
   })
 
   test.each(['grapevine', `new-${driver}`])(

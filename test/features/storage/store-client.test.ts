@@ -4,12 +4,11 @@ import { SimulatedCluster } from 'grapevine-rx/testing'
 import { firstValueFrom, interval, NEVER, type Observable, skip } from 'rxjs'
 import { identityFormat, identityType } from '../../../src/features/storage/identity.js'
 import { StoreClient } from '../../../src/features/storage/store-client.js'
-import { neverDue } from '../../../src/features/storage/store.js'
 import { goldenExamples } from '../../compatibility/formats/golden.js'
 import { SimulatedDatabase } from './simulated-database.js'
 
 const golden = goldenExamples(identityFormat)['a durable identity'] as { storeId: string }
-const write = { id: 'a', expectedVersion: 0, version: 1, state: '1', meta: '{}', ...neverDue }
+const write = { id: 'a', expectedVersion: 0, version: 1, state: '1', meta: '{}' }
 
 let cluster: SimulatedCluster
 let database: SimulatedDatabase
@@ -27,7 +26,7 @@ const clientOf = (clusterName: string, overrides: Partial<Store> = {}): StoreCli
   const gossip = cluster.start(host, { seeds: [], options: { cluster: clusterName } })
   gossip.diagnostics$.subscribe(({ kind, message }) => kind.startsWith('store') && reports.push(`${kind}: ${message}`))
   const store = { ...database.storeFor(host, () => cluster.time(host)), ...overrides }
-  return new StoreClient(gossip, store, { subject: 'the notes', timeoutMs: 100 })
+  return new StoreClient(gossip, store, 'the notes')
 }
 
 const resultOf = <T>(source$: Observable<T>): Promise<T> => cluster.settle(firstValueFrom(source$))
@@ -65,7 +64,7 @@ describe('a new store', () => {
     const client = clientOf('production', { setUp })
     expect([await verdictOf(client), await verdictOf(client)]).toEqual(['wrong version', 'wrong version'])
     expect(reports).toEqual([
-      'store-failed: the notes: "setUp" of the store has failed: it has not answered within 100 ms',
+      'store-failed: the notes: "setUp" of the store has failed: it has not answered within 5000 ms',
       'store-mismatch: wrong version',
     ])
   })
@@ -74,11 +73,13 @@ describe('a new store', () => {
     // Connecting and each query take a turn of the event loop, and here each turn takes longer than the timeout.
     const tenRoundTrips$ = () => interval(1, cluster.time('host-0')).pipe(skip(9))
     const client = clientOf('production', { setUp: tenRoundTrips$, list: () => NEVER })
-    cluster.core.costMs = 150
+    cluster.core.costMs = 7500
     client.identity$.subscribe()
-    cluster.advanceBy(30_000)
+    cluster.advanceBy(1_500_000)
     expect([client.storeId, reports]).toEqual([expect.any(String), []])
-    expect(await resultOf(client.list$('note', '', 1))).toMatchObject({ kind: 'store-failed' })
+    expect(await cluster.settle(firstValueFrom(client.list$('note')), 1_500_000)).toMatchObject({
+      kind: 'store-failed',
+    })
   })
 
   const sqliteWith = (statement: object) => sqliteStore({ exec: () => undefined, prepare: () => statement as never })
@@ -109,7 +110,7 @@ describe('the store of a cluster', () => {
     'refuses another cluster with the options %j',
     async (options) => {
       const client = clientOf('staging', options)
-      expect(await resultOf(client.save$('notes', [write]))).toMatchObject({ kind: 'store-failed', isInDoubt: false })
+      expect(await resultOf(client.save$('notes', [write]))).toMatchObject({ kind: 'store-failed' })
       expect(await verdictOf(client)).toMatch(/belongs to the cluster "production".*"schema".*adoptFrom.*shareWith/)
       expect([database.rowOf('notes', 'a'), storedIdentity()]).toEqual([undefined, golden])
     },

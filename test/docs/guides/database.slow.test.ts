@@ -1,0 +1,110 @@
+// Checks what the page says about backups and the table on PostgreSQL. The tests in test/features/storage use its pools and its rights.
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { execa } from 'execa'
+import { createGossip } from 'grapevine-rx'
+import { createJobs } from 'grapevine-rx/jobs'
+import { createSharedMap } from 'grapevine-rx/shared-map'
+import { postgresStore } from 'grapevine-rx/storage'
+import { defer, first, firstValueFrom, repeat, timeout } from 'rxjs'
+import { endPools, poolOfGuide } from '../../support/postgres-pools.js'
+import { usePostgres } from '../../support/postgres.js'
+import { blockWith, read, rowsUnder } from '../support.js'
+
+jest.setTimeout(60_000)
+
+const page = 'docs/guides/database.md'
+const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-backup-'))
+const { admin, connectionString } = usePostgres()
+
+let node: Awaited<ReturnType<typeof start>>
+/** The id of each run that has started. */
+let runs: string[]
+
+const start = async () => {
+  const gossip = createGossip({ cluster: 'shop', host: '127.0.0.1', port: 0 })
+  // The refused rows are expected, and would otherwise be printed.
+  gossip.diagnostics$.subscribe()
+  const store = postgresStore(poolOfGuide('pg', connectionString))
+  const flags = createSharedMap(gossip, 'flags', { store })
+  const jobs = createJobs(gossip, { store })
+  await gossip.start()
+  await gossip.ready()
+  const write = (key: string, value: string) => {
+    flags.set(key, value)
+    return flags.replicated()
+  }
+  return { gossip, flags, write, runOnce: (name: string) => jobs.once(name, ({ id }) => runs.push(id)) }
+}
+
+const runShell = (text: string) =>
+  execa('sh', ['-c', blockWith(page, text)], { cwd: folder, env: { DATABASE_URL: connectionString } })
+
+const countRowsWith = async (text: string): Promise<number | null> =>
+  (await admin.query('SELECT FROM grapevine.rows WHERE strpos(concat(state, meta), $1) > 0', [text])).rowCount
+
+beforeEach(async () => {
+  runs = []
+  node = await start()
+  await Promise.all([node.write('checkout', 'backed up'), node.runOnce('import')])
+})
+
+afterEach(async () => {
+  await node.gossip.stop()
+  await endPools()
+  await admin.query('DROP SCHEMA grapevine CASCADE')
+})
+
+afterAll(() => rmSync(folder, { recursive: true }))
+
+test.each(['the same', 'a new'])(
+  'a backup in %s database has the earlier writes and runs, and no later ones',
+  async (target) => {
+    await runShell('pg_dump')
+    await Promise.all([node.write('checkout', 'newer'), node.runOnce('invoices')])
+    await node.gossip.stop()
+    if (target === 'a new') {
+      await admin.query('DROP SCHEMA grapevine CASCADE')
+      await postgresStore(poolOfGuide('pg', connectionString)).setUp()
+    }
+    await runShell('psql')
+    node = await start()
+    await Promise.all(['import', 'invoices'].map(node.runOnce))
+    expect([node.flags.get('checkout'), runs]).toEqual(['backed up', ['import', 'invoices', 'invoices']])
+  },
+)
+
+test('a process that runs during a restore saves its newer entries again', async () => {
+  await runShell('pg_dump')
+  await Promise.all([node.write('checkout', 'newer'), node.write('search', 'newer')])
+  await runShell('psql')
+  const repaired$ = defer(() => countRowsWith('newer')).pipe(
+    repeat({ delay: 50 }),
+    first((count) => count === 2),
+    timeout(30_000),
+  )
+  await firstValueFrom(repaired$)
+  await node.gossip.stop()
+  node = await start()
+  expect(Object.fromEntries(node.flags.entries())).toEqual({ checkout: 'newer', search: 'newer' })
+})
+
+test('the page lists the columns of the table', async () => {
+  const listed = rowsUnder(read(page), /^column$/).flatMap(([names = '']) => names.split(', '))
+  expect((await admin.query('TABLE grapevine.rows')).fields.map(({ name }) => name)).toEqual(listed)
+})
+
+test('a write or a job whose row violates a constraint fails with its name', async () => {
+  await admin.query(`ALTER TABLE grapevine.rows ADD CONSTRAINT censor CHECK (id || meta NOT LIKE '%forbidden%')`)
+  await expect(node.runOnce('forbidden')).rejects.toThrow('"censor"')
+  await expect(node.write('checkout', 'forbidden')).rejects.toThrow('"censor"')
+  expect(runs).toEqual(['import'])
+})
+
+test('a deleted value leaves the table with the next save', async () => {
+  expect(await countRowsWith('backed up')).toBe(1)
+  node.flags.delete('checkout')
+  await node.flags.replicated()
+  expect(await countRowsWith('backed up')).toBe(0)
+})
