@@ -175,6 +175,15 @@ describe('a single node with a job for each minute', () => {
     expect(records.get(key)).toMatchObject({ state: 'started', epoch: 1, round: 2, interruptions: interruptions + 1 })
   })
 
+  test('after any number of crashes waits no longer than a day for an unresponsive runner', () => {
+    const { cluster, gossip, write } = finding({ interruptions: 20, state: 'claimed' }, { maxAttempts: 50 })
+    const warnings: string[] = []
+    gossip.diagnostics$.subscribe(({ message }) => warnings.push(message))
+    write({ interruptions: 20 })
+    cluster.advanceBy(100)
+    expect(warnings).toEqual([expect.stringContaining('waits for up to 86400 s')])
+  })
+
   test('aborts an attempt that a competitor preempts, keeps that claim, and reports the conflict', () => {
     const { cluster, jobs, records, write, reports } = finding(due, {}, () => NEVER)
     const events: string[] = []

@@ -350,7 +350,7 @@ test('a request to the owner of a key fails with UNAVAILABLE while there is no o
 
 test('a peer that has left and is forgotten still fails a request and a message within seconds', () => {
   const { cluster, a, b } = startThree({}, { options: { tuning: { failedGraceMs: 4000 } } })
-  void cluster.leave('b')
+  cluster.leave('b')
   cluster.advanceBy(10_000)
   expect(cluster.gossip('a').peers.has(b.name)).toBe(false)
   const outcome = outcomeOf(a.request(b.name, 'price'))

@@ -206,7 +206,7 @@ describe('with graceMs', () => {
       b!.track('room', 'ada', {})
       cluster.advanceBy(3000)
       const kinds = record(a!.changes$('room').pipe(map(({ kind }) => kind)))
-      void cluster[end]('b')
+      cluster[end]('b')
       cluster.advanceBy(59_000)
       expect([cluster.gossip('a').peers.size, kinds]).toEqual([0, ['joined']])
       cluster.advanceBy(10_000)

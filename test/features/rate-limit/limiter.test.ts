@@ -124,3 +124,15 @@ test('a process keeps the unsent hits of at most 20,000 keys for a silent owner 
   await cluster.advanceByAsync(2000)
   expect(p.update.mock.calls.flat(2).filter(({ admitted }) => admitted.length > 0)).toHaveLength(20_000)
 })
+
+test('1,100 replaced members take away the allowance only until their window has passed [slow]', async () => {
+  const { cluster, p, waits } = await start(1)
+  for (let id = 1; id <= 1100; id++) {
+    p.register({ id })
+    cluster.advanceBy(100)
+  }
+  await cluster.advanceByAsync(50_000)
+  expect(await waits()).toBe(true)
+  await cluster.advanceByAsync(15_000)
+  expect(await waits()).toBe(false)
+})

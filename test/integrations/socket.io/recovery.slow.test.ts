@@ -285,6 +285,32 @@ describe.each([
     expect(client.heard).toEqual([])
   })
 
+  test('a connected client learns of an event that was lost after the servers had forgotten each other', async () => {
+    const { client, c } = await start({ routeByRoom, failedGraceMs: 60_000 })
+    site.cluster.network.partition(['a'])
+    await site.advance(80_000)
+    expect(site.cluster.gossip('c').peers.has('a:7000')).toBe(false)
+    c.to('room').emit('x', 1)
+    await site.advance(1000)
+    expect(client.socket.connected).toBe(true)
+    site.cluster.network.heal()
+    await site.until(() => !client.socket.connected)
+    expect(client.heard).toEqual([])
+  })
+
+  test('a client that is away when gossip forgets a crashed server still recovers', async () => {
+    const { client, b } = await start({ routeByRoom, failedGraceMs: 70_000 })
+    b.to('room').emit('x', 1)
+    await site.advance(100)
+    site.cluster.crash('c')
+    await site.advance(65_000)
+    client.drop()
+    b.to('room').emit('x', 2)
+    await site.advance(15_000)
+    expect([site.cluster.gossip('a').peers.size, await site.reconnect(client, b)]).toEqual([1, true])
+    expect(client.heard).toEqual([1, 2])
+  })
+
   test('a connected client loses nothing while its server and a sender are each paused for 8 s', async () => {
     const { client, b, c } = await start({ routeByRoom })
     site.cluster.pause('a')

@@ -11,11 +11,16 @@ import { SimulatedDeployment } from '../../support/simulated-deployment.js'
 
 export interface SiteOptions extends AdapterOptions {
   readonly seed?: number
+  readonly failedGraceMs?: number
   readonly recovery?: ServerOptions['connectionStateRecovery'] | undefined
 }
 
 /** The server greets each client, because a client can recover only after its first event. */
-const createServer = (name: string, gossip: Gossip, { recovery, seed: _, ...options }: SiteOptions) => {
+const createServer = (
+  name: string,
+  gossip: Gossip,
+  { recovery, seed: _, failedGraceMs: _graceMs, ...options }: SiteOptions,
+) => {
   const adapter = createAdapter(gossip, options)
   const io = withEngine(new Server({ adapter, ...(recovery && { connectionStateRecovery: recovery }) }))
   if (recovery) io.on('connection', (socket) => socket.recovered || socket.emit('welcome'))
@@ -31,6 +36,7 @@ export class Site extends SimulatedDeployment<Node, SiteOptions> {
   constructor(options: SiteOptions = {}) {
     super(({ host, gossip, config }) => createServer(host, gossip, { ...options, ...config }), {
       seed: options.seed ?? 1,
+      options: { tuning: { failedGraceMs: options.failedGraceMs } },
       diagnosticKinds: /^(messages|handler|leave|stopped)/,
     })
   }

@@ -1,5 +1,5 @@
 import { VirtualTimeScheduler } from 'rxjs'
-import { acceptsDelta, acceptsRow, isLongGone } from '../../../../src/gossip/core/replication/merge.js'
+import { acceptsDelta, acceptsRow, isLongGone, mergeRow } from '../../../../src/gossip/core/replication/merge.js'
 import type { DigestRow } from '../../../../src/gossip/core/state/messages/message.js'
 import { delta, row } from '../support/make.js'
 import { generationAt } from '../support/settings.js'
@@ -51,6 +51,14 @@ describe('gossip about a peer', () => {
 })
 
 describe('an unknown peer', () => {
+  it('is requested after a later digest, if 1,024 others wait for their request', () => {
+    const { state } = node()
+    for (let i = 0; i <= 1024; i++) mergeRow(state, row({ name: `x${i}` }), 'p')
+    expect(state.peers.takeRequested()).toHaveLength(1024)
+    mergeRow(state, row({ name: 'x1024' }), 'p')
+    expect(state.peers.takeRequested()).toEqual(['x1024'])
+  })
+
   it('is requested and accepted', () => {
     const { state } = node()
     expect(acceptsRow(state, row({ name: 'x' }), 'p')).toBe(true)

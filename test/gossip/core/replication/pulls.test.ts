@@ -228,3 +228,21 @@ test('a node releases the connection of a source of pulls that is gone, when it 
   expect(connections.map((connection) => connection.deref() !== undefined)).toEqual([false, true])
   subscription.unsubscribe()
 })
+
+test('a node pulls from each of 100 sources, and again from the first one, which it has forgotten by then', () => {
+  const scheduler = new VirtualTimeScheduler()
+  const state = stateWith(scheduler)
+  const arrivals = new Subject<Arrival>()
+  const pulled: string[] = []
+  const subscription = pulls(incomingDeltas(arrivals, state).pipe(share()), state, scheduler).subscribe(({ message }) =>
+    pulled.push(...(message as PullMessage).rows.map(({ name }) => name)),
+  )
+  const names = Array.from({ length: 100 }, (_, i) => `p${i}`)
+  for (const name of names) {
+    arrivals.next(announces(name, announcement(name, 1)))
+    arrivals.next(answer(name, state.requests.last, name, 1, 1))
+  }
+  arrivals.next(announces('p0', announcement('p0', 2)))
+  subscription.unsubscribe()
+  expect(pulled).toEqual([...names, 'p0'])
+})
