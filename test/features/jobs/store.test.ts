@@ -100,7 +100,7 @@ describe('a claim', () => {
     expect([fleet.seconds, stored().state]).toEqual([[2], 'completed'])
   })
 
-  test.each([...'abc'])('comes from a peer if only %s cannot reach the database', (host) => {
+  test.each(['a', 'b', 'c'])('comes from a peer if only %s cannot reach the database', (host) => {
     const { fleet, cluster, outage } = withDatabase(({ jobs, work }) => jobs.schedule('report', '2 0 * * * *', work()))
     fleet.startThree()
     cluster.advanceBy(1000)

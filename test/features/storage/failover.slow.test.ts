@@ -83,7 +83,8 @@ const revealUnreplicatedSave = async (action: () => Promise<unknown>) => {
 
 describe.each(drivers)('with the package %s', (driver) => {
   test('a promotion under load fails no call, loses no write, and repeats no job', async () => {
-    const [a, b] = [await startNode(driver), await startNode(driver)]
+    const a = await startNode(driver)
+    const b = await startNode(driver)
     let isPromoted = false
     const keepCalling = async (call: (name: string) => Promise<unknown>, prefix: string): Promise<string[]> => {
       const names: string[] = []
@@ -100,7 +101,8 @@ describe.each(drivers)('with the package %s', (driver) => {
     for (let i = 0; i < 20; i++) await a.write('rehearsal')
     await server.failOver()
     isPromoted = true
-    const [keys, names] = [(await writers).flat(), new Set((await rivals).flat())]
+    const keys = (await writers).flat()
+    const names = new Set((await rivals).flat())
 
     const next = await replaceNodes(driver)
     await Promise.all([...names].map(next.runOnce))
