@@ -65,6 +65,7 @@ const captionStyleOf = ({ atMs }: Marble) => ({ left: leftOf(atMs), translate: `
       <PhiChart :frame />
     </div>
     <p class="legend" aria-hidden="true">
+      <span>Actions:</span>
       <span v-for="(symbol, kind) in symbols" :key="kind"
         ><b>{{ symbol }}</b> {{ kind }}</span
       >
