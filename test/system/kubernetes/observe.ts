@@ -5,8 +5,9 @@ import { from } from 'rxjs'
 import { seconds } from '../../../bench/lib/report.js'
 import { within } from '../chaos/deployment.js'
 import { storedMap } from '../chaos/stored-map.js'
+import { type Copies, hasSucceeded, isRepeatOfLostRun, missingKeys, type Run } from './damage.js'
 import type { KubernetesEvent } from './event.js'
-import { listPods, type Pod } from './kubectl.js'
+import { listPods } from './kubectl.js'
 import type { Line, Logs } from './logs.js'
 import { databaseUrl, victim } from './machines.js'
 import { shell } from './programs.js'
@@ -76,6 +77,7 @@ export const observe = async (event: KubernetesEvent, logs: Logs): Promise<Outco
   const exceeded = exceededLimits(requests)
   const runs = await runsOfJob(logs, startMs, endMs)
   const wrongRuns = runs.filter(({ starts }) => starts.length !== 1)
+  const lostNames = pods.filter(({ machine }) => lostPods === 'some' && machine === victim.name).map(({ name }) => name)
   const nameOf = ({ route, connectedMs }: Request): string =>
     `/${route} at ${seconds(connectedMs - startMs - marginMs)}`
   const course = { startMs: startMs + marginMs, pods, lines: logs().filter(({ atMs }) => atMs >= startMs) }
@@ -92,7 +94,7 @@ export const observe = async (event: KubernetesEvent, logs: Logs): Promise<Outco
       .filter((request) => durationMs(request) > maxRequestMs)
       .map((request) => `${nameOf(request)} took ${durationMs(request)} ms`),
     ...wrongRuns
-      .filter((run) => lostPods === undefined || !isRepeatOfLostRun(run, pods))
+      .filter((run) => !isRepeatOfLostRun(run, lostNames))
       .map(({ second, starts }) => `the job of second ${second} started as ${JSON.stringify(starts)}`),
   )
   if (!isFault) {
@@ -109,8 +111,6 @@ export const observe = async (event: KubernetesEvent, logs: Logs): Promise<Outco
   const failures = [others, saves].map((some) => failuresOf(some, excuseOf))
   return { row: [title, await running, ...failures, `${slowestMs} ms`, ...counts], problems, excused }
 }
-
-const hasSucceeded = ({ error }: Request): boolean => error === undefined
 
 const durationMs = ({ connectedMs, endMs }: Request): number => endMs - connectedMs
 
@@ -129,24 +129,12 @@ export const warningsSince = (lines: readonly Line[], startMs: number): string[]
     .filter(({ atMs, stream, text }) => atMs >= startMs && stream === 'stderr' && !/^info\b/.test(text))
     .map(({ pod, text }) => `${pod} has logged: ${text}`)
 
-/** The keys of a map, by the pod or the store that holds them. */
-type Copies = ReadonlyMap<string, ReadonlySet<string>>
-
 const copiesOnPods = async (route: 'written' | 'saved'): Promise<Copies> => {
   const pods = (await listPods()).filter(({ isReady }) => isReady)
   assert.ok(pods.length > 0, 'no pod is ready')
   const keysOn = async (ip: string) => new Set(JSON.parse(await fetchText(`http://${ip}:3000/${route}`)) as string[])
   return new Map(await Promise.all(pods.map(async ({ name, ip }) => [name, await keysOn(ip)] as const)))
 }
-
-/** The confirmed requests of a route whose key some copy lacks. */
-const missingKeys = (requests: readonly Request[], route: 'write' | 'save', copies: Copies): string[] =>
-  requests
-    .filter((request) => request.route === route && hasSucceeded(request))
-    .flatMap(({ key }) => {
-      const lacking = [...copies].flatMap(([holder, keys]) => (keys.has(key) ? [] : holder))
-      return lacking.length === 0 ? [] : `the confirmed ${route} ${key} is missing in ${lacking.join(', ')}`
-    })
 
 /** The store must have each confirmed save at once, and each ready pod soon. */
 const missingSaves = async (requests: readonly Request[]): Promise<string[]> => {
@@ -170,12 +158,6 @@ const exceededLimits = (requests: readonly Request[]): string[] => {
   )
 }
 
-/** The run of the job for one second of the event. */
-interface Run {
-  readonly second: number
-  readonly starts: readonly { readonly pod: string; readonly attempt: number }[]
-}
-
 /** Late runs follow in order, so the last one shows that none is still to come. */
 const runsOfJob = async (logs: Logs, startMs: number, endMs: number): Promise<Run[]> => {
   const first = Math.ceil(startMs / 1000)
@@ -187,11 +169,4 @@ const runsOfJob = async (logs: Logs, startMs: number, endMs: number): Promise<Ru
   await within(30_000, () => startsOf(last, logs()).length > 0)
   const all = logs()
   return Array.from({ length: last - first + 1 }, (_, second) => ({ second, starts: startsOf(first + second, all) }))
-}
-
-/** The lost machine has begun the run, and one later attempt has repeated it. No attempt may start twice, even in a partition. */
-const isRepeatOfLostRun = ({ starts: [first, repeat, ...more] }: Run, podsBefore: readonly Pod[]): boolean => {
-  if (first === undefined || repeat === undefined || more.length > 0) return false
-  const wasLost = podsBefore.some(({ name, machine }) => name === first.pod && machine === victim.name)
-  return wasLost && repeat.attempt > first.attempt
 }
