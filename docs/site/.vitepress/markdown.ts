@@ -10,6 +10,17 @@ const slugify = (heading: string): string =>
     .replace(/[^\p{L}\p{N} _-]/gu, '')
     .replaceAll(' ', '-')
 
+/** The parts of the README from its beginning to the picture of the playground. */
+const firstParts =
+  /^(?<summary>[^]*?)<!-- demo -->(?<demo>[^]*?)<!-- end -->(?<links>[^]*?)(?<program>## [^]*?)(?<picture><!-- playground -->[^]*?<!-- end -->)/
+
+/** A visitor of the site has no clone yet, so the first program and the playground come before the demo. */
+const arrangeFirstScreen = (md: MarkdownRenderer): void =>
+  md.core.ruler.before('block', 'first-screen', (state) => {
+    const columns = '<div class="first-screen"><div>\n\n$<summary>$<links></div><div>\n\n$<program></div></div>'
+    state.src = state.src.replace(firstParts, `${columns}\n\n$<picture>$<demo>`)
+  })
+
 const replacePictureWithPlayground = (md: MarkdownRenderer): void =>
   md.core.ruler.before('block', 'playground', (state) => {
     state.src = state.src.replace(/<!-- playground -->[^]*?<!-- end -->/, '<ClusterPlayground />')
@@ -60,6 +71,11 @@ export const markdown: MarkdownOptions = {
   attrs: { disable: true },
   theme: { light: 'github-light-high-contrast', dark: 'github-dark-default' },
   config: (md) => {
-    md.use(replacePictureWithPlayground).use(linkGeneratedPages).use(adjustLinks).use(labelCells).use(protectInlineCode)
+    md.use(arrangeFirstScreen)
+      .use(replacePictureWithPlayground)
+      .use(linkGeneratedPages)
+      .use(adjustLinks)
+      .use(labelCells)
+      .use(protectInlineCode)
   },
 }

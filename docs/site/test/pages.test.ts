@@ -48,6 +48,14 @@ test('the search shows excerpts, also if it finds the playground', async () => {
   expect(await excerpt.textContent()).toContain('The pipe is one JavaScript expression')
 })
 
+test('the first screen of a laptop shows the first program and the nodes of the playground', async () => {
+  const page = await visit('/', { viewport: { width: 1440, height: 800 } })
+  const program = (await page.locator('.language-js').first().boundingBox())!
+  const stage = (await page.locator('.playground .stage').boundingBox())!
+  expect(program.y + program.height).toBeLessThan(stage.y)
+  expect(stage.y).toBeLessThan(700)
+})
+
 test('the sidebar has room for its text on the screens of laptops', async () => {
   const page = await visit('/docs/')
   for (const width of [1280, 1440, 1470, 1512, 1728]) {
