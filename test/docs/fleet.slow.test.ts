@@ -44,6 +44,24 @@ test('a gateway that starts finds the job of a worker that has crashed before, a
   expect(found).toEqual(['video'])
 })
 
+test('a job is lost only when the last worker that holds its lease has crashed', () => {
+  const cluster = new SimulatedCluster<typeof schema>({ options: { schema }, link: { latencyMs: 20 } })
+  const [gateway, ada, bob] = cluster.startMany(['gateway', 'ada', 'bob'])
+  const lost: string[] = []
+  lostJobs$(gateway).subscribe((job) => lost.push(job))
+  ada.set('lease:video', 'video', { ttlMs: 10_000 })
+  bob.set('lease:video', 'video', { ttlMs: 60_000 })
+  cluster.advanceBy(2000)
+
+  cluster.crash('ada')
+  cluster.advanceBy(15_000)
+  expect(lost).toEqual([])
+
+  cluster.restart('bob')
+  cluster.advanceBy(5000)
+  expect(lost).toEqual(['video'])
+})
+
 test('the marble test of the fleet passes', async () => {
   expect((await run('gateway.test.ts')).stdout).toContain('pass 1')
 }, 180_000)

@@ -1,4 +1,4 @@
-// The page of the drill runs the gateway's pipe in Angular, and logs its reports.
+// The page of the drill follows the leases in Angular, and logs its reports.
 import '@angular/compiler'
 import { provideZonelessChangeDetection, runInInjectionContext } from '@angular/core'
 import { createApplication } from '@angular/platform-browser'

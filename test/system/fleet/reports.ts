@@ -1,6 +1,5 @@
 import { type ClusterStreams, ofKey } from 'grapevine-rx/operators'
 import { filter, map, merge, type Observable } from 'rxjs'
-import { lostJobs$ } from '../../../examples/fleet/gateway.js'
 import type { FleetValues } from '../../../examples/fleet/schema.js'
 
 /** What a gateway or the page has seen of its jobs, as lines for `Ledger.record`. */
@@ -14,5 +13,10 @@ export const reports$ = (cluster: Pick<ClusterStreams<FleetValues>, 'updates$'>)
     filter(({ reason }) => reason === 'missed'),
     map(({ previous }) => `missed ${previous!}`),
   )
-  return merge(seen$, missed$, lostJobs$(cluster).pipe(map((job) => `lost ${job}`)))
+  // The example's `lostJobs$` omits a job that another worker has taken over, but the ledger checks each expiry.
+  const lost$ = leases$.pipe(
+    filter(({ kind }) => kind === 'expired'),
+    map(({ key }) => `lost ${key.slice('lease:'.length)}`),
+  )
+  return merge(seen$, missed$, lost$)
 }
