@@ -117,7 +117,7 @@ export class SimulatedDeployment<App, Config = never> {
    * @param prefix The new hosts have this prefix and a number from 0.
    * @param during Runs before each leave, while the old and the new process both run.
    */
-  async deploy(prefix: string, config?: Config, during?: () => Promise<unknown>): Promise<void> {
+  async deploy(prefix: string, config?: Config, during?: () => unknown): Promise<void> {
     for (const [i, old] of this.cluster.names.entries()) {
       this.start(`${prefix}${i}`, config)
       await this.cluster.advanceByAsync(500)

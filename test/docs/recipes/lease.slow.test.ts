@@ -29,7 +29,7 @@ const start = async () => {
 
 test('in a deploy, each replica finishes its job before it leaves, and no job is lost', async () => {
   const { replicas, cluster, ends, reporters } = await start()
-  await replicas.deploy('new', undefined, () => Promise.resolve(replicas.on(cluster.names[0]!)(3, 8000)))
+  await replicas.deploy('new', undefined, () => replicas.on(cluster.names[0]!)(3, 8000))
   await cluster.advanceByAsync(15_000)
   expect([ends, reporters()]).toEqual([['completed', 'completed', 'completed'], []])
 })

@@ -25,7 +25,7 @@ test('the sum follows a change of a load within a second', async () => {
 
 test('in a deploy, the sum has the loads of the running replicas', async () => {
   const { replicas, cluster, sums } = await start()
-  await replicas.deploy('new', undefined, () => Promise.resolve(expect(sums()).toEqual([40, 40, 40, 40])))
+  await replicas.deploy('new', undefined, () => expect(sums()).toEqual([40, 40, 40, 40]))
   cluster.advanceBy(50)
   expect(sums()).toEqual([30, 30, 30])
 })

@@ -17,9 +17,9 @@ export const recipe = (file: string): string => blockWith('docs/guides/recipes.m
  *
  * @param createApp Gets the exports of the code before the node starts.
  */
-export const startReplicas = async <Exports, App>(
+export const startReplicas = async <App>(
   code: string,
-  createApp: (exports: Exports, gossip: Gossip, time: rxjs.SchedulerLike) => App,
+  createApp: (exports: never, gossip: Gossip, time: rxjs.SchedulerLike) => App,
 ): Promise<SimulatedDeployment<App>> => {
   const deployment: SimulatedDeployment<App> = new SimulatedDeployment(
     ({ host, gossip }) => {
@@ -41,7 +41,7 @@ export const startReplicas = async <Exports, App>(
           super(time.clock().wallMs)
         }
       }
-      return createApp(load(code, imports, { Date: ProcessDate }) as Exports, gossip, time)
+      return createApp(load(code, imports, { Date: ProcessDate }) as never, gossip, time)
     },
     { createsAppFirst: true, link: { latencyMs: 2 } },
   )

@@ -17,7 +17,7 @@ const start = async (code = recipe('total.mts')) => {
 
 test('two deploys lose no addition, although each replica adds just before it leaves', async () => {
   const { replicas, addOnAll, totalsAfter } = await start()
-  for (const prefix of ['second', 'third']) await replicas.deploy(prefix, undefined, () => Promise.resolve(addOnAll()))
+  for (const prefix of ['second', 'third']) await replicas.deploy(prefix, undefined, addOnAll)
   expect(await totalsAfter(100)).toEqual([24, 24, 24])
 })
 
