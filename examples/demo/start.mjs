@@ -12,7 +12,8 @@ await build({
   outdir,
   outExtension: { '.js': '.mjs' },
   bundle: true,
-  packages: 'external',
+  // Node would load RxJS and fp-ts from hundreds of files. nssocket must stay outside, because it requires modules of Node.
+  external: ['nssocket'],
   platform: 'node',
   format: 'esm',
   target: `node${process.versions.node}`,
