@@ -10,6 +10,9 @@ import { ReliableStream } from './reliable-stream.js'
 /** The default of the TCP transport on Linux. A simulation must take the same course on every system. */
 const connectTimeoutMs = 2000
 
+/** The TCP transport sends a keep-alive probe after 15 s of silence, and Node gives up after ten of them, a second apart. */
+const keepAliveTimeoutMs = 25_000
+
 /** What a connection carries: bytes, or the message itself if the network does not encode messages. */
 export type Frame = Encoded | Message
 
@@ -45,6 +48,7 @@ export interface Listener extends SocketOwner {
 const windowBytes = 1024 * 1024
 
 const wasReset = 'the connection was reset'
+const timedOut = 'the connection timed out'
 
 /**
  * One end of a simulated TCP connection, for gossip and for messages. It acts as the kernel does, so it accepts connections and data
@@ -158,11 +162,18 @@ export class SimulatedSocket {
     this.#sendReset()
   }
 
-  /** Disappears with its machine, and sends nothing more. Once the machine is back, a frame from the other end causes a reset. */
+  /**
+   * Disappears with its machine, and sends nothing more. Once the machine is back, a frame from the other end causes a reset. If the
+   * other end has nothing to send, its keep-alive probes end the connection.
+   */
   vanish(): void {
     this.#stopWriting()
     this.#markClosed()
     this.#outgoing.abort()
+    const other = this.#other
+    this.owner.links.later(() => {
+      if (other !== undefined && other.#outgoing.isIdle) other.#lose(timedOut)
+    }, keepAliveTimeoutMs)
   }
 
   /** Breaks an open connection from outside. The frames in transit are lost in both directions, and both ends notice it. */
@@ -252,7 +263,7 @@ export class SimulatedSocket {
   }
 
   #newStream(): ReliableStream {
-    const gaveUp = (): void => this.#lose('the connection timed out')
+    const gaveUp = (): void => this.#lose(timedOut)
     return new ReliableStream(this.owner.links, this.local.host, this.remote.host, gaveUp, this.isDialler)
   }
 }

@@ -481,3 +481,16 @@ describe('the limits of the TCP transport', () => {
     ])
   })
 })
+
+test('keep-alive probes end an idle connection 25 s after the machine at its other end has vanished', async () => {
+  const { scheduler, ends } = make()
+  const closes: string[] = []
+  await ends.get('b')!.connections!.listen((connection) => {
+    connection.events = { ...connection.events, closed: (detail) => closes.push(`${scheduler.now()} ${detail}`) }
+  })
+  ends.get('a')!.connections!.dial$({ host: 'b', port }).subscribe()
+  scheduler.advanceTo(60_000)
+  ends.get('a')!.vanish()
+  scheduler.advanceTo(200_000)
+  expect(closes).toEqual(['85000 the connection timed out'])
+})
