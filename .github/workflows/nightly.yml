@@ -43,3 +43,22 @@ jobs:
         if: startsWith(matrix.command, 'histories')
       # Each day has 10,000 seeds of its own. A failure prints the command that repeats it.
       - run: npm run ${{ matrix.command }} --from "$(($(date +%s) / 86400 * 10000))"
+
+  soak:
+    name: A simulated day ${{ matrix.flags }}
+    if: github.workflow == 'Nightly'
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        flags: ['', --store]
+    steps:
+      - uses: actions/checkout@fbc6f3992d24b796d5a048ff273f7fcc4a7b6c09 # v5.1.0
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@a0853c24544627f65ddf259abe73b1d18a591444 # v5.0.0
+        with: { node-version-file: .nvmrc, cache: npm }
+      - run: npm ci --no-audit --no-fund
+      # The seed is the number of the day. A failure prints the command that repeats it.
+      - run: npm run soak -- --hours 24 --seed "$(($(date +%s) / 86400))" ${{ matrix.flags }}

@@ -7,8 +7,8 @@ export const replacementMs = 20_000
 export interface Sample {
   /** After a garbage collection. */
   readonly heapBytes: number
-  /** Open files, sockets and timers, of a real process. */
-  readonly handles?: number
+  /** Open files, sockets and timers. */
+  readonly handles: number
   /** Of one node. */
   readonly bytesPerSecond: number
 }
@@ -33,28 +33,24 @@ const measures = [
   { key: 'bytesPerSecond', title: 'traffic a second', show: kilobytes },
 ] as const
 
-const measuresOf = (sample: Sample) => measures.filter(({ key }) => key in sample)
-
 /** The most that departed pods may cost. Handles have no such limit, because clients gather at the pods that stay. */
 const maxCost = 1.2
 /** The most that a measure may grow from the second quarter of the run to the last. */
 const maxGrowth = 1.1
 
 export const describeSample = (sample: Sample): string =>
-  measuresOf(sample)
-    .map(({ key, title, show }) => `${title} ${show(sample[key]!)}`)
-    .join(', ')
+  measures.map(({ key, title, show }) => `${title} ${show(sample[key])}`).join(', ')
 
 const meanOfQuarter = ({ during }: Result, quarter: number, key: keyof Sample): number => {
   const from = Math.floor((during.length * (quarter - 1)) / 4)
   const to = Math.ceil((during.length * quarter) / 4)
-  return mean(during.slice(from, to).map((sample) => sample[key]!))
+  return mean(during.slice(from, to).map((sample) => sample[key]))
 }
 
 export const reportOf = (result: Result): string => {
-  const rows = measuresOf(result.before).map(({ key, title, show }) => {
-    const before = result.before[key]!
-    const after = result.after[key]!
+  const rows = measures.map(({ key, title, show }) => {
+    const before = result.before[key]
+    const after = result.after[key]
     const second = meanOfQuarter(result, 2, key)
     const last = meanOfQuarter(result, 4, key)
     const [cost, growth] = [after / before, last / second].map((ratio) => ratio.toFixed(2)) as [string, string]
@@ -65,10 +61,10 @@ export const reportOf = (result: Result): string => {
 }
 
 export const problemsOf = (result: Result): string[] => [
-  ...measuresOf(result.before)
+  ...measures
     .filter(({ key }) => key !== 'handles' && !(result.after[key] <= maxCost * result.before[key]))
     .map(({ title }) => `the ${title} is more than ${maxCost} times that without departed pods`),
-  ...measuresOf(result.before)
+  ...measures
     .filter(({ key }) => !(meanOfQuarter(result, 4, key) <= maxGrowth * meanOfQuarter(result, 2, key)))
     .map(({ title }) => `the last quarter has more than ${maxGrowth} times the ${title} of the second`),
   ...result.damage.slice(0, 20),

@@ -1,0 +1,36 @@
+import { SimulatedCluster } from '../../../../src/tools/testing/index.js'
+import { Events } from './events.js'
+import type { Usage } from './meter.js'
+import { growthOf } from './stationary.js'
+import { Time } from './time.js'
+
+describe('an event that is due on one node after 10 to 20 ms', () => {
+  test.each([
+    ['comes in time', [15], []],
+    ['comes too early', [9], ['gap', 'no gap']],
+    ['comes too late', [21], ['no gap', 'gap']],
+    ['comes twice', [15, 16], ['gap']],
+    ['never comes', [], ['no gap']],
+  ])('%s', (_, timesMs: number[], expected: string[]) => {
+    const cluster = new SimulatedCluster()
+    const time = new Time(cluster)
+    const problems: string[] = []
+    const events = new Events(
+      time,
+      () => true,
+      (kind) => problems.push(kind),
+    )
+    events.expect(['gap', 'b'], ['a'], { afterMs: 10, withinMs: 20 })
+    for (const ms of timesMs) time.after(ms, () => events.saw('a', ['gap', 'b']))
+    cluster.advanceBy(100)
+    expect(problems).toEqual(expected)
+  })
+})
+
+test('a measure fails above 1.1 times its early hour, and if it could not be measured', () => {
+  const early: Usage = { traffic: 100, copy: 100, store: 100, feed: 100, heap: 100 }
+  const failures = (last: Partial<Usage>) => growthOf([early, early, { ...early, ...last }]).map(({ title }) => title)
+  expect(failures({ traffic: 109, heap: 109 })).toEqual([])
+  expect(failures({ traffic: 111, heap: 111 })).toEqual(['traffic', 'heap'])
+  expect(failures({ copy: NaN })).toEqual(['copy of a new pod'])
+})

@@ -1,0 +1,178 @@
+import type { Gossip } from '../../../../src/gossip/index.js'
+import type { SimulatedCluster } from '../../../../src/tools/testing/index.js'
+import { createMember, createPod, type Member, type Pod, watchChanges, wholeCluster } from './application.js'
+import { anySubject, type Events } from './events.js'
+import type { Meter } from './meter.js'
+import { hourMs, minuteMs, type Time } from './time.js'
+
+/** Longer rounds than the default save CPU. */
+export const roundMs = 5000
+export const leaseMs = 60_000
+/** The time that news may take to reach all nodes. */
+export const spreadMs = 1000
+/** No clock is further off than this. Jobs report a difference of 5 s. */
+export const maxClockErrorMs = 2000
+
+const startMs = 15_000
+const visitMs = 10_000
+const detectionMs = 6 * roundMs
+/** Nodes gossip the end of a peer for 30 rounds, report a gap 25 rounds after a failure, and forget the peer after 60 rounds or an hour. */
+const goneGossipMs = 30 * roundMs
+const gapAfterMs = 25 * roundMs
+const leftGraceMs = 60 * roundMs
+const failedGraceMs = hourMs
+/** A sender gives up its queue after 45 s, and sums up its losses for 10 s. */
+const givingUpMs = 60_000
+/** The time in which the features notice a crash, and repeat the run of a job. */
+export const recoveryMs = 90_000
+
+const addresses = 50
+
+/** Starts and ends the processes, and tells `events` what each start and end causes. */
+export class Deployment {
+  /** The ready pods that get load. The first stays for the whole run, because a leak shows only in a process that lives long. */
+  readonly pods: Pod[] = []
+  /** The ready processes that are not about to end, by name. */
+  readonly members = new Map<string, Member>()
+  readonly #freeHosts = Array.from({ length: addresses }, (_, i) => `host-${i}`)
+  /** The crashed pods that some node may still remember. */
+  readonly #crashed = new Set<string>()
+  readonly #hosts = new WeakMap<Gossip, string>()
+  readonly counts = { processes: 0, visitors: 0, replacements: 0, crashes: 0 }
+
+  constructor(
+    private readonly cluster: SimulatedCluster,
+    private readonly time: Time,
+    private readonly events: Events,
+    private readonly meter: Meter,
+  ) {}
+
+  get podNames(): string[] {
+    return this.pods.map(({ name }) => name)
+  }
+
+  startPod(onReady?: () => void): void {
+    const member = this.#prepare('pod')
+    const pod = createPod(member, this.meter.storeFor(member.gossip), this.events)
+    this.#run(pod, () => {
+      this.meter.countCopy(pod.gossip)
+      watchChanges(pod, this.events)
+      this.pods.push(pod)
+      onReady?.()
+    })
+  }
+
+  startMember(role: string, onReady: (member: Member) => void): void {
+    const member = this.#prepare(role)
+    this.#run(member, () => onReady(member))
+  }
+
+  /** Starts a process that leaves after its work. Its messages may close at any time, so no broadcast has to reach it. */
+  visit(work: (visitor: Member) => Promise<void>): void {
+    this.counts.visitors += 1
+    this.startMember('visitor', (visitor) => {
+      this.members.delete(visitor.name)
+      this.events.allow(['lost message', visitor.name], { withinMs: visitMs })
+      void work(visitor).then(() => this.#leave(visitor))
+    })
+  }
+
+  /** Replaces all pods but the first, one after the other. */
+  deploy(remaining = 2): void {
+    if (remaining === 0) return
+    this.startPod(() => {
+      const pod = this.#takeOut(1, spreadMs)
+      this.counts.replacements += 1
+      pod.gossip.delete('lease')
+      this.#leave(pod)
+      this.time.after(this.time.between(0, 30_000), () => this.deploy(remaining - 1))
+    })
+  }
+
+  /** Kills a pod or switches its machine off, and replaces it. Its last writes spread first, so that all their events are due. */
+  crash(): void {
+    const pod = this.#takeOut(this.time.between(1, this.pods.length), spreadMs + detectionMs)
+    const losesMachine = ++this.counts.crashes % 2 === 1
+    this.time.after(spreadMs, () => {
+      const host = this.#hosts.get(pod.gossip)!
+      this.#expectCrash(pod.name)
+      this.events.mute(pod.name)
+      if (losesMachine) this.cluster.switchOff(host)
+      else this.cluster.crash(host)
+      this.time.after(this.time.between(0, 30_000), () => this.startPod())
+    })
+  }
+
+  /** A crashed pod stays a receiver of broadcasts until the sender forgets it. */
+  allowLostBroadcast(): void {
+    for (const name of this.#crashed)
+      for (const kind of ['lost message', 'messages-lost']) this.events.allow([kind, name], { withinMs: givingUpMs })
+  }
+
+  #prepare(role: string): Member {
+    const { cluster, time } = this
+    const isFirst = this.counts.processes === 0
+    const name = `${role}-${String(this.counts.processes++).padStart(5, '0')}`
+    const host = isFirst ? 'seed' : this.#freeHosts.splice(time.between(0, this.#freeHosts.length), 1)[0]!
+    const clockOffsetMs = time.between(-maxClockErrorMs, maxClockErrorMs)
+    const gossip = cluster.prepare(host, { machine: host, seeds: ['seed'], clockOffsetMs, options: { name } })
+    this.#hosts.set(gossip, host)
+    this.meter.add(gossip)
+    const release = (): void => {
+      cluster.switchOn(host)
+      this.#freeHosts.push(host)
+    }
+    gossip.status$.subscribe({ complete: () => time.after(time.between(minuteMs, 5 * minuteMs), release) })
+    return createMember(name, gossip, this.events)
+  }
+
+  #run(member: Member, onReady: () => void): void {
+    const { name, gossip, messages } = member
+    this.events.expect(['peer joined', name], this.podNames, { withinMs: startMs })
+    this.events.expect(['ready', name], [wholeCluster], { withinMs: startMs })
+    this.cluster.run(this.#hosts.get(gossip)!)
+    void Promise.all([gossip.ready(), messages.ready()]).then(() => {
+      this.events.saw(wholeCluster, ['ready', name])
+      this.members.set(name, member)
+      onReady()
+    })
+  }
+
+  /** Gives a pod no more load. Its users go offline with it. */
+  #takeOut(index: number, withinMs: number): Pod {
+    const [pod] = this.pods.splice(index, 1) as [Pod]
+    this.members.delete(pod.name)
+    for (const id of pod.users.keys()) this.events.expect(['user left', id], this.podNames, { withinMs })
+    pod.users.clear()
+    return pod
+  }
+
+  #leave({ name, gossip }: Member): void {
+    const { events, podNames } = this
+    events.expect(['peer left', name], podNames, { withinMs: spreadMs })
+    events.expect(['peer forgotten', name], podNames, { afterMs: leftGraceMs, withinMs: leftGraceMs + 3 * roundMs })
+    events.allow(['lost message', name], { withinMs: spreadMs })
+    void gossip.leave()
+  }
+
+  #expectCrash(name: string): void {
+    const { events, podNames } = this
+    const forgottenMs = failedGraceMs + detectionMs + 3 * roundMs
+    events.expect(['peer failed', name], podNames, { withinMs: detectionMs })
+    events.expect(['lease expired', name], podNames, { afterMs: leaseMs / 3, withinMs: leaseMs })
+    events.expect(['gap', name], [...this.members.keys()], {
+      afterMs: gapAfterMs,
+      withinMs: detectionMs + gapAfterMs,
+      // A process that starts while the failure is still gossiped counts from its start.
+      othersWithinMs: detectionMs + goneGossipMs + startMs + gapAfterMs,
+    })
+    events.expect(['peer forgotten', name], podNames, { afterMs: failedGraceMs, withinMs: forgottenMs })
+    this.#crashed.add(name)
+    this.time.after(forgottenMs, () => this.#crashed.delete(name))
+    events.allow(['messages-delayed', name], { withinMs: detectionMs })
+    events.allow(['messages-lost', name], { withinMs: detectionMs + givingUpMs })
+    for (const kind of ['failed request', 'wrong count', 'rate-limit-local'])
+      events.allow([kind, anySubject], { withinMs: detectionMs })
+    for (const kind of ['job-late', 'job-repeated']) events.allow([kind, anySubject], { withinMs: recoveryMs })
+  }
+}

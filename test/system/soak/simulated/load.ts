@@ -1,0 +1,238 @@
+import { Subscription } from 'rxjs'
+import { bucketOf, buckets } from '../../../../src/features/shared-map/entry-table.js'
+import type { SharedMap } from '../../../../src/features/shared-map/index.js'
+import { clusterFeed } from '../../../../src/gossip/index.js'
+import { type Member, openMessages, type Pod, wholeCluster } from './application.js'
+import { type Deployment, leaseMs, maxClockErrorMs, recoveryMs, spreadMs } from './deployment.js'
+import type { Event, Events } from './events.js'
+import type { Flags } from './flags.js'
+import type { Meter } from './meter.js'
+import { hourMs, minuteMs, type Time } from './time.js'
+
+const busyKey = 'counter'
+const smallValue = 'x'.repeat(20)
+/** A map keeps an expired value above 4 KiB only for an hour, so these show at once whether it frees its room. */
+const largeValue = 'x'.repeat(5000)
+/** Each bucket of a map keeps so many old deletions, and as many expired values. */
+const keptPerBucket = 10
+const tasksPerVisitor = 5
+/** A node remembers 1,000 senders. */
+const tasksPerQuietBroadcast = 1050
+const requestTimeoutMs = 10_000
+
+/** Uses each feature with keys that never repeat, and tells `events` what each use causes. */
+export class Load {
+  #ids = 0
+  #tasks = 0
+  #browser = Subscription.EMPTY
+
+  constructor(
+    private readonly deployment: Deployment,
+    private readonly time: Time,
+    private readonly events: Events,
+    private readonly meter: Meter,
+    private readonly flags: Flags,
+  ) {}
+
+  /** Writes the tombstones that a map keeps by design. The load alone would take a day to fill their room. */
+  fillMap(map: SharedMap): void {
+    const countByBucket = new Map<number, number>()
+    for (let written = 0; written < 2 * keptPerBucket * buckets.length;) {
+      const key = this.#newId()
+      const count = countByBucket.get(bucketOf(key)) ?? 0
+      if (count === 2 * keptPerBucket) continue
+      if (count < keptPerBucket) map.delete(key)
+      else map.set(key, smallValue, { ttlMs: 1 })
+      countByBucket.set(bucketOf(key), count + 1)
+      written += 1
+    }
+  }
+
+  /** The load lasts until you unsubscribe. */
+  start(quietSender: Member): Subscription {
+    const { deployment, time } = this
+    const load = new Subscription(() => {
+      for (const { gossip } of deployment.pods) gossip.delete('lease')
+      this.#browser.unsubscribe()
+    })
+    const every = (intervalMs: number, work: () => void): void => load.add(time.every(intervalMs, work))
+    this.#broadcast(quietSender)
+    load.add(this.#openFeed())
+    const often = (intervalMs: number, work: () => void): void =>
+      every(this.flags.light ? 5 * intervalMs : intervalMs, work)
+    often(5000, () => this.#setBusyKey())
+    often(20_000, () => this.#setEntry(this.#newId(), smallValue, 'expired'))
+    often(20_000, () => this.#setEntry(this.#newId(), smallValue, 'deleted'))
+    often(2 * minuteMs, () => this.#setEntry(this.#newIdBesideBusyKey(), smallValue, 'expired'))
+    often(minuteMs, () => this.#setValue())
+    often(minuteMs, () => this.#broadcast(this.#anyPod()))
+    often(minuteMs, () => this.#request())
+    often(minuteMs, () => this.#trackUser())
+    often(minuteMs, () => void this.#hitLimit())
+    often(minuteMs, () => deployment.visit((visitor) => this.#runTasks(visitor, quietSender)))
+    every(leaseMs / 3, () => deployment.pods.forEach(({ gossip }) => gossip.set('lease', true, { ttlMs: leaseMs })))
+    every(minuteMs, () => this.#setEntry(this.#newId(), largeValue, 'expired'))
+    every(10 * minuteMs, () => this.#runOnce())
+    every(10 * minuteMs, () => this.#reloadBrowser())
+    every(20 * minuteMs, () => deployment.deploy())
+    every(hourMs, () => deployment.crash())
+    return load
+  }
+
+  /** All ids have one length, so that they do not add bytes as the run goes on. */
+  #newId(): string {
+    return String(this.#ids++).padStart(9, '0')
+  }
+
+  /** The key shares its bucket, and so its row in the store, with the busy key. */
+  #newIdBesideBusyKey(): string {
+    let id = this.#newId()
+    while (bucketOf(id) !== bucketOf(busyKey)) id = this.#newId()
+    return id
+  }
+
+  #anyPod(): Pod {
+    return this.time.pick(this.deployment.pods)
+  }
+
+  #expectSoon(event: Event, except?: Pod): void {
+    const nodes = this.deployment.podNames.filter((name) => name !== except?.name)
+    this.events.expect(event, nodes, { withinMs: spreadMs })
+  }
+
+  /** The value expires, unless its owner deletes it first. */
+  #setValue(): void {
+    const pod = this.#anyPod()
+    const key = this.#newId()
+    const ttlMs = this.time.between(20_000, minuteMs)
+    const decisionMs = ttlMs / 2
+    // A pod that starts after the owner has left does not get its values.
+    const others = this.deployment.podNames.filter((name) => name !== pod.name)
+    this.#expectSoon(['value set', key], pod)
+    pod.gossip.set(key, smallValue, { ttlMs })
+    this.time.after(decisionMs, () => {
+      if (!this.deployment.pods.includes(pod) || this.time.pick([true, false]))
+        return this.events.expect(['value expired', key], others, {
+          afterMs: decisionMs - 1,
+          withinMs: decisionMs + spreadMs,
+        })
+      this.#expectSoon(['value deleted', key], pod)
+      pod.gossip.delete(key)
+    })
+  }
+
+  #setBusyKey(): void {
+    this.#expectSoon(['entry set', busyKey])
+    this.#anyPod().map.set(busyKey, this.#newId())
+  }
+
+  #setEntry(key: string, value: string, end: 'expired' | 'deleted'): void {
+    const lifeMs = this.time.between(10_000, 2 * minuteMs)
+    this.#expectSoon(['entry set', key])
+    this.#anyPod().map.set(key, value, end === 'expired' ? { ttlMs: lifeMs } : undefined)
+    if (end === 'deleted') {
+      this.time.after(lifeMs, () => {
+        this.#expectSoon(['entry deleted', key])
+        this.#anyPod().map.delete(key)
+      })
+      return
+    }
+    // A store has the time of the expiry by the clock of the pod that has saved the row.
+    const errorMs = this.flags.store ? 2 * maxClockErrorMs : 1
+    const window = { afterMs: lifeMs - errorMs, withinMs: lifeMs + errorMs + spreadMs }
+    this.events.expect(['entry expired', key], this.deployment.podNames, window)
+  }
+
+  #broadcast({ name, messages }: Member): void {
+    const id = this.#newId()
+    const receivers = [...this.deployment.members.keys()].filter((other) => other !== name)
+    this.events.expect(['broadcast', id], receivers, { withinMs: spreadMs })
+    this.deployment.allowLostBroadcast()
+    messages.broadcast('chat', id)
+  }
+
+  /** The pod that stays asks, because a request ends with its caller. */
+  #request(): void {
+    const { events } = this
+    const { name, messages } = this.deployment.pods[0]!
+    const id = this.#newId()
+    events.expect(['end of request', id], [name], { withinMs: requestTimeoutMs + spreadMs })
+    messages.requestAny<string>('echo', id, { timeoutMs: requestTimeoutMs }).subscribe({
+      next: (response) => events.saw(name, ['end of request', response]),
+      error: (error: Error) => {
+        events.saw(name, ['end of request', id])
+        events.saw(name, ['failed request', id], error.message)
+      },
+    })
+  }
+
+  #trackUser(): void {
+    const { presence, users } = this.#anyPod()
+    const id = this.#newId()
+    this.#expectSoon(['user joined', id])
+    users.set(id, presence.track('lobby', id, {}))
+    this.time.after(this.time.between(5000, 2 * minuteMs), () => {
+      if (!users.has(id)) return
+      this.#expectSoon(['user left', id])
+      users.get(id)!.unsubscribe()
+      users.delete(id)
+    })
+  }
+
+  /** A new client hits the limit twice. */
+  async #hitLimit(): Promise<void> {
+    const client = this.#newId()
+    this.events.expect(['end of count', client], [wholeCluster], { withinMs: 3 * spreadMs })
+    await this.#anyPod().limit.increment(client)
+    const { totalHits } = await this.#anyPod().limit.increment(client)
+    this.events.saw(wholeCluster, ['end of count', client])
+    if (totalHits !== 2) this.events.saw(wholeCluster, ['wrong count', client], `${totalHits} of 2 hits`)
+  }
+
+  /** The record of the job expires. */
+  #runOnce(): void {
+    const name = this.#newId()
+    this.events.expect(['run', name], [wholeCluster], { withinMs: recoveryMs })
+    const work = (): void => this.events.saw(wholeCluster, ['run', name])
+    for (const pod of this.deployment.pods) {
+      pod.jobs.once(name, work, { keepMs: 5 * minuteMs }).catch((error: Error) => {
+        if (this.deployment.pods.includes(pod)) this.events.saw(pod.name, ['failed job', name], error.message)
+      })
+    }
+  }
+
+  /** Each task opens the messages again. To the peers that is a new sender, at a fraction of the cost of a process. */
+  async #runTasks(visitor: Member, quietSender: Member): Promise<void> {
+    let member = visitor
+    for (let task = 0; task < tasksPerVisitor; task++) {
+      if (task > 0) {
+        await member.messages.close()
+        await this.time.delay(this.time.between(200, 500))
+        member = { ...visitor, messages: openMessages(visitor.name, visitor.gossip, this.events) }
+        await member.messages.ready()
+      }
+      if (++this.#tasks % tasksPerQuietBroadcast === 0) this.#broadcast(quietSender)
+      if (this.time.between(0, tasksPerVisitor) === 0) this.#broadcast(member)
+      await this.time.delay(this.time.between(200, 500))
+    }
+  }
+
+  #reloadBrowser(): void {
+    this.#browser.unsubscribe()
+    this.#browser = this.#openFeed()
+  }
+
+  #openFeed(): Subscription {
+    const { name, gossip, map, presence } = this.deployment.pods[0]!
+    return clusterFeed(gossip, {
+      keys: 'all',
+      maps: { state: { from: map, keys: 'all' } },
+      presence: { from: presence, url: '/?topic=lobby', allow: () => true, select: 'all' },
+    }).subscribe({
+      next: (message) => {
+        this.meter.feedBytes += JSON.stringify(message).length
+      },
+      complete: () => this.events.saw(name, ['end of feed', undefined]),
+    })
+  }
+}
