@@ -12,7 +12,7 @@ export type {
   DialledChannelEvents,
 } from './network/channels/channel.js'
 export { maxMultiplexedBytes } from './network/channels/multiplexer.js'
-export { diagnosticKinds, type Report } from './node/contract/diagnostic.js'
+export { diagnosticKinds } from './node/contract/diagnostic.js'
 export { Format, type Unreadable, versionOf } from './node/contract/format.js'
 export { type Host, hostFor, liveUpdatesOf$ } from './node/contract/host.js'
 export { anyValue, isCodec, KeyCodecs, type ValueCodec, valueCodecOf } from './node/contract/schema.js'
