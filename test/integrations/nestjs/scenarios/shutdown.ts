@@ -198,7 +198,7 @@ export const overlappingEvents = async () => {
   await app.listen(0, '127.0.0.1')
   const shopModule = moduleOf({ imports: [nodeBeside(seed, 'shop')], providers: [GossipClient] })
   const shop = await NestFactory.createApplicationContext(shopModule, quiet)
-  const events = interval(20).subscribe(() => shop.get(GossipClient).emit('placed', 1))
+  const events = interval(20).subscribe(() => void shop.get(GossipClient).emit('placed', 1))
   await until(() => handlers.begun >= 5)
   await app.close()
   events.unsubscribe()
