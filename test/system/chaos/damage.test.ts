@@ -36,7 +36,8 @@ test('the chaos test notices a confirmed flag that only the store lacks', () => 
 
 test('the chaos test lets a new attempt repeat the run of a killed worker, but no attempt may begin twice', () => {
   const run = 'census 1970-01-01T00:00:00.000Z'
-  const [killed, other] = [{ name: 'killed' }, { name: 'other' }]
+  const killed = { name: 'killed' }
+  const other = { name: 'other' }
   const damageOfRepeat = (attempt: number): readonly string[] => {
     const lines = [
       { pod: killed, atMs: 0, text: `${run} begins attempt 1` },
