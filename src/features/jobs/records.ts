@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import { concatMap, defer, filter, map, merge, type Observable } from 'rxjs'
+import { ValueError } from '../../lib/errors.js'
 import { copyJson } from '../../lib/pure/json.js'
 import { KeyedSubject } from '../../lib/pure/keyed-subject.js'
 import { type Unreadable, versionOf } from '../../gossip/for-features.js'
@@ -88,7 +89,14 @@ export class Records {
 
   /** Sends a record to all nodes. It does nothing if this node has a later one. */
   write(key: string, record: RunRecord, expiresAt: number): void {
-    this.replica.write(key, copyJson(record, maxDepth), expiresAt, this.clock.nowMs())
+    try {
+      this.replica.write(key, copyJson(record, maxDepth), expiresAt, this.clock.nowMs())
+    } catch (cause) {
+      // The map advises to delete keys or to raise its option, and jobs offer neither.
+      if (!(cause instanceof ValueError) || cause.limit?.name !== 'maxMapBytes') throw cause
+      const advice = 'if you call "once" with ever new names, set "keepMs", or their records never expire'
+      throw new ValueError(`the records of all jobs have filled their ${cause.limit.max / 2 ** 20} MiB; ${advice}`)
+    }
   }
 
   /** Notices a record from the other side of a partition, whose writer did not know of the run that it replaces. */

@@ -2,6 +2,7 @@
 import type { JobStatus } from 'grapevine-rx/jobs'
 import { memoryStore } from 'grapevine-rx/testing'
 import { bucketOf } from '../../../src/features/shared-map/entry-table.js'
+import { MapReplica } from '../../../src/features/shared-map/replica.js'
 import { recordsName, type RunRecord } from '../../../src/features/jobs/record.js'
 import { SimulatedDatabase } from '../storage/simulated-database.js'
 import { JobFleet, kindsOf, type Member, range } from './fleet.js'
@@ -36,6 +37,33 @@ describe.each([
     fleet.cluster.advanceBy(10_000)
     await sync(names[0]!)
     expect([names.length, fleet.calls.map(({ job }) => job), fleet.diagnostics]).toEqual([12, [...names, names[0]], []])
+  })
+
+  test('while the records fill 128 MiB, a once waits and says why, and it runs when they have expired [slow]', async () => {
+    const fleet = new JobFleet(() => undefined)
+    const store = createStore?.()
+    fleet.storeFor = store && (() => store)
+    const { jobs, work } = fleet.start('a')
+    const write = jest.spyOn(MapReplica.prototype, 'write')
+    await fleet.cluster.settle(jobs.once('first', work(10), { keepMs: 60_000 }), 10_000)
+    const replica = write.mock.contexts[0] as MapReplica
+    const [, record, expiresAt] = write.mock.lastCall!
+    write.mockRestore()
+    // A few padded records take the place of half a million real ones.
+    for (const bytes of [1_000_000, 10_000, 0]) {
+      const padded = { ...(record as object), error: 'x'.repeat(bytes) }
+      const fill = () => range(1, 200).forEach((i) => replica.write(`once:${bytes}-${i}`, padded, expiresAt))
+      expect(fill).toThrow('the map is full')
+    }
+    const last = jobs.once('last'.repeat(40), work(10))
+    await fleet.cluster.advanceByAsync(3000)
+    expect([fleet.calls.length, fleet.messagesOf('job-failed')]).toEqual([
+      1,
+      [expect.stringMatching(/the records of all jobs have filled their 128 MiB; .* set "keepMs"/)],
+    ])
+    fleet.cluster.time('a').step(1.1 * hourMs)
+    await fleet.cluster.settle(last, 60_000)
+    expect(fleet.calls).toHaveLength(2)
   })
 })
 
