@@ -20,6 +20,21 @@ test('a resync of many messages does not wait for rounds, and emits only the cha
   expect(behind.updatesOf('owner').slice(60)).toEqual(['deleted k3@61', 'set k4@62'])
 })
 
+test('a node keeps 4 MiB of the writes that arrive while it merges a resync, and takes the rest when they come again', () => {
+  const cluster = new RecordedCluster()
+  const a = cluster.add('a')
+  a.tell(delta({ entries: [set(1, 'gone')] }))
+  a.tell(delta({ gcVersion: 2, entries: hosts(1500).map((key, i) => set(3 + i, key)) }))
+  const writes = hosts(5).map((key, i) => set(1503 + i, `large-${key}`, 'x'.repeat(1_000_000)))
+  const deltas = writes.map((write) => delta({ gcVersion: 2, fromVersion: write.version - 1, entries: [write] }))
+  const countLarge = (): number => a.updatesOf('p').filter((update) => update.includes('large')).length
+  a.tell(...deltas)
+  cluster.advanceBy(100)
+  expect(countLarge()).toBe(4)
+  a.tell(...deltas)
+  expect(countLarge()).toBe(5)
+})
+
 describe('a node in the middle of a resync', () => {
   const part = { gcVersion: 5, senderMaxVersion: 9 }
   const resyncing = () => {
