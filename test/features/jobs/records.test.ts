@@ -99,8 +99,12 @@ describe('the clock of the cluster', () => {
 })
 
 describe('a single node with a job for each minute', () => {
-  const finding = (fields: Fields, options?: ScheduleOptions, work: JobWork = () => undefined) => {
-    const cluster = new SimulatedCluster()
+  const finding = (
+    fields: Fields,
+    options?: ScheduleOptions,
+    work: JobWork = () => undefined,
+    cluster = new SimulatedCluster(),
+  ) => {
     const gossip = cluster.start('a')
     const reports: string[] = []
     gossip.diagnostics$.subscribe(({ kind }) => reports.push(kind))
@@ -182,6 +186,17 @@ describe('a single node with a job for each minute', () => {
     write({ interruptions: 20 })
     cluster.advanceBy(100)
     expect(warnings).toEqual([expect.stringContaining('waits for up to 86400 s')])
+  })
+
+  test('takes over the run of an unresponsive runner at the end of that day [slow]', () => {
+    // Rare rounds save CPU time, and a node without peers needs none.
+    const tuning = { roundIntervalMs: 3_600_000, heartbeatIntervalMs: 3_600_000 }
+    const cluster = new SimulatedCluster({ options: { tuning } })
+    const { starts, reports } = finding({ interruptions: 20 }, { maxAttempts: 50 }, () => NEVER, cluster)
+    cluster.advanceBy(86_399_000)
+    expect([starts, reports]).toEqual([[], ['job-late']])
+    cluster.advanceBy(2000)
+    expect(starts).toEqual(['run 0 attempt 2'])
   })
 
   test('aborts an attempt that a competitor preempts, keeps that claim, and reports the conflict', () => {

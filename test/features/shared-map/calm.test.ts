@@ -215,3 +215,16 @@ test('a writer sends its entries again if a live replica has not answered for fi
   cluster.advanceBy(290_000)
   expect(await cluster.settle(confirmed)).toBe(300)
 })
+
+test('a replica reports each writer whose clock is ahead, and repeats a report only after 1,000 others [slow]', async () => {
+  const deployment = new MapDeployment()
+  const { cluster } = deployment
+  deployment.join('a')
+  const messages = createMessages(cluster.start('b'), { namespace: 'map:flags' })
+  cluster.advanceBy(2000)
+  const stamp = 1000 * (simulationEpochMs + 3_600_000)
+  const writers = Array.from({ length: 1001 }, (_, i) => i + 1)
+  const push = (id: number) => messages.request('a:7000', 'push', { entries: [[`${id}`, stamp, id, true]] })
+  for (const id of [...writers, 1001, 2, 1]) await cluster.settle(push(id))
+  expect(deployment.diagnosticsOf('clock-skew').map(({ key }) => Number(key))).toEqual([...writers, 1])
+})

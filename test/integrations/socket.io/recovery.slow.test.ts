@@ -1,3 +1,4 @@
+import { BoundedMap } from '../../../src/lib/pure/bounded-map.js'
 import { seededRandom } from '../../../src/lib/random.js'
 import { type Client, type Node, Site, type SiteOptions } from './simulated.js'
 
@@ -402,6 +403,32 @@ describe.each([
     },
   )
 })
+
+test.each([
+  [999, false],
+  [1000, true],
+])(
+  'if a server returns after %i later long failures, a client that may lack its routed events stays: %s',
+  async (count, stays) => {
+    site = new Site({ recovery: {}, routeByRoom: true })
+    const [a, b] = [site.start('a'), site.start('b')]
+    await site.advance(1000)
+    const client = await site.connect(a, ['room'])
+    const set = jest.spyOn(BoundedMap.prototype, 'set')
+    const { generation } = a.gossip.peers.get(b.gossip.name)!
+    site.cluster.network.partition(['a'])
+    await site.advance(60_000)
+    // A thousand real servers would take minutes, so the test adds their failures to the table itself.
+    const index = set.mock.calls.findIndex(([name, value]) => name === b.gossip.name && value === generation)
+    const longFailed = set.mock.contexts[index] as Map<string, number>
+    set.mockRestore()
+    for (let i = 0; i < count; i++) longFailed.set(`crashed-${i}`, 1)
+    site.cluster.network.heal()
+    await site.until(() => a.gossip.peers.get(b.gossip.name)?.status === 'alive')
+    await site.advance(5000)
+    expect(client.socket.connected).toBe(stays)
+  },
+)
 
 describe('a client recovers', () => {
   test('if its server begins to leave during a partition', async () => {

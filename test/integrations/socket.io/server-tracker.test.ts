@@ -66,3 +66,16 @@ test('a departure is passed on for 90 s, and a late report of it causes no loss 
   tracker.recordDeparture({ ...b, lastId: 'BBBBBBBB2', ageMs: 89_000 })
   expect([onLoss.mock.calls, tracker.departures]).toEqual([[], []])
 })
+
+test('a missing server prevents recoveries for 45 s, and a report of it counts again only after another 45 s', () => {
+  let nowMs = 0
+  const tracker = new ServerTracker(new Positions(() => nowMs), () => nowMs)
+  const isMissingAfterReportAt = (ms: number): boolean => {
+    nowMs = ms
+    tracker.recordSync({ peer: 'c', generation: 1, sender: 'CCCCCCCC' }, false)
+    tracker.recordMissing({ ...b, remainingMs: 1000, waitMs: 0 })
+    return tracker.hasMissing
+  }
+  tracker.recordGone(b, { hasFailed: true })
+  expect([44_999, 45_000, 90_000, 90_001].map(isMissingAfterReportAt)).toEqual([true, false, false, true])
+})

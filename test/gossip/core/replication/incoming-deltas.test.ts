@@ -118,4 +118,17 @@ describe('an unrequested delta about an unknown third peer', () => {
         d: ['b', ['x', 'me'], false],
       })
     }))
+
+  it('is still checked after 1,024 others, which only makes the node check the oldest one again', () =>
+    inVirtualTime((time) => {
+      const arriving = 'xmyx|'
+      const requests = 'xmyx|'
+      const { state, merged$ } = node(time, arriving, {
+        x: rumor('b', write('x')),
+        m: rumor('b', { deltas: ['x', ...Array(1023).keys()].map((name) => delta({ name: `${name}` })) }),
+        y: rumor('b', { deltas: ['x', 'y'].map((name) => delta({ name })) }),
+      })
+      const requests$ = indirectReportChecks(merged$, state).pipe(map(({ digest }) => digest.rows[0]?.name))
+      time.expectObservable(requests$).toBe(requests, { x: 'x', m: '0', y: 'y' })
+    }))
 })

@@ -1,3 +1,4 @@
+import type { MembershipEvent } from 'grapevine-rx'
 import { type TopMember, TopView } from '../../../../src/tools/cli/commands/top-view.js'
 import { formatAge, formatNextRun } from '../../../../src/features/common/words.js'
 
@@ -66,6 +67,13 @@ test('top shows rates from two answers, none for a member that has stopped answe
     'report  due now   none yet',
     'q quit',
   ])
+})
+
+test('top shows the last five events, the newest first', () => {
+  const view = newView()
+  for (const peer of 'abcdef') view.add({ kind: 'joined', peer } as MembershipEvent)
+  const events = screenOf(view, [], 34, 40).filter((line) => line.endsWith('joined'))
+  expect(events.map((line) => line.split(' ').at(-2))).toEqual(['f', 'e', 'd', 'c', 'b'])
 })
 
 test('top says when its view is outdated', () => {
