@@ -80,6 +80,13 @@ describe('the history of the inspector', () => {
     expect(log.all).toHaveLength(300)
   })
 
+  it('still groups the expiries of a member after those of 300 others', () => {
+    const log = new EventLog()
+    for (let i = 0; i <= 300; i++) log.addExpiry(`n${i}`, 'lease', 0)
+    log.addExpiry('n300', 'lock', 1000)
+    expect([log.all.length, log.all.at(-1)]).toMatchObject([300, { peer: 'n300', keys: ['lease', 'lock'] }])
+  })
+
   it('counts the requests of the application by their result, and no others', () => {
     const { cluster, ada, bob, history } = inspected()
     const asking = createMessages(ada)
