@@ -6,6 +6,7 @@ import { json } from 'node:stream/consumers'
 import { setTimeout as delay } from 'node:timers/promises'
 
 const clientsPerOperation = 3
+const ordersPerCheck = 50
 const pauseMs = 100
 
 /** Resolves with `{ value }`, or with the code of an error as `{ error }`. */
@@ -28,6 +29,7 @@ export class ShopClients {
   /** Whether each key must be in the map. A key is left out while its last write is unconfirmed. */
   flags = new Map()
   #sequence = 0
+  #pending = new Set()
   #loops = []
   #isRunning = false
 
@@ -44,9 +46,16 @@ export class ShopClients {
     await Promise.all(this.#loops)
   }
 
+  hasPendingOrder(target) {
+    return [...this.#pending].some((call) => call.target === target && call.path.startsWith('/order'))
+  }
+
   /** It also repeats each confirmed order, which starts its job again if the record is lost. */
   async check(target) {
-    for (const id of this.orders) assert.ifError((await request(target, `/order/${id}`)).error)
+    for (let i = 0; i < this.orders.length; i += ordersPerCheck) {
+      const replies = this.orders.slice(i, i + ordersPerCheck).map((id) => request(target, `/order/${id}`))
+      for (const { error } of await Promise.all(replies)) assert.ifError(error)
+    }
     const { value: keys } = await request(target, '/flags')
     for (const [key, isSet] of this.flags) assert.equal(keys.includes(key), isSet, `the write of ${key} is lost`)
   }
@@ -74,7 +83,10 @@ export class ShopClients {
   }
 
   async #request(path) {
-    const reply = await request(this.targets[this.#sequence % this.targets.length], path)
+    const call = { target: this.targets[this.#sequence % this.targets.length], path }
+    this.#pending.add(call)
+    const reply = await request(call.target, path)
+    this.#pending.delete(call)
     if (reply.error !== undefined) this.failures.push({ path, ...reply })
     return reply
   }

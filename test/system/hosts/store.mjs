@@ -88,6 +88,8 @@ const deploy = async () => {
   clients.targets = oldAndNewShops
   for (const old of oldShops) {
     clients.targets = clients.targets.filter((shop) => shop !== old)
+    // A node that drains starts no job, and no other node knows the work of its orders.
+    await until(`${old.name} has no pending order`, () => !clients.hasPendingOrder(old))
     old.process.kill('SIGTERM')
     await until(`${old.name} has left`, () => old.process.child.exitCode === 0)
   }
@@ -115,7 +117,7 @@ const killAllAcrossRun = async () => {
 
 const check = async () => {
   await clients.stop()
-  for (const shop of clients.targets) await clients.check(shop)
+  await Promise.all(clients.targets.map((shop) => clients.check(shop)))
   await until('the job has caught up', () => jobTimes('ran').at(-1) > Date.now() - jobIntervalMs)
   await killProcesses()
   const starts = printed(/^started order (\d+), attempt (\d+)$/gm)
