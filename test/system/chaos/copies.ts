@@ -1,20 +1,9 @@
 /** Reads the state of the chat, from a web process as a browser does, and from the database. */
 import type { ClusterFeedMessage } from '../../../src/gossip/index.js'
+import type { Copy, Likes } from './damage.js'
 import type { Pod } from './deployment.js'
 import { storedMap } from './stored-map.js'
 import { rooms } from './users.js'
-
-/** The likes that each worker has counted, by the name of the worker and then by the room. */
-export type Likes = ReadonlyMap<string, Readonly<Record<string, number>>>
-
-/** What a web process shows, or what the store has. */
-export interface Copy {
-  readonly holder: string
-  readonly flags: ReadonlyMap<string, unknown>
-  readonly likes: Likes
-  /** The entries of each user, by the room. The store has none. */
-  readonly presence?: ReadonlyMap<string, ReadonlyMap<string, readonly unknown[]>>
-}
 
 export const copyInStore = async (databaseUrl: string): Promise<Copy> => ({
   holder: 'the store',

@@ -1,7 +1,18 @@
 /** Counts what the users have noticed of an event. It reads only what they get, what the store has, and what the job prints. */
-import type { Copy, Likes } from './copies.js'
 import type { Line, Pod } from './deployment.js'
 import { type Activity, type Exchange, type Resident, rooms, type Users } from './users.js'
+
+/** The likes that each worker has counted, by the name of the worker and then by the room. */
+export type Likes = ReadonlyMap<string, Readonly<Record<string, number>>>
+
+/** What a web process shows, or what the store has. */
+export interface Copy {
+  readonly holder: string
+  readonly flags: ReadonlyMap<string, unknown>
+  readonly likes: Likes
+  /** The entries of each user, by the room. The store has none. */
+  readonly presence?: ReadonlyMap<string, ReadonlyMap<string, readonly unknown[]>>
+}
 
 /** A process that was paused or killed. */
 export interface Fault {
