@@ -2,6 +2,5 @@
 export type { LoadedRows } from './guarded-store.js'
 export type { IdentityVerdict } from './identity.js'
 export { LeaseWatch, maxAgeStepMs } from './lease-watch.js'
-export { versionAfter } from './versions.js'
 export * from './store-client.js'
 export { aStore, type Store, type StoreRow, type StoreWrite } from './store.js'
