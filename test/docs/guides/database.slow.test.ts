@@ -35,7 +35,7 @@ const start = async () => {
     flags.set(key, value)
     return flags.replicated()
   }
-  return { gossip, flags, write, runOnce: (name: string) => jobs.once(name, ({ id }) => runs.push(id)) }
+  return { gossip, flags, jobs, write, runOnce: (name: string) => jobs.once(name, ({ id }) => runs.push(id)) }
 }
 
 const runShell = (text: string) =>
@@ -107,4 +107,14 @@ test('a deleted value leaves the table with the next save', async () => {
   node.flags.delete('checkout')
   await node.flags.replicated()
   expect(await countRowsWith('backed up')).toBe(0)
+})
+
+test('the statement of the page deletes only the rows of jobs that expired more than a day ago', async () => {
+  const dayMs = 86_400_000
+  await node.write('binary', '\0') // the JSON operators of PostgreSQL refuse this row
+  await node.jobs.once('old', () => undefined, { keepMs: dayMs })
+  await node.jobs.once('recent', () => undefined, { keepMs: 2.5 * dayMs })
+  const inThreeDays = blockWith(page, 'DELETE').replace('now()', "now() + interval '3 days'")
+  const { rows } = await admin.query(inThreeDays.replace(';', ' RETURNING id'))
+  expect(rows).toEqual([{ id: expect.stringContaining('old') as string }])
 })
