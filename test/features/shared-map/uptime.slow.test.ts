@@ -220,3 +220,14 @@ test('a replica whose clock is a day ahead does not hide an expiring value from 
   cluster.advanceBy(minuteMs)
   expect([other, ahead].map(contentOf)).toEqual([{ session: 1 }, { session: 1 }])
 })
+
+test('a write right after a wrong clock was set back by hours is not purged as an old tombstone', () => {
+  const maps = [joinWith('a'), joinWith('b')]
+  cluster.time('a').step(120 * minuteMs)
+  cluster.advanceBy(10_000)
+  cluster.time('a').step(-120 * minuteMs)
+  const session = 'x'.repeat(5000)
+  maps[0]!.set('session', session, { ttlMs: 10 * minuteMs })
+  cluster.advanceBy(10_000)
+  expect(maps.map((map) => map.get('session') === session)).toEqual([true, true])
+})
