@@ -170,6 +170,26 @@ test('a peer that fails causes a gap after 25 s, and another when it returns [sl
   expect(b.received).toEqual([possibleGap(a.name), possibleGap(a.name)])
 })
 
+test('a peer that returns after gossip has forgotten it causes another gap, but a new process of its name does not [slow]', () => {
+  const { cluster, a, b, c } = startThree({}, { options: { tuning: { failedGraceMs: 60_000 } } })
+  // A peer that has broadcast would reveal the loss by itself.
+  cluster.start('d')
+  const d = attach(cluster, 'd')
+  cluster.advanceBy(5000)
+  cluster.crash('c')
+  cluster.network.partition(['d'])
+  cluster.advanceBy(40_000)
+  expect(b.received.splice(0)).toHaveLength(2)
+  d.send(b.name, 'x', 1)
+  cluster.advanceBy(60_000)
+  expect([[...cluster.gossip('b').peers.keys()], b.received]).toEqual([[a.name], []])
+  cluster.network.heal()
+  cluster.restart('c')
+  cluster.advanceBy(30_000)
+  expect(cluster.gossip('b').peers.has(c.name)).toBe(true)
+  expect(b.received).toEqual([possibleGap(d.name)])
+})
+
 describe('a peer that crashes for good', () => {
   const graceMs = 120_000
 
