@@ -180,7 +180,10 @@ describe('the row of a busy key', () => {
     skipMinutes(55)
     writeEachSecond([ahead!], 20)
     const savers = new Set<string>()
-    database.fateOf = ({ method, host }) => void (method === 'save' && savers.add(host))
+    database.fateOf = ({ method, host }) => {
+      if (method === 'save') savers.add(host)
+      return undefined
+    }
     for (let i = 0; i < 10; i++) {
       // A replica that polls between a write and its save would save the write, too.
       cluster.pause('a')
@@ -210,7 +213,8 @@ describe('a deletion that a replica has missed', () => {
 })
 
 test('a replica whose clock is a day ahead does not hide an expiring value from a comparison', () => {
-  const [writer, other] = [joinWith('writer'), joinWith('other')]
+  const writer = joinWith('writer')
+  const other = joinWith('other')
   const ahead = joinWith('ahead', {}, 24 * 60 * minuteMs)
   cluster.network.partition(['ahead'])
   writer.set('session', 1, { ttlMs: 10 * minuteMs })
