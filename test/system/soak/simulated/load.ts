@@ -2,6 +2,7 @@ import { Subscription } from 'rxjs'
 import { bucketOf, buckets } from '../../../../src/features/shared-map/entry-table.js'
 import type { SharedMap } from '../../../../src/features/shared-map/index.js'
 import { clusterFeed } from '../../../../src/gossip/index.js'
+import type { NodeTime } from '../../../../src/tools/testing/node-time.js'
 import { type Member, openMessages, type Pod, wholeCluster } from './application.js'
 import { type Deployment, leaseMs, maxClockErrorMs, recoveryMs, spreadMs } from './deployment.js'
 import type { Event, Events } from './events.js'
@@ -34,10 +35,17 @@ export class Load {
     private readonly flags: Flags,
   ) {}
 
-  /** Writes the tombstones that a map keeps by design. The load alone would take a day to fill their room. */
-  fillMap(map: SharedMap): void {
+  /**
+   * Writes the old tombstones that a map keeps by design. The load takes two days to fill their room, so the clock of the writer goes
+   * through the past two days. It is right again afterwards.
+   */
+  fillMap(map: SharedMap, clock: NodeTime): void {
+    const total = 2 * keptPerBucket * buckets.length
+    const spacingMs = 9000
+    const minAgeMs = 2 * hourMs
+    clock.step(-total * spacingMs - minAgeMs)
     const countByBucket = new Map<number, number>()
-    for (let written = 0; written < 2 * keptPerBucket * buckets.length;) {
+    for (let written = 0; written < total;) {
       const key = this.#newId()
       const count = countByBucket.get(bucketOf(key)) ?? 0
       if (count === 2 * keptPerBucket) continue
@@ -45,7 +53,9 @@ export class Load {
       else map.set(key, smallValue, { ttlMs: 1 })
       countByBucket.set(bucketOf(key), count + 1)
       written += 1
+      clock.step(spacingMs)
     }
+    clock.step(minAgeMs)
   }
 
   /** The load lasts until you unsubscribe. */

@@ -1,3 +1,4 @@
+import { getHeapCodeStatistics } from 'node:v8'
 import { mean, sum } from '../../../../bench/lib/report.js'
 import type { Store } from '../../../../src/features/storage/index.js'
 import type { Gossip } from '../../../../src/gossip/index.js'
@@ -13,7 +14,7 @@ export interface Usage {
   readonly store: number
   /** What browsers have got. */
   readonly feed: number
-  /** The heap and the buffers of the whole simulation at the end of that time, after a garbage collection. */
+  /** The heap and the buffers of the whole simulation at the end of that time, after a garbage collection and without compiled code. */
   readonly heap: number
 }
 
@@ -55,8 +56,9 @@ export class Meter {
     }
     return {
       ...store,
-      load: async (...parameters) => {
-        const rows = await store.load(...parameters)
+      load: (...parameters) => {
+        // A store in memory returns its rows at once.
+        const rows = store.load(...parameters) as Extract<ReturnType<Store['load']>, readonly unknown[]>
         count(rows)
         return rows
       },
@@ -99,5 +101,7 @@ const heapBytes = (): number => {
   globalThis.gc!()
   globalThis.gc!()
   const { heapUsed, arrayBuffers } = process.memoryUsage()
-  return heapUsed + arrayBuffers
+  // V8 goes on compiling for hours, because some code runs only a few times an hour.
+  const code = getHeapCodeStatistics()
+  return heapUsed + arrayBuffers - code.code_and_metadata_size - code.bytecode_and_metadata_size
 }

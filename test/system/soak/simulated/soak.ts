@@ -72,10 +72,7 @@ export class Soak {
     const seed = await this.#cluster.settle(new Promise<Member>((resolve) => deployment.startMember('quiet', resolve)))
     const map = createSharedMap(seed.gossip, 'state', { store: this.#meter.store })
     await this.#cluster.settle(map.ready())
-    // The tombstones must be old from the start.
-    this.#cluster.time(seed.name).step(-2 * hourMs)
-    this.#load.fillMap(map)
-    this.#cluster.time(seed.name).step(2 * hourMs)
+    this.#load.fillMap(map, this.#cluster.time(seed.name))
     await time.advanceBy(minuteMs + 20_000 - time.nowMs)
     deployment.startPod(() => deployment.startPod(() => deployment.startPod()))
     this.#expectRuns()
