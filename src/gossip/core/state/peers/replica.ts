@@ -1,7 +1,7 @@
 import type { FailedProbes } from '../evidence/probe-loss.js'
 import { Suspicion } from '../evidence/suspicion.js'
 import type { Delta, Status, SuspicionReport } from '../messages/message.js'
-import { type EntryChange, changeBetween, type Entry, expired, extensionMs } from '../maps/entry.js'
+import { type EntryChange, changeBetween, type Entry, expired } from '../maps/entry.js'
 import type { Failure } from '../events.js'
 import { appendDelta, Resync } from '../maps/resync.js'
 import { HeartbeatIntervals } from '../evidence/phi.js'
@@ -11,7 +11,7 @@ import type { Environment } from '../environment.js'
 import type { PeerState } from '../maps/peer-state.js'
 import type { ExpiryDeadlines } from '../maps/deadlines.js'
 import type { VersionedMap } from '../maps/versioned-map.js'
-import { entriesPerTurn, maxDeclinedRounds, renewalMarginMs, runOutMemoryMs } from '../tuning.js'
+import { entriesPerTurn, maxDeclinedRounds, renewalMarginMs } from '../tuning.js'
 import type { PushTarget } from './push-target.js'
 
 interface Applied {
@@ -20,9 +20,6 @@ interface Applied {
   readonly advanced: boolean
   readonly overKeyLimit: boolean
 }
-
-/** The expiring values that this node has seen appear, and that their writers have not renewed since. */
-const neverRenewed = new WeakSet<Entry>()
 
 const nothing: Applied = { changes: [], advanced: false, overKeyLimit: false }
 
@@ -83,8 +80,6 @@ export class Replica implements PeerState {
   outdatedUntilMs = -Infinity
   /** When the peer itself last told this node its version, on the monotonic clock: see `renewalChecks`. */
   confirmedMs = -Infinity
-  /** When the peer last let a value run out that it had never renewed, although it answered. On the monotonic clock. */
-  #ranOutMs = -Infinity
   #merge: Iterator<EntryChange | undefined, void> | undefined
 
   constructor(
@@ -170,12 +165,6 @@ export class Replica implements PeerState {
     return this.status === 'alive' ? !this.isConfirmedSince(recentMs) : this.lag !== undefined
   }
 
-  /** False for a value that is probably meant to run out, as the peer has let another one run out. Asking for it would be in vain. */
-  mayRenew(entry: Entry): boolean {
-    const letsValuesRunOut = this.environment.now.monotonicMs - this.#ranOutMs < runOutMemoryMs
-    return !letsValuesRunOut || !neverRenewed.has(entry) || this.lag !== undefined
-  }
-
   withholds({ deadlineMs }: Entry): boolean {
     const isEnding = deadlineMs <= this.environment.now.monotonicMs + renewalMarginMs
     return isEnding && this.deadlines.holds.length > 0 && this.mayLackRenewals
@@ -253,9 +242,6 @@ export class Replica implements PeerState {
       this.entries.replace(entry, { ...entry, deadlineMs: renewed.deadlineMs })
       return undefined
     }
-    // The check of a value begins one margin before its end, and accepts an answer that is one margin old.
-    const wasConfirmed = this.isConfirmedSince(entry.deadlineMs - 2 * renewalMarginMs)
-    if (wasConfirmed && neverRenewed.has(entry)) this.#ranOutMs = entry.deadlineMs
     const tombstone = expired(entry, this.environment.sizes)
     this.entries.replace(entry, tombstone)
     const { gcVersion } = this.resync?.isDone === true ? this.resync : this
@@ -283,7 +269,6 @@ export class Replica implements PeerState {
     this.collect(delta, nowMs, entriesPerTurn + delta.entries.length)
     const changes: EntryChange[] = []
     const overKeyLimit = appendDelta(this, delta, maxEntries, nowMs, (before, after) => {
-      if (isFirstExpiry(before, after)) neverRenewed.add(after)
       const change = changeBetween(before, after)
       if (change !== undefined) changes.push(change)
     })
@@ -291,13 +276,6 @@ export class Replica implements PeerState {
     const advanced = this.maxVersion > maxVersion || this.gcVersion > gcVersion
     return { changes, advanced, overKeyLimit }
   }
-}
-
-/** Whether a write gives its key an expiry, or keeps an expiry that was never renewed. */
-const isFirstExpiry = (before: Entry | undefined, after: Entry): boolean => {
-  if (after.deadlineMs === Infinity) return false
-  if (before === undefined || before.deadlineMs === Infinity) return true
-  return extensionMs(before, after) <= 0 && neverRenewed.has(before)
 }
 
 /**
