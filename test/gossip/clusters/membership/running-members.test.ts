@@ -57,6 +57,19 @@ describe('a node that joins through a seed that has just restarted', () => {
     expect(known).toEqual([1, 'end'])
   })
 
+  test('stops waiting within a round after it has declared a hanging seed failed', () => {
+    const { cluster } = restarted(0)
+    const gateway = cluster.start('gateway')
+    const known = leasesWhenKnown(gateway)
+    const failures = record(gateway.failures$)
+    cluster.advanceBy(300)
+    cluster.pause('seed')
+    cluster.runUntil(() => failures.length > 0, 20_000)
+    expect(failures).toHaveLength(1)
+    cluster.advanceBy(1000)
+    expect(known).toEqual([0, 'end'])
+  })
+
   test('stops waiting if the seed crashes', () => {
     const { cluster } = restarted(0)
     const known = cluster.startMany(['one', 'other']).map(leasesWhenKnown)
