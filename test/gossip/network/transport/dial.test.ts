@@ -96,6 +96,18 @@ describe('an unreachable peer', () => {
     })
   })
 
+  // Linux has no route for TCP to a multicast address.
+  test.each([
+    [['127.0.0.1', 'ff0e::1'], true],
+    [['ff0e::1'], false],
+  ])('at %j, of which the last has no route, is refusing: %s [needs Linux]', async (addresses, refused) => {
+    const { port } = await unusedAddress()
+    const node = await listening({ lookup: async () => addresses })
+    const told = problem(node, 'unreachable')
+    node.transport.send({ host: 'peer.test', port }, message(1))
+    expect(await told).toMatchObject({ refused })
+  })
+
   test('is reported if its name is unknown', async () => {
     const node = await listening({ lookup: () => Promise.reject(new Error('ENOTFOUND')) })
     const told = problem(node, 'unreachable')

@@ -58,8 +58,14 @@ export const dial = async (
 /** This process lacks a file descriptor, a port or a buffer. Such an error must not count as a failed probe of the peer. */
 const resourceCodes: readonly unknown[] = ['EMFILE', 'ENFILE', 'ENOBUFS', 'ENOMEM', 'EADDRNOTAVAIL']
 
+/** A name may have an address of an IP version that this machine cannot use. That address says nothing about the port. */
+const noRouteCodes: readonly unknown[] = ['ENETUNREACH', 'EADDRNOTAVAIL', 'EAFNOSUPPORT']
+
 const failureOf = (failures: readonly NodeJS.ErrnoException[], untried = 0): DialFailure => ({
-  refused: untried === 0 && failures.every(({ code }) => code === 'ECONNREFUSED'),
+  refused:
+    untried === 0 &&
+    failures.some(({ code }) => code === 'ECONNREFUSED') &&
+    failures.every(({ code }) => code === 'ECONNREFUSED' || noRouteCodes.includes(code)),
   kind: failures.every(({ code }) => resourceCodes.includes(code)) ? 'not-sent' : 'unreachable',
   detail: failures.map(({ message }) => message).join('; '),
 })
