@@ -45,7 +45,7 @@ export class Timeline {
     const sinceMs = Math.round(atMs - (this.#mark?.atMs ?? 0))
     const bare = this.#mark === undefined || report.kind === 'diagnostic'
     const suffix = bare ? '' : `${sinceMs} ms after ${this.#mark?.words}`
-    this.line(name, suffix === '' ? text : `${pad(text, 50)}${colors.dim(suffix)}`, atMs)
+    this.line(name, suffix === '' ? text : `${pad(text, 53)}${colors.dim(suffix)}`, atMs)
   }
 }
 
@@ -59,8 +59,12 @@ function describe(report: Report): string | undefined {
       const peer = called(event.peer)
       if (event.kind === 'joined') return `meets ${peer}`
       if (event.kind !== 'failed') return `sees that ${peer} has ${event.kind}`
-      const silence = `${(event.silentForMs / 1000).toFixed(1)} s of silence`
-      return `${colors.red('calls')} ${peer} ${colors.red('failed')}: phi ${event.phi.toFixed(1)}, ${silence}`
+      const { unreachableFrom, unansweredBy } = event.evidence
+      const evidence =
+        unreachableFrom.length > 0
+          ? `${unreachableFrom.length} nodes cannot connect`
+          : `${unansweredBy.length} nodes get no answer`
+      return `${colors.red('calls')} ${peer} ${colors.red('failed')}: phi ${event.phi.toFixed(1)}, ${evidence}`
     }
     case 'update': {
       const { change, peer, key, value } = report

@@ -37,6 +37,30 @@ describe('a peer that stops', () => {
     expect(failuresOf(a)).toMatchObject([{ peer: 'b', evidence: { unreachableFrom: ['a'] } }])
   })
 
+  it.each([
+    ['crash', 1],
+    ['crash', 2],
+    ['crash', 3],
+    ['pause', 1],
+  ] as const)(
+    'by a %s is reported with about its real silence, also by an observer (seed %i) [slow]',
+    (fault, seed) => {
+      const cluster = new RecordedCluster({}, { seed })
+      const [, ...members] = cluster.join('e', 'a', 'b', 'c', 'd')
+      const observer = cluster.add('observer', { seeds: ['a'], options: { observer: true } })
+      cluster.advanceBy(15_000 + 97 * seed)
+      const faultAt = cluster.now()
+      cluster[fault]('e')
+      cluster.advanceBy(8000)
+      for (const node of [...members, observer]) {
+        const { at, silentForMs } = failuresOf(node)[0]!
+        expect(silentForMs).toBeGreaterThan((at - faultAt) / 3)
+        // The last heartbeat that has reached a node may be a few rounds older than the fault.
+        expect(silentForMs).toBeLessThan(at - faultAt + 3000)
+      }
+    },
+  )
+
   it('is declared failed once by each of 12 nodes, and is then still contacted, but rarely [slow]', () => {
     const cluster = new RecordedCluster()
     const nodes = cluster.join(...hosts(13))

@@ -6,6 +6,7 @@ import type { EntryChange, EntrySnapshot } from '../maps/entry.js'
 import { digestMaxVersion, isStarting } from '../maps/peer-state.js'
 import type { Delta, PeerName } from '../messages/message.js'
 import type { State } from '../node-state.js'
+import { timeToRefute } from '../tuning.js'
 import { graceMs } from './forgotten-peers.js'
 import { failedProbesOf, phiOf } from './phi-of-peer.js'
 import type { Replica } from './replica.js'
@@ -85,7 +86,8 @@ export const declareFailed = (
   { now, journal, peers }: State<'peers'>,
   replica: Replica,
   phi: number,
-  silentMs = replica.silentMs,
+  // Other nodes pass on the last heartbeats of a peer even after it has crashed, but none of those ends the suspicion.
+  silentMs = Math.max(replica.silentMs, now.awakeMs - (replica.suspicion?.sinceMs ?? Infinity)),
 ): void => {
   const { unanswered = 0, unreachable = 0, reportedFailedBy } = replica.failedProbes ?? {}
   const { unansweredBy = [], unreachableFrom = [] } = replica.suspicion ?? {}
@@ -102,16 +104,18 @@ export const declareFailed = (
   journal.emit({ kind: 'membership', event: replica.lastFailure })
 }
 
-/** Declares a peer failed that this node has not watched itself. According to the sender, it failed `ageMs` ago. */
+/** Declares a peer failed that this node has not watched itself. According to the sender, it failed `ageMs` ago, and had time to refute before. */
 export const adoptFailure = (
   state: State<'own' | 'peers' | 'lossRate'>,
   replica: Replica,
   ageMs: number,
   sender: PeerName,
+  seenSilentMs = 0,
 ): void => {
   failedProbesOf(state, replica).reportedFailedBy.add(sender)
   const silence = phi(replica.intervals, ageMs, state.settings.phi)
-  declareFailed(state, replica, phiOf(state, replica, silence), ageMs)
+  const silentMs = Math.max(seenSilentMs, ageMs + timeToRefute.crash.rounds * state.settings.roundIntervalMs)
+  declareFailed(state, replica, phiOf(state, replica, silence), silentMs)
   replica.statusSinceMs = state.now.monotonicMs - ageMs
 }
 
