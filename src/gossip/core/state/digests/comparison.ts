@@ -75,7 +75,7 @@ export const missingDelta = (peer: PeerState, row: DigestRow | undefined): Missi
     // even an empty delta introduces the peer
     return { peer, fromVersion: isResyncing ? peer.maxVersion : 0, isWholeMap: true, isUnknownPeer: true }
   }
-  // a half-built copy would show a state that the peer never had
+  // during a resync, the copy may still have values that the peer has deleted
   if (isResyncing || row.generation > peer.generation) return undefined
   // the sender resyncs to a version that this node does not have
   if (row.gcVersion > peer.maxVersion) return undefined

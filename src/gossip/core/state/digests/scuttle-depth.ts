@@ -88,8 +88,7 @@ export const packDelta = (
   if (bytes > budget) return undefined
   const entries: DeltaEntry[] = []
   let toVersion = peer.maxVersion
-  // While a resync is merged, the map has entries above the max version.
-  for (const entry of fromVersion < peer.maxVersion ? peer.entries.since(fromVersion) : []) {
+  for (const entry of peer.entries.since(fromVersion)) {
     if (bytes + Math.min(entry.bytes, roomBytes) > budget || peer.withholds?.(entry) === true) {
       if (entries.length === 0 && !isWholeMap) return undefined
       toVersion = entries.at(-1)?.version ?? fromVersion
@@ -111,7 +110,7 @@ export const announcementOf = (peer: PeerState, nowMs: number): Delta => ({
   ageMs: ageMs(peer, nowMs),
   isStarting: (peer.status === 'alive' && isStarting(peer)) || undefined,
   fromVersion: peer.maxVersion,
-  gcVersion: peer.gcVersion,
+  gcVersion: Math.min(peer.gcVersion, peer.maxVersion), // a resync learns the gc version before it gets there
   toVersion: peer.maxVersion,
   senderMaxVersion: peer.maxVersion,
   entries: [],

@@ -25,8 +25,8 @@ export class PeerTable {
   readonly live = new PeerGroup()
   readonly failed = new PeerGroup()
   readonly left = new PeerGroup()
-  /** The peers whose resync is complete, and is being merged into the visible copy. */
-  readonly merging = new Set<Replica>()
+  /** The peers whose copy has work left for later turns of the event loop: see `continueCopy`. */
+  readonly unfinished = new Set<Replica>()
   /** The peers that this node knows by name only. */
   readonly requested = new Set<PeerName>()
   readonly forgotten: ForgottenPeers
@@ -150,9 +150,8 @@ export class PeerTable {
     this.#replicas.delete(name)
     this.#groupOf(replica.status).delete(replica)
     this.#rings = {}
-    this.merging.delete(replica)
+    this.unfinished.delete(replica)
     replica.entries.clear()
-    replica.resync?.entries.clear()
   }
 
   /** Runs a change of a replica, and updates what depends on its entries. */

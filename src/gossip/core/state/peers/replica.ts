@@ -1,21 +1,22 @@
 import type { FailedProbes } from '../evidence/probe-loss.js'
 import { Suspicion } from '../evidence/suspicion.js'
-import type { Delta, Status, SuspicionReport } from '../messages/message.js'
-import { type EntryChange, changeBetween, type Entry, expired } from '../maps/entry.js'
+import { announcementOf } from '../digests/scuttle-depth.js'
+import type { Delta, DeltaEntry, Status, SuspicionReport } from '../messages/message.js'
+import { type EntryChange, changeBetween, deltaEntryOf, type Entry, entryOf, expired } from '../maps/entry.js'
 import type { Failure } from '../events.js'
-import { appendDelta, Resync } from '../maps/resync.js'
+import { Resync } from '../maps/resync.js'
 import { HeartbeatIntervals } from '../evidence/phi.js'
 import type { Address } from '../../../../lib/pure/address.js'
 import { Backoff } from '../../../../lib/pure/pacing.js'
 import type { Environment } from '../environment.js'
-import type { PeerState } from '../maps/peer-state.js'
+import { digestMaxVersion, type PeerState } from '../maps/peer-state.js'
 import type { ExpiryDeadlines } from '../maps/deadlines.js'
 import type { VersionedMap } from '../maps/versioned-map.js'
 import { entriesPerTurn, maxDeclinedRounds, renewalMarginMs } from '../tuning.js'
 import type { PushTarget } from './push-target.js'
 
 interface Applied {
-  /** The changes that subscribers see, by ascending version. */
+  /** The changes that subscribers see, in their order. */
   readonly changes: readonly EntryChange[]
   readonly advanced: boolean
   readonly overKeyLimit: boolean
@@ -26,7 +27,7 @@ const nothing: Applied = { changes: [], advanced: false, overKeyLimit: false }
 /**
  * The copy of one peer's state, for one generation of that peer.
  *
- * The pair (goal of the resync, or else max version; max version) never decreases.
+ * The pair (goal of the resync, or else max version; max version) never decreases, except in `reveal`.
  */
 export class Replica implements PeerState {
   readonly name: string
@@ -41,7 +42,11 @@ export class Replica implements PeerState {
   changedMs: number
   maxVersion = 0
   gcVersion = 0
+  /** The last version at which the copy was whole: it had exactly the keys and values that the peer had at that version. */
+  wholeVersion = 0
   entries: VersionedMap
+  /** The rest of a large copy that was hidden: see `reveal`. */
+  unshown: Iterator<Delta, void> | undefined
   /** Whether the application knows the peer. One that was introduced as failed, or had left before this node started, is hidden. */
   announced = false
   resync: Resync | undefined
@@ -80,7 +85,11 @@ export class Replica implements PeerState {
   outdatedUntilMs = -Infinity
   /** When the peer itself last told this node its version, on the monotonic clock: see `renewalChecks`. */
   confirmedMs = -Infinity
-  #merge: Iterator<EntryChange | undefined, void> | undefined
+  /**
+   * The highest max version among the senders of the copy's parts. A key that is rewritten moves to the end of its map, so the copy may
+   * lack any key until it reaches this version.
+   */
+  #sourceVersion = 0
 
   constructor(
     first: Delta,
@@ -105,9 +114,14 @@ export class Replica implements PeerState {
     return this.environment.now.awakeMs - this.intervals.lastMs
   }
 
-  /** An upper bound of the encoded bytes. During a resync only the larger of both copies counts, so that a full node can replace one. */
+  /** An upper bound of the encoded bytes. */
   get bytes(): number {
-    return Math.max(this.entries.bytes, this.resync?.entries.bytes ?? 0)
+    return this.entries.bytes
+  }
+
+  /** Whether a resync has read the whole map, and only has to end the entries that are gone. */
+  get isSweeping(): boolean {
+    return this.resync !== undefined && this.resync.wholeVersion > 0
   }
 
   /** The suspicion as a message carries it; `undefined` if there is none. */
@@ -141,7 +155,7 @@ export class Replica implements PeerState {
 
   /** Another node has this version of the peer. Call it after each delta, too, because the delta may end the lag. */
   heardOf(version: number, nowMs: number): void {
-    this.lag?.update(version, this.maxVersion, nowMs)
+    this.lag?.update(version, this.wholeVersion, nowMs)
     const isBehind = Math.max(version, this.heardVersion) > this.maxVersion
     this.lag = isBehind ? (this.lag ?? new Lag(version, nowMs)) : undefined
   }
@@ -184,98 +198,136 @@ export class Replica implements PeerState {
     return this.backPressure?.isActive(this.environment.now.monotonicMs) === true
   }
 
-  canApply(delta: Delta): boolean {
-    const { resync } = this
-    if (resync?.isDone === true) return false
-    if (Resync.isStartedBy(delta, resync?.goal ?? this.maxVersion)) return true
-    return resync?.isContinuedBy(delta) ?? this.#continues(delta)
+  /** Starts or continues a resync, which needs no capacity. Returns whether the delta continues the copy. */
+  admit(delta: Delta): boolean {
+    if (Resync.isStartedBy(delta, this.resync?.goal ?? this.maxVersion)) {
+      this.resync = new Resync(delta, this.maxVersion, this.entries)
+      this.gcVersion = delta.gcVersion
+      this.#sourceVersion = Math.max(this.#sourceVersion, delta.senderMaxVersion)
+    }
+    const { resync, maxVersion } = this
+    if (!(resync?.isContinuedBy(delta) ?? Math.max(delta.fromVersion, delta.gcVersion) <= maxVersion)) return false
+    if (delta.toVersion > digestMaxVersion(this))
+      this.#sourceVersion = Math.max(this.#sourceVersion, delta.senderMaxVersion)
+    resync?.read(delta, maxVersion)
+    return true
   }
 
   /** Applies a delta for the same generation. One that is old, repeated, or does not continue the copy changes nothing. */
   apply(delta: Delta, maxEntries: number, nowMs: number): Applied {
-    if (!this.canApply(delta)) return nothing
-    if (Resync.isStartedBy(delta, this.resync?.goal ?? this.maxVersion)) this.resync = new Resync(delta)
-    const { resync } = this
-    if (resync === undefined) return this.#append(delta, maxEntries, nowMs)
-    const advanced = resync.apply(delta, maxEntries, nowMs)
-    if (advanced) this.changedMs = nowMs
-    return { changes: this.mergeResync(), advanced, overKeyLimit: resync.overKeyLimit && !resync.isDone }
+    const { maxVersion, gcVersion } = this
+    const readVersion = digestMaxVersion(this)
+    if (!this.admit(delta)) return nothing
+    this.collect(delta, entriesPerTurn + delta.entries.length)
+    const changes = this.#append(delta, maxEntries, nowMs)
+    this.resync?.read(delta, this.maxVersion)
+    if (digestMaxVersion(this) >= this.#sourceVersion) (this.resync ?? this).wholeVersion = this.maxVersion
+    if (this.maxVersion > maxVersion) this.changedMs = nowMs
+    const advanced = digestMaxVersion(this) > readVersion || this.gcVersion > gcVersion
+    if (this.isSweeping) changes.push(...this.sweep())
+    return { changes, advanced, overKeyLimit: this.maxVersion < delta.toVersion }
   }
 
-  /** Merges the next slice of a complete resync into the visible copy. The last slice ends the resync. */
-  mergeResync(): EntryChange[] {
-    const { resync } = this
-    if (resync?.isDone !== true) return []
+  /** Adds the new entries of a delta, as long as the copy has at most `maxEntries`. */
+  #append(delta: Delta, maxEntries: number, nowMs: number): EntryChange[] {
+    const { entries, maxVersion } = this
     const changes: EntryChange[] = []
-    this.#merge ??= resync.mergeInto(this.entries, this.maxVersion, this.environment)
-    const steps = this.#merge
-    for (let count = 0; count < entriesPerTurn; count++) {
-      const step = steps.next()
-      if (step.done === true) {
-        resync.entries.clear()
-        this.resync = undefined
-        this.#merge = undefined
-        this.maxVersion = resync.maxVersion
-        this.gcVersion = resync.gcVersion
+    this.maxVersion = Math.max(maxVersion, delta.toVersion)
+    for (const incoming of delta.entries) {
+      if (incoming.version <= maxVersion) continue
+      if (entries.size >= maxEntries && entries.get(incoming.key) === undefined) {
+        this.maxVersion = incoming.version - 1
         break
       }
-      if (step.value !== undefined) changes.push(step.value)
+      const entry = entryOf(incoming, nowMs)
+      const change = changeBetween(entries.put(entry), entry)
+      if (entry.kind !== 'set' && entry.version <= this.gcVersion) entries.drop(entry)
+      if (change !== undefined) changes.push(change)
     }
     return changes
   }
 
-  /** Subscribers have seen no value of a hidden peer. So its copy becomes a complete resync of an empty one. */
-  reveal(): void {
-    if (this.resync === undefined) this.resync = Resync.completeAs(this)
-    else this.entries.clear()
+  /**
+   * Ends the entries that a resync has not found again, by default one slice. If the end of an overdue value is unknown, it counts as
+   * expired. An application would take a deletion for finished work.
+   */
+  sweep(goesOn = (count: number) => count < entriesPerTurn): EntryChange[] {
+    const { resync, maxVersion: version, environment } = this
+    const changes: EntryChange[] = []
+    for (let count = 0; resync !== undefined && goesOn(count); count++) {
+      const { done, value: gone } = resync.goneEntries.next()
+      if (done === true && this.isSweeping) {
+        this.wholeVersion = resync.wholeVersion
+        this.resync = undefined
+      }
+      if (done === true) break
+      if (gone !== undefined) this.entries.drop(gone)
+      if (gone?.kind !== 'set') continue
+      const kind = gone.deadlineMs <= environment.now.monotonicMs ? 'expired' : 'deleted'
+      changes.push({ key: gone.key, kind, version, value: null, previous: gone.value, deadlineMs: Infinity })
+    }
+    return changes
+  }
+
+  /**
+   * Returns the values of a hidden peer, of which subscribers have seen none. If they are too many for one turn, the copy starts empty
+   * again, and gets them back in slices, the first one at once. Those of an unfinished resync may be gone, so they have to come from other nodes.
+   */
+  reveal(): readonly EntryChange[] {
+    const { entries, environment } = this
+    if (entries.size <= entriesPerTurn) return [...entries].flatMap((entry) => changeBetween(undefined, entry) ?? [])
+    if (this.resync !== undefined) entries.clear()
+    else this.unshown = slicesOf(entries, announcementOf(this, environment.now.monotonicMs), environment)
     this.entries = this.deadlines.newMap(this.name)
+    this.resync = undefined
     this.maxVersion = 0
     this.gcVersion = 0
-    this.#merge = undefined
+    this.wholeVersion = 0
+    const first = this.takeUnshown()
+    return first === undefined ? [] : this.apply(first, Infinity, environment.now.monotonicMs).changes
+  }
+
+  takeUnshown(): Delta | undefined {
+    const slice = this.unshown?.next().value ?? undefined
+    if (slice === undefined) this.unshown = undefined
+    return slice
   }
 
   expire(entry: Entry): EntryChange | undefined {
-    // A resync shows no renewal before its last pass has ended, so the old value lasts as long as the new one.
-    const renewed = this.resync?.entries.get(entry.key)
-    const isRenewal = renewed !== undefined && renewed.version > entry.version && renewed.deadlineMs < Infinity
-    if (isRenewal && renewed.deadlineMs > this.environment.now.monotonicMs) {
-      this.entries.replace(entry, { ...entry, deadlineMs: renewed.deadlineMs })
-      return undefined
-    }
     const tombstone = expired(entry, this.environment.sizes)
     this.entries.replace(entry, tombstone)
-    const { gcVersion } = this.resync?.isDone === true ? this.resync : this
-    if (entry.version <= gcVersion) this.entries.drop(tombstone)
+    if (entry.version <= this.gcVersion) this.entries.drop(tombstone)
     return changeBetween(entry, tombstone)
   }
 
   /**
    * Drops the tombstones that the peer has collected. This happens before the entries of the delta need capacity. After `maxCount`
-   * of them the gc version stays behind, so that the digests of this node ask for it again.
+   * of them the gc version stays behind, so that the digests of this node ask for it again. A resync may never get some of them, so
+   * it takes the gc version at once.
    */
-  collect(delta: Delta, nowMs: number, maxCount = Infinity): void {
-    const { resync } = this
-    if (resync !== undefined) return resync.collect(delta, nowMs)
-    if (!this.#continues(delta) || delta.gcVersion <= this.gcVersion) return
-    this.gcVersion = this.entries.dropTombstones(this.gcVersion, delta.gcVersion, maxCount)
+  collect({ gcVersion }: Delta, maxCount = Infinity): void {
+    if (gcVersion <= this.gcVersion) return
+    const limit = gcVersion <= this.maxVersion ? maxCount : Infinity
+    this.gcVersion = this.entries.dropTombstones(this.gcVersion, gcVersion, limit)
   }
+}
 
-  #continues(delta: Delta): boolean {
-    return delta.fromVersion <= this.maxVersion && delta.gcVersion <= this.maxVersion
+/** Empties a map into deltas of `entriesPerTurn` entries. */
+function* slicesOf(
+  map: VersionedMap,
+  announcement: Delta,
+  { now, sizes }: Pick<Environment, 'now' | 'sizes'>,
+): Iterator<Delta, void> {
+  let fromVersion = 0
+  const entries: DeltaEntry[] = []
+  for (const entry of map) {
+    entries.push(deltaEntryOf(entry, now.monotonicMs, sizes))
+    if (entries.length < entriesPerTurn) continue
+    yield { ...announcement, fromVersion, toVersion: entry.version, entries: entries.splice(0) }
+    fromVersion = entry.version
   }
-
-  #append(delta: Delta, maxEntries: number, nowMs: number): Applied {
-    const { gcVersion, maxVersion } = this
-    this.collect(delta, nowMs, entriesPerTurn + delta.entries.length)
-    const changes: EntryChange[] = []
-    const overKeyLimit = appendDelta(this, delta, maxEntries, nowMs, (before, after) => {
-      const change = changeBetween(before, after)
-      if (change !== undefined) changes.push(change)
-    })
-    if (this.maxVersion > maxVersion) this.changedMs = nowMs
-    const advanced = this.maxVersion > maxVersion || this.gcVersion > gcVersion
-    return { changes, advanced, overKeyLimit }
-  }
+  map.clear()
+  yield { ...announcement, fromVersion, entries }
 }
 
 /**

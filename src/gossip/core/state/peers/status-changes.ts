@@ -3,7 +3,6 @@ import type { Environment } from '../environment.js'
 import type { MembershipEvent } from '../events.js'
 import { phi } from '../evidence/phi.js'
 import type { EntryChange, EntrySnapshot } from '../maps/entry.js'
-import { digestMaxVersion, isStarting } from '../maps/peer-state.js'
 import type { Delta, PeerName } from '../messages/message.js'
 import type { State } from '../node-state.js'
 import { timeToRefute } from '../tuning.js'
@@ -27,21 +26,6 @@ export const emitUpdates = ({ now, journal }: Environment, replica: Replica, cha
     const expiresAt = deadlineMs === Infinity ? undefined : wallTimeOf(deadlineMs, now)
     journal.emit({ kind: 'update', update: { peer, key, kind, value, previous, version, expiresAt } })
   }
-}
-
-/** Shows the next slice of a complete resync. After the last one, the peer is no longer among `peers.merging`. */
-export const mergeResync = (state: State<'peers'>, replica: Replica): void => {
-  const { peers, journal, now } = state
-  const wasStarting = isStarting(replica)
-  const version = digestMaxVersion(replica)
-  const changes = peers.trackChange(replica, () => replica.mergeResync())
-  emitUpdates(state, replica, changes)
-  replica.heardOf(version, now.monotonicMs)
-  if (wasStarting !== isStarting(replica)) journal.emit({ kind: 'peers' })
-  if (replica.resync?.isDone === true) peers.merging.add(replica)
-  if (replica.resync !== undefined) return
-  peers.merging.delete(replica)
-  replica.backPressure = undefined
 }
 
 /**
@@ -70,8 +54,9 @@ export const recover = (state: State<'peers'>, replica: Replica): void => {
   if (replica.announced) return emitMembership(state, 'recovered', replica)
   replica.announced = true
   emitMembership(state, 'joined', replica)
-  state.peers.trackChange(replica, () => replica.reveal())
-  mergeResync(state, replica)
+  const values = state.peers.trackChange(replica, () => replica.reveal())
+  emitUpdates(state, replica, values)
+  if (replica.unshown !== undefined) state.peers.unfinished.add(replica)
 }
 
 /** Marks a peer as left. This is not a failure, and it is final for the generation. */
