@@ -1,11 +1,8 @@
-import type { FailedProbes } from '../evidence/probe-loss.js'
-import { Suspicion } from '../evidence/suspicion.js'
 import { announcementOf } from '../digests/scuttle-depth.js'
 import type { Delta, DeltaEntry, Status, SuspicionReport } from '../messages/message.js'
 import { type EntryChange, changeBetween, deltaEntryOf, type Entry, entryOf, expired } from '../maps/entry.js'
 import type { Failure } from '../events.js'
 import { Resync } from '../maps/resync.js'
-import { HeartbeatIntervals } from '../evidence/phi.js'
 import type { Address } from '../../../../lib/pure/address.js'
 import { Backoff } from '../../../../lib/pure/pacing.js'
 import type { Environment } from '../environment.js'
@@ -13,7 +10,8 @@ import { digestMaxVersion, type PeerState } from '../maps/peer-state.js'
 import type { ExpiryDeadlines } from '../maps/deadlines.js'
 import type { VersionedMap } from '../maps/versioned-map.js'
 import { entriesPerTurn, maxDeclinedRounds, renewalMarginMs } from '../tuning.js'
-import type { PushTarget } from './push-target.js'
+import { Liveness } from './liveness.js'
+import { Sent } from './sent.js'
 
 interface Applied {
   /** The changes that subscribers see, in their order. */
@@ -33,9 +31,9 @@ export class Replica implements PeerState {
   readonly name: string
   readonly generation: number
   readonly isIntroducedAsStarting: boolean
-  readonly intervals: HeartbeatIntervals
+  readonly liveness: Readonly<Liveness>
+  readonly sent: Readonly<Sent>
   address: Address
-  heartbeat: number
   status: Status = 'alive'
   statusSinceMs: number
   /** When the status or a value last changed, on the monotonic clock. */
@@ -50,35 +48,14 @@ export class Replica implements PeerState {
   /** Whether the application knows the peer. One that was introduced as failed, or had left before this node started, is hidden. */
   announced = false
   resync: Resync | undefined
-  /** The probes that the peer failed since its last heartbeat or ack. */
-  failedProbes: FailedProbes | undefined
-  /** The suspicion that the peer has not refuted. A failed peer keeps it. */
-  suspicion: Suspicion | undefined
-  /** Set after a false alarm: for a while, failed probes count only if the heartbeats of the peer stop, too. */
-  falseAlarms: Backoff | undefined
-  /** How long the peer needed to refute a suspicion, at most, since this node last reached its port. */
-  slowestRefutationMs = 0
-  /** When another node last asked this one to probe the peer, in awake time. */
-  helpedMs = -Infinity
-  /** When an indirect probe by this node last showed a broken link between the peer and another one, in awake time. */
-  brokenLinkMs = -Infinity
   /** The last failure of the peer. It outlasts a recovery and a restart. */
   lastFailure: Failure | undefined
-  /** The shortest exchange with the peer. Longer ones have waited for a connection, or behind writes. */
-  shortestRoundTripMs: number | undefined
   lag: Lag | undefined
   /**
    * The version at which the copy is current; `Infinity` while the node waits for it. `undefined` if the node has not asked since the
    * peer's status changed, and since its own last long pause.
    */
   catchUp: { version: number } | undefined
-  /** Whether this node's latest exchange found the peer's port closed, or another process there. A timeout does not count. */
-  isPortClosed = false
-  pushed: PushTarget | undefined
-  /** How far the peer has this node's own map, by its last digest row about it. */
-  ackedVersion = 0
-  /** This node may forward this many more bytes of writes to the peer before the peer pulls again. */
-  forwardCreditBytes: number
   /** Set while the state of the peer does not fit (`maxStateBytes`, `maxKeysPerPeer`): see `decline`. */
   backPressure: Backoff | undefined
   /** Until when the peer is expected to gossip peers that this node has forgotten, on the monotonic clock. */
@@ -98,20 +75,18 @@ export class Replica implements PeerState {
   ) {
     const { settings, now } = environment
     this.name = first.name
-    this.forwardCreditBytes = settings.initialWindowBytes
+    this.sent = new Sent(settings)
     this.generation = first.generation
     this.isIntroducedAsStarting = first.isStarting === true
     this.entries = deadlines.newMap(first.name)
     this.address = first.address
-    this.heartbeat = first.heartbeat
     this.statusSinceMs = now.monotonicMs
     this.changedMs = now.monotonicMs
-    this.intervals = new HeartbeatIntervals(settings, now.awakeMs)
+    this.liveness = new Liveness(first.heartbeat, environment)
   }
 
-  /** The awake time since the last newer heartbeat or ack. */
-  get silentMs(): number {
-    return this.environment.now.awakeMs - this.intervals.lastMs
+  get heartbeat(): number {
+    return this.liveness.heartbeat
   }
 
   /** An upper bound of the encoded bytes. */
@@ -126,26 +101,9 @@ export class Replica implements PeerState {
 
   /** The suspicion as a message carries it; `undefined` if there is none. */
   get suspicionReport(): SuspicionReport | undefined {
-    if (this.suspicion === undefined) return undefined
-    const { heartbeat, unansweredBy, unreachableFrom } = this.suspicion
+    if (this.liveness.suspicion === undefined) return undefined
+    const { heartbeat, unansweredBy, unreachableFrom } = this.liveness.suspicion
     return { name: this.name, generation: this.generation, heartbeat, unansweredBy, unreachableFrom }
-  }
-
-  /** Records a report against the peer. Returns whether it says anything new. */
-  suspect(report: Omit<SuspicionReport, 'name' | 'generation'>): boolean {
-    this.suspicion ??= new Suspicion()
-    return this.suspicion.merge(report, this.environment.now)
-  }
-
-  clearDoubts(): void {
-    this.failedProbes = undefined
-    this.suspicion = undefined
-  }
-
-  /** Ends the silence of a peer that answered a direct or indirect probe, even if its heartbeat has not risen. */
-  acknowledged(): void {
-    this.intervals.lastMs = this.environment.now.awakeMs
-    this.clearDoubts()
   }
 
   /** The highest version of the peer that any node is known to have. The copy is behind while `maxVersion` is lower. */

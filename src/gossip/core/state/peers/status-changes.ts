@@ -61,26 +61,25 @@ export const recover = (state: State<'peers'>, replica: Replica): void => {
 
 /** Marks a peer as left. This is not a failure, and it is final for the generation. */
 export const declareLeft = (state: State<'peers'>, replica: Replica, sinceMs: number): void => {
-  replica.clearDoubts()
+  replica.liveness.clearDoubts()
   state.peers.setStatus(replica, 'left', sinceMs)
   if (replica.announced) emitMembership(state, 'left', replica)
 }
 
-/** Declares a peer failed, and emits the evidence. The peer keeps its suspicion, so that only a refutation ends the failure. */
+/** Declares a peer failed, and emits the evidence. */
 export const declareFailed = (
   { now, journal, peers }: State<'peers'>,
   replica: Replica,
   phi: number,
   // Other nodes pass on the last heartbeats of a peer even after it has crashed, but none of those ends the suspicion.
-  silentMs = Math.max(replica.silentMs, now.awakeMs - (replica.suspicion?.sinceMs ?? Infinity)),
+  silentMs = Math.max(replica.liveness.silentMs, now.awakeMs - (replica.liveness.suspicion?.sinceMs ?? Infinity)),
 ): void => {
-  const { unanswered = 0, unreachable = 0, reportedFailedBy } = replica.failedProbes ?? {}
-  const { unansweredBy = [], unreachableFrom = [] } = replica.suspicion ?? {}
+  const { unanswered = 0, unreachable = 0, reportedFailedBy } = replica.liveness.failedProbes ?? {}
+  const { unansweredBy = [], unreachableFrom = [] } = replica.liveness.suspicion ?? {}
   const declarations = reportedFailedBy?.size ?? 0
-  const reporters = replica.suspicion?.reporters.length ?? 0
+  const reporters = replica.liveness.suspicion?.reporters.length ?? 0
   const evidence = { unanswered, refused: unreachable, declarations, reporters, unansweredBy, unreachableFrom }
-  replica.intervals.isSkipped = true
-  replica.failedProbes = undefined
+  replica.liveness.declaredFailed()
   peers.setStatus(replica, 'failed')
   if (!replica.announced) return
   const { name: peer, address, generation } = replica
@@ -98,7 +97,7 @@ export const adoptFailure = (
   seenSilentMs = 0,
 ): void => {
   failedProbesOf(state, replica).reportedFailedBy.add(sender)
-  const silence = phi(replica.intervals, ageMs, state.settings.phi)
+  const silence = phi(replica.liveness.intervals, ageMs, state.settings.phi)
   const silentMs = Math.max(seenSilentMs, ageMs + timeToRefute.crash.rounds * state.settings.roundIntervalMs)
   declareFailed(state, replica, phiOf(state, replica, silence), silentMs)
   replica.statusSinceMs = state.now.monotonicMs - ageMs
