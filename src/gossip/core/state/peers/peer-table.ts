@@ -111,10 +111,8 @@ export class PeerTable {
     this.#groupOf(replica.status).delete(replica)
     this.#groupOf(status).add(replica)
     this.#rings = {}
-    replica.status = status
-    replica.catchUp = undefined
-    replica.statusSinceMs = sinceMs
-    replica.changedMs = this.environment.now.monotonicMs
+    replica.statusChanged(status, sinceMs)
+    replica.forgetCatchUp()
     this.regroupedMs = replica.changedMs
   }
 
@@ -125,8 +123,7 @@ export class PeerTable {
   /** Adds a peer without entries, as a delta introduces it. It replaces an earlier generation. */
   add(delta: Delta): Replica {
     this.forgotten.delete(delta.name)
-    const replica = new Replica(delta, this.environment, this.deadlines)
-    replica.lastFailure = this.get(delta.name)?.lastFailure
+    const replica = new Replica(delta, this.environment, this.deadlines, this.get(delta.name)?.lastFailure)
     this.#remove(delta.name)
     this.regroupedMs = replica.changedMs
     this.#replicas.set(replica.name, replica)

@@ -1,17 +1,15 @@
 import { announcementOf } from '../digests/scuttle-depth.js'
-import type { Delta, DeltaEntry, Status, SuspicionReport } from '../messages/message.js'
+import type { Delta, DeltaEntry } from '../messages/message.js'
 import { type EntryChange, changeBetween, deltaEntryOf, type Entry, entryOf, expired } from '../maps/entry.js'
 import type { Failure } from '../events.js'
 import { Resync } from '../maps/resync.js'
-import type { Address } from '../../../../lib/pure/address.js'
 import { Backoff } from '../../../../lib/pure/pacing.js'
 import type { Environment } from '../environment.js'
 import { digestMaxVersion, type PeerState } from '../maps/peer-state.js'
 import type { ExpiryDeadlines } from '../maps/deadlines.js'
 import type { VersionedMap } from '../maps/versioned-map.js'
 import { entriesPerTurn, maxDeclinedRounds, renewalMarginMs } from '../tuning.js'
-import { Liveness } from './liveness.js'
-import { Sent } from './sent.js'
+import { PeerRecord } from './peer-record.js'
 
 interface Applied {
   /** The changes that subscribers see, in their order. */
@@ -27,17 +25,8 @@ const nothing: Applied = { changes: [], advanced: false, overKeyLimit: false }
  *
  * The pair (goal of the resync, or else max version; max version) never decreases, except in `reveal`.
  */
-export class Replica implements PeerState {
-  readonly name: string
-  readonly generation: number
+export class Replica extends PeerRecord implements PeerState {
   readonly isIntroducedAsStarting: boolean
-  readonly liveness: Readonly<Liveness>
-  readonly sent: Readonly<Sent>
-  address: Address
-  status: Status = 'alive'
-  statusSinceMs: number
-  /** When the status or a value last changed, on the monotonic clock. */
-  changedMs: number
   maxVersion = 0
   gcVersion = 0
   /** The last version at which the copy was whole: it had exactly the keys and values that the peer had at that version. */
@@ -45,11 +34,7 @@ export class Replica implements PeerState {
   entries: VersionedMap
   /** The rest of a large copy that was hidden: see `reveal`. */
   unshown: Iterator<Delta, void> | undefined
-  /** Whether the application knows the peer. One that was introduced as failed, or had left before this node started, is hidden. */
-  announced = false
   resync: Resync | undefined
-  /** The last failure of the peer. It outlasts a recovery and a restart. */
-  lastFailure: Failure | undefined
   lag: Lag | undefined
   /**
    * The version at which the copy is current; `Infinity` while the node waits for it. `undefined` if the node has not asked since the
@@ -58,8 +43,6 @@ export class Replica implements PeerState {
   catchUp: { version: number } | undefined
   /** Set while the state of the peer does not fit (`maxStateBytes`, `maxKeysPerPeer`): see `decline`. */
   backPressure: Backoff | undefined
-  /** Until when the peer is expected to gossip peers that this node has forgotten, on the monotonic clock. */
-  outdatedUntilMs = -Infinity
   /** When the peer itself last told this node its version, on the monotonic clock: see `renewalChecks`. */
   confirmedMs = -Infinity
   /**
@@ -70,23 +53,13 @@ export class Replica implements PeerState {
 
   constructor(
     first: Delta,
-    private readonly environment: Pick<Environment, 'settings' | 'sizes' | 'now'>,
+    environment: Pick<Environment, 'settings' | 'sizes' | 'now'>,
     private readonly deadlines: ExpiryDeadlines,
+    lastFailure?: Failure,
   ) {
-    const { settings, now } = environment
-    this.name = first.name
-    this.sent = new Sent(settings)
-    this.generation = first.generation
+    super(first, environment, lastFailure)
     this.isIntroducedAsStarting = first.isStarting === true
     this.entries = deadlines.newMap(first.name)
-    this.address = first.address
-    this.statusSinceMs = now.monotonicMs
-    this.changedMs = now.monotonicMs
-    this.liveness = new Liveness(first.heartbeat, environment)
-  }
-
-  get heartbeat(): number {
-    return this.liveness.heartbeat
   }
 
   /** An upper bound of the encoded bytes. */
@@ -97,13 +70,6 @@ export class Replica implements PeerState {
   /** Whether a resync has read the whole map, and only has to end the entries that are gone. */
   get isSweeping(): boolean {
     return this.resync !== undefined && this.resync.wholeVersion > 0
-  }
-
-  /** The suspicion as a message carries it; `undefined` if there is none. */
-  get suspicionReport(): SuspicionReport | undefined {
-    if (this.liveness.suspicion === undefined) return undefined
-    const { heartbeat, unansweredBy, unreachableFrom } = this.liveness.suspicion
-    return { name: this.name, generation: this.generation, heartbeat, unansweredBy, unreachableFrom }
   }
 
   /** The highest version of the peer that any node is known to have. The copy is behind while `maxVersion` is lower. */
@@ -121,6 +87,20 @@ export class Replica implements PeerState {
   /** How long this node waits for writes of the peer. The time before the peer joined or recovered does not count. */
   lagMs(nowMs: number): number {
     return Math.min(this.lag?.durationMs(nowMs) ?? 0, nowMs - this.statusSinceMs)
+  }
+
+  beginCatchUp(): { version: number } {
+    this.catchUp = { version: Infinity }
+    return this.catchUp
+  }
+
+  forgetCatchUp(): void {
+    this.catchUp = undefined
+  }
+
+  /** The peer itself has told the version that it had at that time of the monotonic clock. */
+  confirmed(timeMs: number): void {
+    this.confirmedMs = Math.max(this.confirmedMs, timeMs)
   }
 
   /** Whether the copy has all that the peer had written by that time of the monotonic clock. */
@@ -182,8 +162,10 @@ export class Replica implements PeerState {
     if (digestMaxVersion(this) >= this.#sourceVersion) (this.resync ?? this).wholeVersion = this.maxVersion
     if (this.maxVersion > maxVersion) this.changedMs = nowMs
     const advanced = digestMaxVersion(this) > readVersion || this.gcVersion > gcVersion
+    const overKeyLimit = this.maxVersion < delta.toVersion
+    if (this.maxVersion > maxVersion && !overKeyLimit) this.backPressure = undefined
     if (this.isSweeping) changes.push(...this.sweep())
-    return { changes, advanced, overKeyLimit: this.maxVersion < delta.toVersion }
+    return { changes, advanced, overKeyLimit }
   }
 
   /** Adds the new entries of a delta, as long as the copy has at most `maxEntries`. */

@@ -1,6 +1,6 @@
 import { wallTimeOf } from '../../../../lib/pure/clock.js'
 import type { Environment } from '../environment.js'
-import type { MembershipEvent } from '../events.js'
+import type { Failure, MembershipEvent } from '../events.js'
 import { phi } from '../evidence/phi.js'
 import type { EntryChange, EntrySnapshot } from '../maps/entry.js'
 import type { Delta, PeerName } from '../messages/message.js'
@@ -43,7 +43,7 @@ export const introduce = (state: State<'own' | 'peers' | 'lossRate'>, delta: Del
   const replica = peers.add(delta)
   // The goodbye of a short-lived peer may overtake the rumor of its join.
   const hasLeftSinceStart = delta.status === 'left' && now.monotonicMs - delta.ageMs > own.statusSinceMs
-  replica.announced = isRestart || delta.status === 'alive' || hasLeftSinceStart
+  if (isRestart || delta.status === 'alive' || hasLeftSinceStart) replica.announce()
   if (replica.announced) emitMembership(state, isRestart ? 'restarted' : 'joined', replica, lost)
   if (delta.status === 'failed') adoptFailure(state, replica, delta.ageMs, sender)
   return replica
@@ -52,7 +52,7 @@ export const introduce = (state: State<'own' | 'peers' | 'lossRate'>, delta: Del
 export const recover = (state: State<'peers'>, replica: Replica): void => {
   state.peers.setStatus(replica, 'alive')
   if (replica.announced) return emitMembership(state, 'recovered', replica)
-  replica.announced = true
+  replica.announce()
   emitMembership(state, 'joined', replica)
   const values = state.peers.trackChange(replica, () => replica.reveal())
   emitUpdates(state, replica, values)
@@ -84,8 +84,9 @@ export const declareFailed = (
   if (!replica.announced) return
   const { name: peer, address, generation } = replica
   const silentForMs = Math.round(silentMs)
-  replica.lastFailure = { kind: 'failed', peer, address, generation, at: now.wallMs, phi, silentForMs, evidence }
-  journal.emit({ kind: 'membership', event: replica.lastFailure })
+  const event: Failure = { kind: 'failed', peer, address, generation, at: now.wallMs, phi, silentForMs, evidence }
+  replica.failed(event)
+  journal.emit({ kind: 'membership', event })
 }
 
 /** Declares a peer failed that this node has not watched itself. According to the sender, it failed `ageMs` ago, and had time to refute before. */
@@ -100,7 +101,7 @@ export const adoptFailure = (
   const silence = phi(replica.liveness.intervals, ageMs, state.settings.phi)
   const silentMs = Math.max(seenSilentMs, ageMs + timeToRefute.crash.rounds * state.settings.roundIntervalMs)
   declareFailed(state, replica, phiOf(state, replica, silence), silentMs)
-  replica.statusSinceMs = state.now.monotonicMs - ageMs
+  replica.reportedGone(state.now.monotonicMs - ageMs)
 }
 
 export const forgetGone = (state: State<'peers'>): void => {
