@@ -87,7 +87,7 @@ describe('no turn of the event loop emits more than the updates of one message a
     await cluster.advanceByAsync(10)
     expect(a.updates.map(({ key }) => key)).toEqual(keys.slice(0, -1))
     expect(a.state.peers.get('p')).toMatchObject({ wholeVersion: 4000, resync: undefined, unshown: undefined })
-    expect(a.state.peers.bytes).toBe(a.state.peers.get('p')!.bytes)
+    expect(a.state.peers.bytes).toBe(a.state.peers.get('p')!.entries.bytes)
   })
 
   test('when many values expire at once, whatever else the turn brings, and reads agree with the updates', async () => {

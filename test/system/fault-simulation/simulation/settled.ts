@@ -107,13 +107,13 @@ const notCopied = (
 }
 
 /** The additional space that a replica may need to equal its owner. A resync frees the entries that are gone. */
-const growthBytes = ({ maxVersion, gcVersion, entries, resync, bytes: heldBytes }: Replica, own: OwnPeer): number => {
+const growthBytes = ({ maxVersion, gcVersion, entries, resync }: Replica, own: OwnPeer): number => {
   const isBehind = maxVersion < own.gcVersion && gcVersion < own.gcVersion
-  if (isBehind || resync !== undefined) return Math.max(0, own.entries.bytes - heldBytes)
+  if (isBehind || resync !== undefined) return Math.max(0, own.entries.bytes - entries.bytes)
   let bytes = entries.bytes
   for (const entry of own.entries.since(maxVersion)) {
     const replaced = entries.get(entry.key)?.bytes ?? 0
     bytes += Math.max(0, entry.bytes - replaced)
   }
-  return bytes - heldBytes
+  return bytes - entries.bytes
 }

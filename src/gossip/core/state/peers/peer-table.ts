@@ -143,7 +143,7 @@ export class PeerTable {
   #remove(name: PeerName): void {
     const replica = this.get(name)
     if (replica === undefined) return
-    this.bytes -= replica.bytes
+    this.bytes -= replica.entries.bytes
     this.#replicas.delete(name)
     this.#groupOf(replica.status).delete(replica)
     this.#rings = {}
@@ -153,10 +153,10 @@ export class PeerTable {
 
   /** Runs a change of a replica, and updates what depends on its entries. */
   trackChange<T>(replica: Replica, change: () => T): T {
-    const { bytes } = replica
+    const { bytes } = replica.entries
     const zone = configuredZoneOf(replica)
     const result = change()
-    this.bytes += replica.bytes - bytes
+    this.bytes += replica.entries.bytes - bytes
     if (configuredZoneOf(replica) !== zone) delete this.#rings.zone
     return result
   }

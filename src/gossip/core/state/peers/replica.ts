@@ -18,8 +18,6 @@ interface Applied {
   readonly overKeyLimit: boolean
 }
 
-const nothing: Applied = { changes: [], advanced: false, overKeyLimit: false }
-
 /**
  * The copy of one peer's state, for one generation of that peer.
  *
@@ -60,11 +58,6 @@ export class Replica extends PeerRecord implements PeerState {
     super(first, environment, lastFailure)
     this.isIntroducedAsStarting = first.isStarting === true
     this.entries = deadlines.newMap(first.name)
-  }
-
-  /** An upper bound of the encoded bytes. */
-  get bytes(): number {
-    return this.entries.bytes
   }
 
   /** Whether a resync has read the whole map, and only has to end the entries that are gone. */
@@ -138,7 +131,7 @@ export class Replica extends PeerRecord implements PeerState {
 
   /** Starts or continues a resync, which needs no capacity. Returns whether the delta continues the copy. */
   admit(delta: Delta): boolean {
-    if (Resync.isStartedBy(delta, this.resync?.goal ?? this.maxVersion)) {
+    if (delta.fromVersion === 0 && delta.gcVersion > (this.resync?.goal ?? this.maxVersion)) {
       this.resync = new Resync(delta, this.maxVersion, this.entries)
       this.gcVersion = delta.gcVersion
       this.#sourceVersion = Math.max(this.#sourceVersion, delta.senderMaxVersion)
@@ -155,7 +148,7 @@ export class Replica extends PeerRecord implements PeerState {
   apply(delta: Delta, maxEntries: number, nowMs: number): Applied {
     const { maxVersion, gcVersion } = this
     const readVersion = digestMaxVersion(this)
-    if (!this.admit(delta)) return nothing
+    if (!this.admit(delta)) return { changes: [], advanced: false, overKeyLimit: false }
     this.collect(delta, entriesPerTurn + delta.entries.length)
     const changes = this.#append(delta, maxEntries, nowMs)
     this.resync?.read(delta, this.maxVersion)

@@ -28,6 +28,9 @@ export const emitUpdates = ({ now, journal }: Environment, replica: Replica, cha
   }
 }
 
+export const changeCopy = (state: State<'peers'>, replica: Replica, change: () => readonly EntryChange[]): void =>
+  emitUpdates(state, replica, state.peers.trackChange(replica, change))
+
 /**
  * Adds a new peer, or a later generation of a known one. A live peer may replace one that failed or left. The caller declares a goodbye
  * after it has merged the writes.
@@ -54,8 +57,7 @@ export const recover = (state: State<'peers'>, replica: Replica): void => {
   if (replica.announced) return emitMembership(state, 'recovered', replica)
   replica.announce()
   emitMembership(state, 'joined', replica)
-  const values = state.peers.trackChange(replica, () => replica.reveal())
-  emitUpdates(state, replica, values)
+  changeCopy(state, replica, () => replica.reveal())
   if (replica.unshown !== undefined) state.peers.unfinished.add(replica)
 }
 
@@ -117,8 +119,8 @@ export const evictGone = (state: State<'peers'>, bytes: number): boolean => {
   let missing = bytes
   for (const replica of [...state.peers.left, ...state.peers.failed]) {
     if (missing <= 0) break
-    if (replica.bytes > 0) going.push(replica)
-    missing -= replica.bytes
+    if (replica.entries.bytes > 0) going.push(replica)
+    missing -= replica.entries.bytes
   }
   if (missing > 0) return false
   for (const replica of going) forget(state, replica)
