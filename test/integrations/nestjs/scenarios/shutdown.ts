@@ -177,7 +177,7 @@ export const overlappingEvents = async () => {
   @Controller()
   class Orders {
     @EventPattern('placed')
-    async placed(): Promise<void> {
+    async placed(_order: unknown): Promise<void> {
       handlers.begun += 1
       if (!Number.isNaN(handlers.runningAtDestroy)) handlers.begunAfterDestroy += 1
       handlers.running += 1
