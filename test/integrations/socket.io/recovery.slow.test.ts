@@ -411,7 +411,8 @@ test.each([
   'if a server returns after %i later long failures, a client that may lack its routed events stays: %s',
   async (count, stays) => {
     site = new Site({ recovery: {}, routeByRoom: true })
-    const [a, b] = [site.start('a'), site.start('b')]
+    const a = site.start('a')
+    const b = site.start('b')
     await site.advance(1000)
     const client = await site.connect(a, ['room'])
     const set = jest.spyOn(BoundedMap.prototype, 'set')

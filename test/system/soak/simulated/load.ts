@@ -169,9 +169,9 @@ export class Load {
     events.expect(['end of request', id], [name], { withinMs: requestTimeoutMs + spreadMs })
     messages.requestAny<string>('echo', id, { timeoutMs: requestTimeoutMs }).subscribe({
       next: (response) => events.saw(name, ['end of request', response]),
-      error: (error: Error) => {
+      error: (error: unknown) => {
         events.saw(name, ['end of request', id])
-        events.saw(name, ['failed request', id], error.message)
+        events.saw(name, ['failed request', id], String(error))
       },
     })
   }
@@ -205,8 +205,8 @@ export class Load {
     this.events.expect(['run', name], [wholeCluster], { withinMs: recoveryMs })
     const work = (): void => this.events.saw(wholeCluster, ['run', name])
     for (const pod of this.deployment.pods) {
-      pod.jobs.once(name, work, { keepMs: 5 * minuteMs }).catch((error: Error) => {
-        if (this.deployment.pods.includes(pod)) this.events.saw(pod.name, ['failed job', name], error.message)
+      pod.jobs.once(name, work, { keepMs: 5 * minuteMs }).catch((error: unknown) => {
+        if (this.deployment.pods.includes(pod)) this.events.saw(pod.name, ['failed job', name], String(error))
       })
     }
   }
