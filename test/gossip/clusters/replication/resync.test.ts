@@ -93,6 +93,49 @@ describe('a resync that waits for rewritten keys', () => {
   })
 })
 
+describe('a resync near maxStateBytes', () => {
+  const large = (version: number, key: string, remainingMs?: number) =>
+    set(version, key, String(version).padEnd(15_000), remainingMs)
+  /** A node that has room for six large values, and holds these. */
+  const holding = (...keys: string[]) => {
+    const a = new RecordedCluster({ maxStateBytes: 100_000 }).add('a')
+    a.tell(delta({ entries: keys.map((key, i) => large(i + 1, key)) }))
+    return a
+  }
+  const deletedIn = (updates: string[]) => updates.filter((update) => update.startsWith('deleted'))
+
+  it('makes room with other keys than those that the delta rewrites', () => {
+    const a = holding('a', 'b', 'c', 'd', 'e', 'gone')
+    a.tell(delta({ gcVersion: 7, entries: ['new', 'a', 'b', 'c', 'd', 'e'].map((key, i) => large(i + 8, key)) }))
+    expect(deletedIn(a.updatesOf('p'))).toEqual(['deleted gone@6'])
+    expect([a.gossip.entries('p').size, a.state.peers.declined]).toEqual([6, []])
+  })
+
+  it('ends a key whose rewrite did not fit, and was collected before the next attempt', () => {
+    const a = holding('a')
+    const tooMany = hosts(6, 'k').map((key, i) => large(i + 4, key, 100))
+    a.tell(delta({ gcVersion: 2, entries: [large(3, 'a', 100), ...tooMany] }))
+    a.tell(delta({ gcVersion: 9, toVersion: 9 }))
+    expect(a.valuesOf('p')).toEqual({})
+  })
+
+  it('forgets a peer that has left before it ends a value early', () => {
+    const a = holding('a', 'b', 'c')
+    a.tell(delta({ name: 'old', status: 'left', entries: ['x', 'y', 'z'].map((key, i) => large(i + 1, key)) }))
+    a.tell(delta({ gcVersion: 4, entries: [large(5, 'new')], toVersion: 5, senderMaxVersion: 8 }))
+    expect([deletedIn(a.updatesOf('p')), a.statuses]).toEqual([[], { p: 'alive' }])
+  })
+})
+
+test('a hidden peer that recovers counts as behind until all slices of its copy are back', () => {
+  const a = new RecordedCluster().add('a')
+  a.tell(delta({ status: 'failed', entries: hosts(1001, 'k').map((key, i) => set(i + 1, key)) }))
+  a.replyTo([row({ heartbeat: 100, maxVersion: 1001 })])
+  expect(a.state.peers.behind().map(({ maxVersion, heardVersion }) => [maxVersion, heardVersion])).toEqual([
+    [1000, 1001],
+  ])
+})
+
 // In the other order the write would look like a repetition, because subscribers would have seen its version.
 test('a resync emits a write at the gc version before the deletions that carry the same version', () => {
   const a = new RecordedCluster().add('a')

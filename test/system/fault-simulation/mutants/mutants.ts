@@ -95,7 +95,7 @@ const expiry: Mutant[] = [
   {
     name: 'overdue-value-ends-as-deleted',
     file: 'state/peers/replica.ts',
-    text: "gone.deadlineMs <= environment.now.monotonicMs ? 'expired' : 'deleted'",
+    text: "old.deadlineMs <= this.environment.now.monotonicMs ? 'expired' : 'deleted'",
     replacement: "'deleted'",
   },
 ]

@@ -180,26 +180,37 @@ export class Replica extends PeerRecord implements PeerState {
     return changes
   }
 
-  /**
-   * Ends the entries that a resync has not found again, by default one slice. If the end of an overdue value is unknown, it counts as
-   * expired. An application would take a deletion for finished work.
-   */
-  sweep(goesOn = (count: number) => count < entriesPerTurn): EntryChange[] {
-    const { resync, maxVersion: version, environment } = this
+  /** Ends one slice of the entries that a resync has not found again. The last slice ends the resync. */
+  sweep(): EntryChange[] {
     const changes: EntryChange[] = []
-    for (let count = 0; resync !== undefined && goesOn(count); count++) {
-      const { done, value: gone } = resync.goneEntries.next()
-      if (done === true && this.isSweeping) {
-        this.wholeVersion = resync.wholeVersion
+    for (let count = 0; this.resync !== undefined && count < entriesPerTurn; count++) {
+      const { done, value: gone } = this.resync.goneEntries.next()
+      if (done === true) {
+        this.wholeVersion = this.resync.wholeVersion
         this.resync = undefined
-      }
-      if (done === true) break
-      if (gone !== undefined) this.entries.drop(gone)
-      if (gone?.kind !== 'set') continue
-      const kind = gone.deadlineMs <= environment.now.monotonicMs ? 'expired' : 'deleted'
-      changes.push({ key: gone.key, kind, version, value: null, previous: gone.value, deadlineMs: Infinity })
+      } else if (gone !== undefined) changes.push(...this.#end(gone))
     }
     return changes
+  }
+
+  /** Ends the oldest entries that a resync has not found again yet. Ending a key that is about to be rewritten would make no room. */
+  evictOld(lacksRoom: () => boolean, added: Delta['entries']): EntryChange[] {
+    const rewritten = new Set(added.map(({ key }) => key))
+    const changes: EntryChange[] = []
+    while (this.resync !== undefined && lacksRoom()) {
+      const { done, value: old } = this.resync.evictableEntries.next()
+      if (done === true) break
+      if (old !== undefined && !rewritten.has(old.key)) changes.push(...this.#end(old))
+    }
+    return changes
+  }
+
+  /** If the end of an overdue value is unknown, it counts as expired. An application would take a deletion for finished work. */
+  #end(old: Entry): EntryChange[] {
+    this.entries.drop(old)
+    if (old.kind !== 'set') return []
+    const kind = old.deadlineMs <= this.environment.now.monotonicMs ? 'expired' : 'deleted'
+    return [{ key: old.key, kind, version: this.maxVersion, value: null, previous: old.value, deadlineMs: Infinity }]
   }
 
   /**
@@ -207,7 +218,7 @@ export class Replica extends PeerRecord implements PeerState {
    * again, and gets them back in slices, the first one at once. Those of an unfinished resync may be gone, so they have to come from other nodes.
    */
   reveal(): readonly EntryChange[] {
-    const { entries, environment } = this
+    const { entries, environment, heardVersion } = this
     if (entries.size <= entriesPerTurn) return [...entries].flatMap((entry) => changeBetween(undefined, entry) ?? [])
     if (this.resync !== undefined) entries.clear()
     else this.unshown = slicesOf(entries, announcementOf(this, environment.now.monotonicMs), environment)
@@ -216,6 +227,7 @@ export class Replica extends PeerRecord implements PeerState {
     this.maxVersion = 0
     this.gcVersion = 0
     this.wholeVersion = 0
+    this.heardOf(heardVersion, environment.now.monotonicMs)
     const first = this.takeUnshown()
     return first === undefined ? [] : this.apply(first, Infinity, environment.now.monotonicMs).changes
   }

@@ -114,10 +114,10 @@ export const forgetGone = (state: State<'peers'>): void => {
 }
 
 /** Frees bytes by forgetting gone peers. Forgets none if that is not enough, because contacts to failed peers heal partitions. */
-export const evictGone = (state: State<'peers'>, bytes: number): boolean => {
+export const evictGone = (state: State<'peers'>, bytes: number, gone: Iterable<Replica>): boolean => {
   const going: Replica[] = []
   let missing = bytes
-  for (const replica of [...state.peers.left, ...state.peers.failed]) {
+  for (const replica of gone) {
     if (missing <= 0) break
     if (replica.entries.bytes > 0) going.push(replica)
     missing -= replica.entries.bytes
