@@ -38,6 +38,8 @@ interface MinuteSums {
 export class EntrySums {
   /** The size of all entries as JSON, whatever their expiry. */
   allBytes = 0
+  /** No horizon is earlier than this whole minute, so the old tombstones that a table keeps need no sums for their minutes. */
+  #floorMs = -Infinity
   /** The next three fields cover the entries that expire after this time. */
   #horizonMs = -Infinity
   #bytes = 0
@@ -45,6 +47,17 @@ export class EntrySums {
   readonly #buckets = Buffer.alloc(4 * bucketCount)
   /** By the end of the minute, in Unix ms. */
   readonly #minutes = new Map<number, MinuteSums>()
+
+  get floorMs(): number {
+    return this.#floorMs
+  }
+
+  /** To lower the floor, remove the entries that expire between the two floors first, and add them again afterwards. */
+  moveFloor(floorMs: number): void {
+    this.#floorMs = floorMs
+    this.#moveHorizon(this.#horizonMs)
+    for (const endMs of this.#minutes.keys()) if (endMs <= floorMs) this.#minutes.delete(endMs)
+  }
 
   add(bucket: number, entry: MapEntry): void {
     this.#change(bucket, entry, 1)
@@ -70,7 +83,7 @@ export class EntrySums {
     const bytes = sign * bytesOf(entry)
     const endMs = Math.ceil(expiresAt / minuteMs) * minuteMs
     this.allBytes += bytes
-    if (endMs !== Infinity) this.#changeMinute(endMs, bucket, hash, bytes)
+    if (endMs > this.#floorMs && endMs !== Infinity) this.#changeMinute(endMs, bucket, hash, bytes)
     if (endMs <= this.#horizonMs) return
     this.#bytes += bytes
     this.#addHash(bucket, hash)
@@ -86,7 +99,8 @@ export class EntrySums {
     else this.#minutes.set(endMs, minute)
   }
 
-  #moveHorizon(horizonMs: number): void {
+  #moveHorizon(wantedMs: number): void {
+    const horizonMs = Math.max(wantedMs, this.#floorMs)
     const beforeMs = this.#horizonMs
     if (horizonMs === beforeMs) return
     this.#horizonMs = horizonMs
