@@ -29,7 +29,8 @@ describe('an event that is due on one node after 10 to 20 ms', () => {
 
 test('a measure fails above 1.1 times its early hour, and if it could not be measured', () => {
   const early: Usage = { traffic: 100, copy: 100, store: 100, feed: 100, heap: 100 }
-  const failures = (last: Partial<Usage>) => growthOf([early, early, { ...early, ...last }]).map(({ title }) => title)
+  const failures = (last: Partial<Usage>) =>
+    growthOf([early, early, early, early, { ...early, ...last }]).map(({ title }) => title)
   expect(failures({ traffic: 109, heap: 109 })).toEqual([])
   expect(failures({ traffic: 111, heap: 111 })).toEqual(['traffic', 'heap'])
   expect(failures({ copy: NaN })).toEqual(['copy of a new pod'])

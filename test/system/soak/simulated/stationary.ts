@@ -10,7 +10,8 @@ const measures = [
   { key: 'copy', title: 'copy of a new pod', earlyHour: 2 },
   { key: 'store', title: 'store traffic', earlyHour: 2 },
   { key: 'feed', title: 'feed', earlyHour: 2 },
-  { key: 'heap', title: 'heap', earlyHour: 2 },
+  // The load needs 3.5 hours to fill the tables of senders.
+  { key: 'heap', title: 'heap', earlyHour: 4 },
 ] as const
 
 const measuresOf = (usage: Usage) => measures.filter(({ key }) => key !== 'store' || usage.store > 0)
