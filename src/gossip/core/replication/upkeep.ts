@@ -27,6 +27,17 @@ export const upkeep = (state: State<'own' | 'peers' | 'writes'>): void => {
   state.writes.emitPressure()
   forgetGone(state)
   reportLags(state)
+  giveUpOnFastWriters(state)
+}
+
+const giveUpOnFastWriters = ({ peers, settings, journal }: State<'peers'>): void => {
+  for (const replica of peers.behind()) {
+    replica.stayedBehind(settings.heartbeatIntervalMs)
+    if (!replica.isOutrun) continue
+    const { name, address } = replica
+    const message = `this node stops waiting for the values of ${name}, and may lack some of its keys: that peer writes faster than this node can copy; write less, or check the network and the load of this process`
+    journal.report({ kind: 'replication-lag', message, peer: name, address: formatAddress(address) }, `outrun ${name}`)
+  }
 }
 
 const reportLags = ({ peers, settings, now, journal }: State<'peers'>): void => {

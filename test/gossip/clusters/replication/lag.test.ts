@@ -83,5 +83,8 @@ test('a copy that never becomes whole is reported, although each write arrives a
     )
     cluster.advanceBy(1000)
   }
-  expect(reader.reported('replication-lag')).toMatchObject([{ peer: 'writer' }])
+  expect(reader.reported('replication-lag')).toMatchObject([
+    { peer: 'writer', message: expect.stringContaining('has waited 20 s') as string },
+    { peer: 'writer', message: expect.stringContaining('stops waiting') as string },
+  ])
 })

@@ -109,8 +109,8 @@ const joining: Mutant[] = [
   },
   {
     name: 'join-gives-up-after-a-few-passes',
-    file: 'state/join-progress.ts',
-    text: 'maxLagRounds * settings.roundIntervalMs',
+    file: 'state/peers/replica.ts',
+    text: 'maxLagRounds * this.environment.settings.roundIntervalMs',
     replacement: '500',
   },
   {

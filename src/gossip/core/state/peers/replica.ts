@@ -1,5 +1,5 @@
 import { announcementOf } from '../digests/scuttle-depth.js'
-import type { Delta, DeltaEntry } from '../messages/message.js'
+import type { Delta, DeltaEntry, Status } from '../messages/message.js'
 import { type EntryChange, changeBetween, deltaEntryOf, type Entry, entryOf, expired } from '../maps/entry.js'
 import type { Failure } from '../events.js'
 import { Resync } from '../maps/resync.js'
@@ -8,7 +8,7 @@ import type { Environment } from '../environment.js'
 import { digestMaxVersion, type PeerState } from '../maps/peer-state.js'
 import type { ExpiryDeadlines } from '../maps/deadlines.js'
 import type { VersionedMap } from '../maps/versioned-map.js'
-import { entriesPerTurn, maxDeclinedRounds, renewalMarginMs } from '../tuning.js'
+import { entriesPerTurn, maxDeclinedRounds, maxLagRounds, renewalMarginMs } from '../tuning.js'
 import { PeerRecord } from './peer-record.js'
 
 interface Applied {
@@ -27,7 +27,10 @@ export class Replica extends PeerRecord implements PeerState {
   readonly isIntroducedAsStarting: boolean
   maxVersion = 0
   gcVersion = 0
-  /** The last version at which the copy was whole: it had exactly the keys and values that the peer had at that version. */
+  /**
+   * The last version at which the copy was whole: it had exactly the keys and values that the peer had at that version. While the node has
+   * given up on that (`isOutrun`), it is the max version.
+   */
   wholeVersion = 0
   entries: VersionedMap
   /** The rest of a large copy that was hidden: see `reveal`. */
@@ -48,6 +51,8 @@ export class Replica extends PeerRecord implements PeerState {
    * lack any key until it reaches this version.
    */
   #sourceVersion = 0
+  /** Set while the copy is not whole. Its first pass ends at `version`, and the wait for rewritten keys counts from then on. */
+  #wait: { readonly version: number; waitedMs: number } | undefined
 
   constructor(
     first: Delta,
@@ -63,6 +68,27 @@ export class Replica extends PeerRecord implements PeerState {
   /** Whether a resync has read the whole map, and only has to end the entries that are gone. */
   get isSweeping(): boolean {
     return this.resync !== undefined && this.resync.wholeVersion > 0
+  }
+
+  /**
+   * Whether the node has stopped waiting for a whole copy. It never gets one if the peer writes faster than it can copy, and one such peer
+   * must not stop all deploys.
+   */
+  get isOutrun(): boolean {
+    return this.#wait !== undefined && this.#wait.waitedMs > maxLagRounds * this.environment.settings.roundIntervalMs
+  }
+
+  /** The node has been behind for another `ms`. A copy that waits for capacity has a different cause, and a different report. */
+  stayedBehind(ms: number): void {
+    if (this.#wait === undefined || this.maxVersion < this.#wait.version || this.backPressure !== undefined) return
+    this.#wait.waitedMs += ms
+    if (this.isOutrun) this.wholeVersion = this.maxVersion
+  }
+
+  /** A peer that recovers may write more slowly than before. */
+  override statusChanged(status: Status, sinceMs: number): void {
+    super.statusChanged(status, sinceMs)
+    this.#wait = undefined
   }
 
   /** The highest version of the peer that any node is known to have. The copy is behind while `maxVersion` is lower. */
@@ -152,7 +178,10 @@ export class Replica extends PeerRecord implements PeerState {
     this.collect(delta, entriesPerTurn + delta.entries.length)
     const changes = this.#append(delta, maxEntries, nowMs)
     this.resync?.read(delta, this.maxVersion)
-    if (digestMaxVersion(this) >= this.#sourceVersion) (this.resync ?? this).wholeVersion = this.maxVersion
+    const isWhole = digestMaxVersion(this) >= this.#sourceVersion
+    this.#wait = isWhole ? undefined : (this.#wait ?? { version: this.#sourceVersion, waitedMs: 0 })
+    if (isWhole) (this.resync ?? this).wholeVersion = this.maxVersion
+    else if (this.isOutrun) this.wholeVersion = this.maxVersion
     if (this.maxVersion > maxVersion) this.changedMs = nowMs
     const advanced = digestMaxVersion(this) > readVersion || this.gcVersion > gcVersion
     const overKeyLimit = this.maxVersion < delta.toVersion
