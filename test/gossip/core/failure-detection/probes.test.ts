@@ -42,9 +42,9 @@ describe('silent peers', () => {
       const expected = '  -----pp-----pp---'
 
       act(events, {
-        a: () => p.liveness.acknowledged(),
+        a: () => p.acknowledged(),
         s: () => {
-          Object.assign(p.liveness, { suspicion: new Suspicion() })
+          p.suspicion = new Suspicion()
         },
       })
       see(silentPeers(hot(heartbeats), state), expected)
@@ -80,7 +80,10 @@ describe('peers in doubt', () => {
   test('are not probed while helpers probe them, nor once their suspicion is confirmed', () =>
     inFramesOf(250, ({ state, scheduler, peers, act, hot, see }) => {
       const { p } = peers('p', 'a', 'b', 'c')
-      const suspect = (reporters: string) => () => p.liveness.suspect(suspicion(reporters))
+      const suspect = (reporters: string) => () => {
+        p.suspicion ??= new Suspicion()
+        p.suspicion.merge(suspicion(reporters), { awakeMs: 0, monotonicMs: 0, wallMs: 0 })
+      }
       failedProbesOf(state, p)
       const events = '     --h-s-c--'
       const evaluations = 'ppppppppp'
@@ -88,7 +91,7 @@ describe('peers in doubt', () => {
 
       act(events, {
         h: () => {
-          p.liveness.failedProbes!.areHelpersAsked = true
+          p.failedProbes!.areHelpersAsked = true
         },
         s: suspect('a'),
         c: suspect('abc'),
@@ -101,7 +104,7 @@ test('a node at maxPeers probes a confirmed suspect itself', () =>
   inFramesOf(250, ({ state, scheduler, peers, hot, see }) => {
     const { p } = peers('p')
     peers(...Array.from({ length: state.settings.maxPeers - 1 }, (_, i) => `n${i}`))
-    Object.assign(p.liveness, { suspicion: new Suspicion() })
-    p.liveness.suspicion!.merge(suspicion('abc'), { awakeMs: 0, monotonicMs: 0, wallMs: 0 })
+    p.suspicion = new Suspicion()
+    p.suspicion.merge(suspicion('abc'), { awakeMs: 0, monotonicMs: 0, wallMs: 0 })
     see(doubtedPeers(hot('pp-', { p: { peer: p, phi: 9 } }), state, scheduler), 'pp-')
   }))
