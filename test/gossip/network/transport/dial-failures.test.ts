@@ -28,6 +28,8 @@ test.each([
   [['EMFILE', 'EMFILE'], { refused: false, kind: 'not-sent' }],
   [['EMFILE', 'ETIMEDOUT'], { refused: false, kind: 'unreachable' }],
   [['EMFILE', 'ECONNREFUSED'], { refused: false, kind: 'unreachable' }],
+  [['ENETUNREACH', 'ECONNREFUSED'], { refused: true, kind: 'unreachable' }],
+  [['EADDRNOTAVAIL', 'ECONNREFUSED'], { refused: false, kind: 'unreachable' }],
 ])('addresses that fail with %j make the dial fail as %j', async (codes, told) => {
   expect(await failure(codes)).toEqual({ ...told, detail: codes.join('; ') })
 })

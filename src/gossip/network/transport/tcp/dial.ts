@@ -58,8 +58,11 @@ export const dial = async (
 /** This process lacks a file descriptor, a port or a buffer. Such an error must not count as a failed probe of the peer. */
 const resourceCodes: readonly unknown[] = ['EMFILE', 'ENFILE', 'ENOBUFS', 'ENOMEM', 'EADDRNOTAVAIL']
 
-/** A name may have an address of an IP version that this machine cannot use. That address says nothing about the port. */
-const noRouteCodes: readonly unknown[] = ['ENETUNREACH', 'EADDRNOTAVAIL', 'EAFNOSUPPORT']
+/**
+ * A name may have an address of an IP version that this machine cannot use. That address says nothing about the port. `EADDRNOTAVAIL`
+ * can mean that, too, but also that this machine has no free port for the address at which the peer listens.
+ */
+const noRouteCodes: readonly unknown[] = ['ENETUNREACH', 'EAFNOSUPPORT']
 
 const failureOf = (failures: readonly NodeJS.ErrnoException[], untried = 0): DialFailure => ({
   refused:
