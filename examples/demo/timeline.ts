@@ -1,3 +1,4 @@
+import type { Failure } from 'grapevine-rx'
 import { createColors } from 'picocolors'
 import type { Report } from './messages.js'
 
@@ -49,6 +50,14 @@ export class Timeline {
   }
 }
 
+function evidenceOf({ evidence: { unreachableFrom, unansweredBy }, silentForMs }: Failure): string {
+  if (unreachableFrom.length > 1) return `${unreachableFrom.length} nodes cannot connect`
+  if (unreachableFrom.length === 1) return '1 node cannot connect'
+  if (unansweredBy.length > 1) return `${unansweredBy.length} nodes get no answer`
+  if (unansweredBy.length === 1) return '1 node gets no answer'
+  return `${(silentForMs / 1000).toFixed(1)} s of silence`
+}
+
 /** The text of a report; `undefined` if it is not printed. */
 function describe(report: Report): string | undefined {
   switch (report.kind) {
@@ -59,12 +68,7 @@ function describe(report: Report): string | undefined {
       const peer = called(event.peer)
       if (event.kind === 'joined') return `meets ${peer}`
       if (event.kind !== 'failed') return `sees that ${peer} has ${event.kind}`
-      const { unreachableFrom, unansweredBy } = event.evidence
-      const evidence =
-        unreachableFrom.length > 0
-          ? `${unreachableFrom.length} nodes cannot connect`
-          : `${unansweredBy.length} nodes get no answer`
-      return `${colors.red('calls')} ${peer} ${colors.red('failed')}: phi ${event.phi.toFixed(1)}, ${evidence}`
+      return `${colors.red('calls')} ${peer} ${colors.red('failed')}: phi ${event.phi.toFixed(1)}, ${evidenceOf(event)}`
     }
     case 'update': {
       const { change, peer, key, value } = report
