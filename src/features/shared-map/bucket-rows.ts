@@ -13,7 +13,7 @@ import {
   valueOf,
 } from '../storage/for-features.js'
 import type { MapContext } from './context.js'
-import { entriesCodecOf, type MapEntry, storageEpochMs, withoutExpiredValue } from './entries.js'
+import { entriesCodecOf, type MapEntry, storageEpochMs, valueAt, withoutExpiredValue } from './entries.js'
 import { limitedHorizon } from './entry-sums.js'
 import { bucketOf, buckets } from './entry-table.js'
 import { rowFormat } from './format.js'
@@ -59,7 +59,12 @@ export class BucketRows {
     private readonly client: StoreClient,
   ) {
     this.#type = rowTypeOf(context.name)
-    context.table.changes$.subscribe(({ entry }) => this.dirty.add(bucketOf(entry.key)))
+    context.table.changes$.subscribe(({ entry, previous }) => {
+      // A new process gets from its peers the expired values that the rows have erased. That is no reason to save those rows.
+      const isSameWrite = entry.stamp === previous?.stamp && entry.writerId === previous.writerId
+      if (isSameWrite && valueAt(entry, context.namespace.clock().wallMs) === undefined) return
+      this.dirty.add(bucketOf(entry.key))
+    })
   }
 
   /** Emits the buckets that have a row, or had one: a failover or a restore of the database can remove rows. */

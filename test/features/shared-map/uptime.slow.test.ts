@@ -147,6 +147,22 @@ test('a new replica does not keep the expired values that it copies for another 
   expect(offers()).toBe(0)
 })
 
+test('a new process saves no row for the expired values that it copies from a peer', () => {
+  const first = joinWith('a', storeOf('a'))
+  first.set('session', 1, { ttlMs: 1000 })
+  cluster.advanceBy(10_000)
+  skipMinutes(10)
+  cluster.advanceBy(10_000)
+  const saved: string[] = []
+  database.fateOf = ({ method, type, ids }) => {
+    if (method === 'save' && type === rowTypeOf('flags')) saved.push(...ids)
+    return undefined
+  }
+  joinWith('b', storeOf('b'))
+  cluster.advanceBy(20_000)
+  expect(saved).toEqual([])
+})
+
 describe('the row of a busy key', () => {
   const entriesInRow = (): number => {
     const { meta } = database.rowOf(rowTypeOf('flags'), String(bucketOf('busy')))!
