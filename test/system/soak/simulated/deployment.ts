@@ -95,7 +95,7 @@ export class Deployment {
     const losesMachine = ++this.counts.crashes % 2 === 1
     this.time.after(spreadMs, () => {
       const host = this.#hosts.get(pod.gossip)!
-      this.#expectCrash(pod.name)
+      this.#expectCrash(pod)
       this.events.mute(pod.name)
       if (losesMachine) this.cluster.switchOff(host)
       else this.cluster.crash(host)
@@ -155,11 +155,13 @@ export class Deployment {
     void gossip.leave()
   }
 
-  #expectCrash(name: string): void {
+  #expectCrash({ name, gossip }: Pod): void {
     const { events, podNames } = this
     const forgottenMs = failedGraceMs + detectionMs + 3 * roundMs
     events.expect(['peer failed', name], podNames, { withinMs: detectionMs })
-    events.expect(['lease expired', name], podNames, { afterMs: leaseMs / 3, withinMs: leaseMs })
+    // A new pod may crash before it has written its lease.
+    if (gossip.get('lease') !== undefined)
+      events.expect(['lease expired', name], podNames, { afterMs: leaseMs / 3, withinMs: leaseMs })
     events.expect(['gap', name], [...this.members.keys()], {
       afterMs: gapAfterMs,
       withinMs: detectionMs + gapAfterMs,
