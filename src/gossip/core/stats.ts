@@ -71,7 +71,7 @@ export const statsOf = ({ own, peers, counters, now }: State<'own' | 'peers' | '
     exchanges,
     roundTripSumMs,
     pauseSumMs,
-    stalenessMs: Math.max(0, ...Array.from(peers.live, ({ silentMs }) => silentMs)),
+    stalenessMs: Math.max(0, ...Array.from(peers.live, ({ liveness }) => liveness.silentMs)),
     replicationLagMs: Math.max(0, ...lagMsByPeer.values()),
     lagMsByPeer,
     stateBytes: peers.bytes,

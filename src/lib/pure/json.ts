@@ -108,7 +108,9 @@ export const parseJson = (text: string): unknown => {
 /** Freezes a value recursively. Children are frozen first, so a frozen object needs no second visit. */
 export const deepFreeze = <T extends Json>(json: T): T => {
   if (typeof json !== 'object' || json === null || Object.isFrozen(json)) return json
-  for (const part of Object.values<Json>(json)) if (typeof part === 'object') deepFreeze(part)
+  const object = json as Record<string, Json>
+  if (Array.isArray(json)) for (const part of json as Json[]) deepFreeze(part)
+  else for (const key in object) if (Object.hasOwn(object, key)) deepFreeze(object[key] as Json)
   return Object.freeze(json)
 }
 

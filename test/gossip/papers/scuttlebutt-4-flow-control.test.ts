@@ -1,4 +1,4 @@
-import { Congestion } from '../../../src/gossip/core/state/peers/push-target.js'
+import { Congestion } from '../../../src/gossip/core/state/peers/sent.js'
 import { fixedSettings } from '../../../src/gossip/core/state/settings.js'
 import { Window } from '../../../src/gossip/core/replication/pulls.js'
 

@@ -49,10 +49,7 @@ class Backlog {
     if (delta.status === 'left') return [...this.#takeAllOf(delta), delta]
     // A later delta does not continue a cut one, so it is needed again even if it has no lease.
     if (delta.entries.length > 0 && !this.#kept.has(delta)) this.#keep(delta)
-    const cut = cutBefore(delta, ({ kind, remainingMs }) => kind === 'set' && remainingMs !== Infinity)
-    if (cut === delta || this.state.peers.get(delta.name)?.resync === undefined) return [cut]
-    // Each cut delta could use up one of the passes of a resync, which would then end without the leases.
-    return [{ ...delta, toVersion: delta.fromVersion, entries: [] }]
+    return [cutBefore(delta, ({ kind, remainingMs }) => kind === 'set' && remainingMs !== Infinity)]
   }
 
   shrinkTo(maxBytes: number): void {

@@ -27,7 +27,7 @@ export const failures = (
   const remainingMs = (peer: Replica): number => expiresMs(state, peer) - scheduler.now()
   // The peer may never have received an unconfirmed suspicion, so it fails only if its heartbeats have stopped too.
   const isCredible = (peer: Replica): boolean =>
-    (peer.suspicion?.reporters.length ?? 0) >= Math.min(2, peers.live.size) || isSilent(state, peer)
+    (peer.liveness.suspicion?.reporters.length ?? 0) >= Math.min(2, peers.live.size) || isSilent(state, peer)
   const expiringSoon$ = evaluations$.pipe(
     map(({ peer }) => peer),
     filter((peer) => remainingMs(peer) <= settings.evaluationIntervalMs),
@@ -53,7 +53,7 @@ export const failureRumors = (failures$: Observable<Replica>): Observable<Rumor>
  * only that extra time: they may come from the other side of a partition that has just healed.
  */
 const expiresMs = (state: State<'peers' | 'roundTrips'>, peer: Replica): number => {
-  const { suspicion, failedProbes, slowestRefutationMs } = peer
+  const { suspicion, failedProbes, slowestRefutationMs } = peer.liveness
   if (suspicion === undefined) return Infinity
   const { live, refutedMs } = state.peers // `live` has the suspect and not this node, so its size counts the possible reporters
   const { roundIntervalMs, pauseToleranceMs } = state.settings

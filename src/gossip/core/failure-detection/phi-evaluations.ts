@@ -26,7 +26,7 @@ export const phiEvaluations = (
   const repetitions$ = (peers$: Observable<Replica>): Observable<Replica> => {
     const doubted = new Set<Replica>()
     const isInDoubt = (peer: Replica): boolean =>
-      peers.isLive(peer) && (peer.failedProbes ?? peer.suspicion) !== undefined
+      peers.isLive(peer) && (peer.liveness.failedProbes ?? peer.liveness.suspicion) !== undefined
     /** Drops the peers that are cleared, and returns whether any is left. */
     const dropCleared = (): boolean => {
       for (const peer of doubted) if (!isInDoubt(peer)) doubted.delete(peer)

@@ -53,10 +53,7 @@ export const forwardedDelta = (state: State<'own'>, peer: PeerState, fromVersion
 }
 
 /** Flow control: a child whose credit does not cover the writes gets their announcements. Its pull then renews the credit. */
-export const spendCredit = (child: Replica, deltas: readonly Delta[]): readonly Delta[] => {
-  const bytes = entryBytesOf(deltas)
-  if (bytes > child.forwardCreditBytes)
-    return deltas.map((delta) => ({ ...delta, fromVersion: delta.toVersion, entries: [] }))
-  child.forwardCreditBytes -= bytes
-  return deltas
-}
+export const spendCredit = (child: Replica, deltas: readonly Delta[]): readonly Delta[] =>
+  child.sent.tryForward(entryBytesOf(deltas))
+    ? deltas
+    : deltas.map((delta) => ({ ...delta, fromVersion: delta.toVersion, entries: [] }))

@@ -43,7 +43,7 @@ export interface Rumor {
 export const reachesAllPeers = ({ peers }: State<'peers'>): boolean => peers.live.size <= maxDirectPeers
 
 const hasBrokenLink = ({ now, settings }: State<'peers'>, peer: Replica): boolean =>
-  now.awakeMs - peer.brokenLinkMs < bridgeRounds * settings.roundIntervalMs
+  now.awakeMs - peer.liveness.brokenLinkMs < bridgeRounds * settings.roundIntervalMs
 
 export const rumorsOfNews = (merged$: Observable<Merged>, state: State<'peers' | 'budget'>): Observable<Rumor> =>
   merged$.pipe(

@@ -7,7 +7,7 @@ import type { State } from '../state/node-state.js'
 import type { Replica } from '../state/peers/replica.js'
 import { forgetGone } from '../state/peers/status-changes.js'
 import { maxLagRounds } from '../state/tuning.js'
-import { continueResync } from './merge.js'
+import { continueCopy } from './merge.js'
 
 /** Raises this node's heartbeat every `heartbeatIntervalMs`, and emits it. Digests carry it to the peers. Never completes. */
 export const heartbeatTicks = (state: State<'own'>, scheduler: SchedulerLike): Observable<Heartbeat> =>
@@ -27,6 +27,17 @@ export const upkeep = (state: State<'own' | 'peers' | 'writes'>): void => {
   state.writes.emitPressure()
   forgetGone(state)
   reportLags(state)
+  giveUpOnFastWriters(state)
+}
+
+const giveUpOnFastWriters = ({ peers, settings, journal }: State<'peers'>): void => {
+  for (const replica of peers.behind()) {
+    replica.stayedBehind(settings.heartbeatIntervalMs)
+    if (!replica.isOutrun) continue
+    const { name, address } = replica
+    const message = `this node stops waiting for the values of ${name}, and may lack some of its keys: that peer writes faster than this node can copy; write less, or check the network and the load of this process`
+    journal.report({ kind: 'replication-lag', message, peer: name, address: formatAddress(address) }, `outrun ${name}`)
+  }
 }
 
 const reportLags = ({ peers, settings, now, journal }: State<'peers'>): void => {
@@ -44,19 +55,19 @@ const reportLags = ({ peers, settings, now, journal }: State<'peers'>): void => 
   }
 }
 
-/** Merges the complete copies that are too large for one step, one slice in each turn. Emits when a copy is done. */
-export const resyncMerges = (
+/** Does the work on copies that is too large for one step, one slice in each turn. Emits when a copy is done. */
+export const copySlices = (
   steps$: Observable<unknown>,
   state: State<'peers'>,
   scheduler: SchedulerLike,
 ): Observable<unknown> => {
-  const { merging } = state.peers
-  const hasWork = (): boolean => merging.size > 0
+  const { unfinished } = state.peers
+  const hasWork = (): boolean => unfinished.size > 0
   return steps$.pipe(
     filter(hasWork),
     paced({ delayMs: 1, pauseMs: () => 1, hasWork }, scheduler),
-    map(() => merging.values().next().value as Replica),
-    tap((replica) => continueResync(state, replica)),
-    filter((replica) => !merging.has(replica)),
+    map(() => unfinished.values().next().value as Replica),
+    tap((replica) => continueCopy(state, replica)),
+    filter((replica) => !unfinished.has(replica)),
   )
 }

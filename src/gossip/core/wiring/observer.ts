@@ -1,7 +1,7 @@
 import { filter, merge, type Observable, type SchedulerLike } from 'rxjs'
 import { filterMap, perform } from '../../../lib/pure/operators.js'
 import { observe } from '../joining/observer.js'
-import { resyncMerges } from '../replication/upkeep.js'
+import { copySlices } from '../replication/upkeep.js'
 import { roundTimes } from '../rounds/gossip-rounds.js'
 import type { Effect } from '../state/journal.js'
 import type { NodeState } from '../state/node-state.js'
@@ -18,7 +18,7 @@ export const observerProtocol = (
   const rounds$ = merge(
     roundTimes(state, scheduler),
     newSeeds$.pipe(filter(() => state.peers.size === 0)),
-    resyncMerges(steps$, state, scheduler),
+    copySlices(steps$, state, scheduler),
   )
   const unreachable$ = inputs('unreachable').pipe(
     perform(({ address, detail }) => {

@@ -38,6 +38,19 @@ export const countBytes = (count: number): number => {
 
 const unescapedAscii = /^[ !#-[\]-~]*$/
 
+/** Starting a regular expression takes longer than a loop over a short text. */
+const isUnescapedAscii = (text: string): boolean => {
+  if (text.length > 24) return unescapedAscii.test(text)
+  for (let i = 0; i < text.length; i++) {
+    const code = text.charCodeAt(i)
+    if (code < 0x20 || code > 0x7e || code === 0x22 || code === 0x5c) return false
+  }
+  return true
+}
+
+const textBytes = (text: string): number =>
+  isUnescapedAscii(text) ? text.length + '""'.length : Buffer.byteLength(JSON.stringify(text))
+
 /**
  * The bytes of a value as JSON in UTF-8. `Infinity` if a node cannot relay the value unchanged: it nests too deep, or has a number
  * such as `1e999`, which `JSON.stringify` writes as `null`.
@@ -45,9 +58,7 @@ const unescapedAscii = /^[ !#-[\]-~]*$/
  * @example jsonBytes({ a: [1, null] }) // 14
  */
 export const jsonBytes = (value: unknown, maxDepth: number = wireLimits.maxDepth): number => {
-  if (typeof value === 'string') {
-    return unescapedAscii.test(value) ? value.length + '""'.length : Buffer.byteLength(JSON.stringify(value))
-  }
+  if (typeof value === 'string') return textBytes(value)
   if (typeof value === 'number') {
     if (Number.isSafeInteger(value) && value >= 0) return countBytes(value)
     return Number.isFinite(value) ? String(value).length : Infinity
@@ -58,7 +69,7 @@ export const jsonBytes = (value: unknown, maxDepth: number = wireLimits.maxDepth
   if (Array.isArray(value)) for (const item of value) bytes += jsonBytes(item, maxDepth - 1) + comma
   else {
     for (const key of Object.keys(value)) {
-      bytes += jsonBytes(key) + ':'.length + jsonBytes(value[key as keyof object], maxDepth - 1) + comma
+      bytes += textBytes(key) + ':'.length + jsonBytes(value[key as keyof object], maxDepth - 1) + comma
     }
   }
   return '[]'.length + Math.max(0, bytes - comma)

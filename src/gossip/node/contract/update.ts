@@ -5,7 +5,7 @@ interface UpdateBase<K> {
   /** The name of the peer that owns the key. */
   readonly peer: PeerName
   readonly key: K
-  /** The owner's version: ascending for one process of a peer. `expired` may repeat the version of its `set`. */
+  /** The owner's version: ascending for one process of a peer. An end may repeat an earlier version. */
   readonly version: number
 }
 

@@ -25,10 +25,12 @@ export const completeUpdates$ = (
   function* decoded(updates: Iterable<JsonUpdate>): Batch {
     for (const update of updates) yield values.update(update).update
   }
-  const markIfInitial = (update: AnyUpdate): AnyUpdate =>
-    !tracker.knowsMembers && update.kind === 'set' && update.previous === undefined
-      ? { ...update, isInitial: true }
-      : update
+  const markIfInitial = (update: AnyUpdate): AnyUpdate => {
+    if (tracker.knowsMembers || update.kind !== 'set' || update.previous !== undefined) return update
+    // No spread here: adding a property to a copy takes the slow path of V8.
+    const { peer, key, kind, value, previous, version, expiresAt } = update
+    return { peer, key, kind, value, previous, version, expiresAt, isInitial: true }
+  }
   const changes$ = streams.updates$.pipe(
     filter(({ key }) => includes(key)),
     map(markIfInitial),

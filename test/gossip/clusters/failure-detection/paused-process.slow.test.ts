@@ -67,7 +67,7 @@ describe('a node that was paused until others forgot a dead peer', () => {
 
 describe('a message that waited during a pause', () => {
   const rhythms = (cluster: SimulatedCluster): number[] =>
-    [...cluster.node('n0').peers.all()].map((replica) => replica.intervals.meanMs)
+    [...cluster.node('n0').peers.all()].map((replica) => replica.liveness.intervals.meanMs)
 
   it.each([
     ['one long pause', 300_000, 1],

@@ -69,7 +69,9 @@ describe('a peer that is paused for four seconds among a hundred', () => {
     }
     expect(told.suspicions).toBeGreaterThan(0)
     expect(log.seen).toEqual([])
-    const suspected = cluster.names.flatMap((name) => [...cluster.node(name).peers.live].map((peer) => peer.suspicion))
+    const suspected = cluster.names.flatMap((name) =>
+      [...cluster.node(name).peers.live].map((peer) => peer.liveness.suspicion),
+    )
     expect(suspected.filter((suspicion) => suspicion !== undefined)).toEqual([])
   })
 })

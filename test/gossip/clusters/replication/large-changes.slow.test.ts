@@ -17,7 +17,10 @@ const collect = (cluster: RecordedCluster, owner: RecordedNode): void => {
   cluster.until(() => owner.state.own.gcVersion === owner.state.own.maxVersion, 20_000)
 }
 
-describe('no turn of the event loop emits more than a thousand updates', () => {
+/** How many of these small entries fit into a message. */
+const maxPerMessage = 1500
+
+describe('no turn of the event loop emits more than the updates of one message and a thousand others', () => {
   test.each([false, true])(
     'when a node (observer: %s) joins by a resync, and is ready with all values',
     async (observer) => {
@@ -28,7 +31,8 @@ describe('no turn of the event loop emits more than a thousand updates', () => {
       const late = cluster.add('late', { options: { observer } })
       const turns = countPerTurn(late.gossip.updates$)
       expect(await cluster.runUntilAsync(() => late.gossip.status === 'ready', 5000, 1)).toBeLessThan(300)
-      expect(turns).toEqual([1000, 1000, 1000, 500])
+      expect(Math.max(...turns)).toBeLessThan(maxPerMessage)
+      expect(late.gossip.entries('owner').size).toBe(keys.length)
     },
   )
 
@@ -47,7 +51,7 @@ describe('no turn of the event loop emits more than a thousand updates', () => {
     await cluster.runUntilAsync(() => turns.length > 0, 10_000, 1)
     owner.gossip.set('meanwhile', 3)
     await cluster.advanceByAsync(200)
-    expect(Math.max(...turns)).toBeLessThanOrEqual(1000)
+    expect(Math.max(...turns)).toBeLessThan(maxPerMessage + 1000)
     expect(valuesOf(behind, 'owner')).toEqual(valuesOf(owner, 'owner'))
     const versions = behind.updates.map(({ version }) => version)
     expect(versions).toHaveLength(keys.length + 2401)
@@ -64,6 +68,26 @@ describe('no turn of the event loop emits more than a thousand updates', () => {
     expect([a.eventsOf('p'), turns]).toEqual([['joined'], [1000, 1000, 1000, 500]])
     await cluster.advanceByAsync(900)
     expect(a.updates.filter(({ kind }) => kind === 'expired')).toHaveLength(keys.length)
+  })
+
+  test.each([0, 3000])('when a recovering peer with the gc version %i writes meanwhile', async (gcVersion) => {
+    const cluster = new RecordedCluster()
+    const a = cluster.add('a')
+    const entries = keys.map((key, i) => set(i + 1, key))
+    a.tell(delta({ status: 'failed', gcVersion, entries }))
+    a.tell(delta({ heartbeat: 100, gcVersion, fromVersion: keys.length }))
+    a.tell(
+      delta({
+        heartbeat: 100,
+        gcVersion,
+        fromVersion: 1000,
+        entries: [...entries.slice(1000, -1), deleted(4000, 'k3499')],
+      }),
+    )
+    await cluster.advanceByAsync(10)
+    expect(a.updates.map(({ key }) => key)).toEqual(keys.slice(0, -1))
+    expect(a.state.peers.get('p')).toMatchObject({ wholeVersion: 4000, resync: undefined, unshown: undefined })
+    expect(a.state.peers.bytes).toBe(a.state.peers.get('p')!.entries.bytes)
   })
 
   test('when many values expire at once, whatever else the turn brings, and reads agree with the updates', async () => {
@@ -85,21 +109,23 @@ describe('no turn of the event loop emits more than a thousand updates', () => {
   })
 })
 
-test('a peer that restarts while its resync is merged leaves no value behind', () => {
+test('a peer that restarts while its resync ends the old values leaves no value behind', () => {
   const cluster = new RecordedCluster()
   const a = cluster.add('a')
-  const first = delta({ gcVersion: 5, entries: keys.map((key, i) => set(i + 1, key)) })
+  const first = delta({ entries: keys.map((key, i) => set(i + 1, key)) })
   a.tell(first)
+  a.tell(delta({ gcVersion: 5000, toVersion: 5000 }))
+  expect(a.gossip.entries('p').size).toBe(keys.length - 1000)
   a.tell(delta({ generation: first.generation + 1, entries: [set(1, 'new')] }))
   cluster.advanceBy(50)
-  expect([a.updates.length, valuesOf(a, 'p')]).toEqual([2001, { new: 1 }])
+  expect([a.updates.length, valuesOf(a, 'p')]).toEqual([2 * keys.length + 1, { new: 1 }])
 })
 
-test('a node that merges a resync introduces the peer to others without the half-merged entries', () => {
+test('a node introduces a peer to others without the old values that its resync has yet to end', () => {
   const a = new RecordedCluster().add('a')
-  a.tell(delta({ gcVersion: 5, entries: keys.map((key, i) => set(i + 1, key)) }))
-  const introduction = a.replyTo([]).deltas.find(({ name }) => name === 'p')
-  expect([introduction?.toVersion, introduction?.entries.length]).toEqual([0, 0])
+  a.tell(delta({ entries: keys.map((key, i) => set(i + 1, key)) }))
+  a.tell(delta({ gcVersion: 5000, toVersion: 5000 }))
+  expect(a.replyTo([]).deltas.find(({ name }) => name === 'p')).toMatchObject({ fromVersion: 5000, entries: [] })
 })
 
 test('a node no longer counts a peer as too large after a resync that took several turns', () => {

@@ -17,22 +17,18 @@ test('a resync of many messages does not wait for rounds, and emits only the cha
   cluster.until(() => replica.resync !== undefined, 10_000, 1)
   cluster.advanceBy(200)
   expect([replica.resync, replica.maxVersion, replica.gcVersion]).toEqual([undefined, 62, 61])
-  expect(behind.updatesOf('owner').slice(60)).toEqual(['deleted k3@61', 'set k4@62'])
+  expect(behind.updatesOf('owner').slice(60)).toEqual(['set k4@62', 'deleted k3@62'])
 })
 
-test('a node keeps 4 MiB of the writes that arrive while it merges a resync, and takes the rest when they come again', () => {
+test('a node shows a write at once that arrives while its resync ends the old values', () => {
   const cluster = new RecordedCluster()
   const a = cluster.add('a')
-  a.tell(delta({ entries: [set(1, 'gone')] }))
-  a.tell(delta({ gcVersion: 2, entries: hosts(1500).map((key, i) => set(3 + i, key)) }))
-  const writes = hosts(5).map((key, i) => set(1503 + i, `large-${key}`, 'x'.repeat(1_000_000)))
-  const deltas = writes.map((write) => delta({ gcVersion: 2, fromVersion: write.version - 1, entries: [write] }))
-  const countLarge = (): number => a.updatesOf('p').filter((update) => update.includes('large')).length
-  a.tell(...deltas)
-  cluster.advanceBy(100)
-  expect(countLarge()).toBe(4)
-  a.tell(...deltas)
-  expect(countLarge()).toBe(5)
+  a.tell(delta({ entries: hosts(1500).map((key, i) => set(1 + i, key)) }))
+  a.tell(delta({ gcVersion: 3000, toVersion: 3000 }))
+  a.tell(delta({ gcVersion: 3000, fromVersion: 3000, entries: [set(3001, 'new')] }))
+  expect(a.updatesOf('p')).toContain('set new@3001')
+  cluster.advanceBy(10)
+  expect(a.valuesOf('p')).toEqual({ new: 3001 })
 })
 
 describe('a node in the middle of a resync', () => {
@@ -44,10 +40,10 @@ describe('a node in the middle of a resync', () => {
     return a
   }
 
-  it('shows the old map until the new one is whole, and takes no deleted key from an outdated node', () => {
+  it('keeps the old values until the copy is whole, and takes no deleted key from an outdated node', () => {
     const a = resyncing()
     a.tell(delta({ entries: [set(1, 'kept'), set(2, 'gone'), set(3, 'stale')] }))
-    expect(a.updatesOf('p')).toEqual(['set kept@1', 'set gone@2'])
+    expect(a.updatesOf('p')).toEqual(['set kept@1', 'set gone@2', 'set new@6'])
     a.tell(delta({ ...part, fromVersion: 6, entries: [set(9, 'last')] }))
     expect(a.valuesOf('p')).toEqual({ kept: 1, new: 6, last: 9 })
   })
@@ -78,23 +74,66 @@ describe('a resync that waits for rewritten keys', () => {
     return { cluster, a }
   }
 
-  it('keeps a visible lease for as long as its renewal in the new copy', () => {
+  it('shows a renewal at once', () => {
     const { cluster, a } = waiting()
     cluster.advanceBy(2990)
-    expect(a.updatesOf('p').slice(2)).toEqual([])
+    expect(a.updatesOf('p').slice(2)).toEqual(['set new@6', 'set lease@10'])
     cluster.advanceBy(20)
-    expect(a.updatesOf('p').slice(2)).toEqual(['expired lease@1'])
+    expect(a.updatesOf('p').slice(4)).toEqual(['expired lease@10'])
   })
 
-  it('ends if the rest exceeds maxStateBytes', () => {
+  it('ends the old values if the rest exceeds maxStateBytes', () => {
     const { cluster, a } = waiting()
     for (let version = 11; version <= 19; version++) {
       const entries = [set(version, `large${version}`, 'x'.repeat(15_000))]
       a.tell(delta({ ...part, fromVersion: version - 1, toVersion: version, entries }))
     }
     cluster.advanceBy(100)
-    expect(a.updatesOf('p')).toContain('deleted gone@5')
+    expect(a.updatesOf('p')).toContain('deleted gone@16')
   })
+})
+
+describe('a resync near maxStateBytes', () => {
+  const large = (version: number, key: string, remainingMs?: number) =>
+    set(version, key, String(version).padEnd(15_000), remainingMs)
+  /** A node that has room for six large values, and holds these. */
+  const holding = (...keys: string[]) => {
+    const a = new RecordedCluster({ maxStateBytes: 100_000 }).add('a')
+    a.tell(delta({ entries: keys.map((key, i) => large(i + 1, key)) }))
+    return a
+  }
+  const deletedIn = (updates: string[]) => updates.filter((update) => update.startsWith('deleted'))
+
+  it('makes room with other keys than those that the delta rewrites', () => {
+    const a = holding('a', 'b', 'c', 'd', 'e', 'gone')
+    a.tell(delta({ gcVersion: 7, entries: ['new', 'a', 'b', 'c', 'd', 'e'].map((key, i) => large(i + 8, key)) }))
+    expect(deletedIn(a.updatesOf('p'))).toEqual(['deleted gone@6'])
+    expect([a.gossip.entries('p').size, a.state.peers.declined]).toEqual([6, []])
+  })
+
+  it('ends a key whose rewrite did not fit, and was collected before the next attempt', () => {
+    const a = holding('a')
+    const tooMany = hosts(6, 'k').map((key, i) => large(i + 4, key, 100))
+    a.tell(delta({ gcVersion: 2, entries: [large(3, 'a', 100), ...tooMany] }))
+    a.tell(delta({ gcVersion: 9, toVersion: 9 }))
+    expect(a.valuesOf('p')).toEqual({})
+  })
+
+  it('forgets a peer that has left before it ends a value early', () => {
+    const a = holding('a', 'b', 'c')
+    a.tell(delta({ name: 'old', status: 'left', entries: ['x', 'y', 'z'].map((key, i) => large(i + 1, key)) }))
+    a.tell(delta({ gcVersion: 4, entries: [large(5, 'new')], toVersion: 5, senderMaxVersion: 8 }))
+    expect([deletedIn(a.updatesOf('p')), a.statuses]).toEqual([[], { p: 'alive' }])
+  })
+})
+
+test('a hidden peer that recovers counts as behind until all slices of its copy are back', () => {
+  const a = new RecordedCluster().add('a')
+  a.tell(delta({ status: 'failed', entries: hosts(1001, 'k').map((key, i) => set(i + 1, key)) }))
+  a.replyTo([row({ heartbeat: 100, maxVersion: 1001 })])
+  expect(a.state.peers.behind().map(({ maxVersion, heardVersion }) => [maxVersion, heardVersion])).toEqual([
+    [1000, 1001],
+  ])
 })
 
 // In the other order the write would look like a repetition, because subscribers would have seen its version.
@@ -105,10 +144,10 @@ test('a resync emits a write at the gc version before the deletions that carry t
   expect(a.updatesOf('p')).toEqual(['set gone@1', 'set lease@3', 'deleted gone@3'])
 })
 
-test('a new node sees no partial map of a peer that has collected tombstones', () => {
+test('a new node sees the values of a peer that has collected tombstones as they arrive', () => {
   const a = new RecordedCluster().add('a')
   a.tell(delta({ gcVersion: 5, entries: [set(1, 'first')], toVersion: 1, senderMaxVersion: 9 }))
-  expect([a.eventsOf('p'), a.updates]).toEqual([['joined'], []])
+  expect([a.eventsOf('p'), a.updatesOf('p')]).toEqual([['joined'], ['set first@1']])
   a.tell(delta({ gcVersion: 5, fromVersion: 1, entries: [set(9, 'last')] }))
   expect(a.updatesOf('p')).toEqual(['set first@1', 'set last@9'])
 })
@@ -125,5 +164,5 @@ test('the deltas that were queued during a pause do not end a resync without the
   for (const version of [10, 20, 30, 40, 50, 60]) a.tell(renewal(version))
   cluster.advanceBy(1000)
   a.tell(renewal(70))
-  expect(a.updatesOf('p')).toEqual(['set lease@1', 'set count@69', 'set lease@70'])
+  expect(a.updatesOf('p').filter((update) => update.includes('lease'))).toEqual(['set lease@1', 'set lease@70'])
 })

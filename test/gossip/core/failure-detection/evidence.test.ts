@@ -1,13 +1,13 @@
 import { map, NEVER } from 'rxjs'
 import { doubts, probeOf } from '../../../../src/gossip/core/failure-detection/probes.js'
 import type { Status } from '../../../../src/gossip/core/state/messages/message.js'
-import { failedProbesOf, recordFalseAlarm } from '../../../../src/gossip/core/state/peers/phi-of-peer.js'
+import { failedProbesOf } from '../../../../src/gossip/core/state/peers/phi-of-peer.js'
 import type { Replica } from '../../../../src/gossip/core/state/peers/replica.js'
 import { row } from '../support/make.js'
 import { digest, inFramesOf, requestTo, type Scene } from '../support/scene.js'
 import { measureRoundTrip } from '../support/round-trips.js'
 
-const failed = ({ failedProbes }: Replica) => [failedProbes?.unanswered, failedProbes?.unreachable]
+const failed = ({ liveness: { failedProbes } }: Replica) => [failedProbes?.unanswered, failedProbes?.unreachable]
 const counts = { s: [1, 0], u: [0, 1], b: [1, 1] } // silent, unreachable, both
 
 /** The doubts about p, with which an exchange starts at each `x`. */
@@ -43,7 +43,7 @@ test('one failed attempt to connect counts once, however many exchanges wait for
 test('after a false alarm, failed probes count only when the peer is silent too', () =>
   inFramesOf(1000, (scene) => {
     const { p } = scene.peers('p')
-    recordFalseAlarm(scene.state, p)
+    p.liveness.falseAlarm()
     const exchanges = 'xxxxxxxx'
     const expected = ' -------p'
 
@@ -57,7 +57,7 @@ test.each([
   inFramesOf(1000, (scene) => {
     const { p } = scene.peers('p')
     for (const ms of roundTripsMs) measureRoundTrip(scene.state.roundTrips, ms)
-    p.helpedMs = 0
+    p.liveness.askedToProbe(0)
     scene.see(doubtsOf(scene, p, 'xxxxxxxxxx', 'u'), expected)
   }),
 )
@@ -72,8 +72,8 @@ test('the backoff after false alarms doubles up to 64 rounds, and begins again w
     doubtsOf(scene, p, answers, 'r').subscribe()
     const endsMs$ = scene.hot(alarms).pipe(
       map(() => {
-        recordFalseAlarm(scene.state, p)
-        return p.falseAlarms!.endsMs
+        p.liveness.falseAlarm()
+        return p.liveness.falseAlarms!.endsMs
       }),
     )
     const lengths$ = endsMs$.pipe(map((endsMs) => endsMs - scene.scheduler.now()))
@@ -91,7 +91,7 @@ test('the ack of a probe ends the doubts and the silence of a peer, even after i
     const expected = '-----d-a'
 
     act(probes, { x: () => requests.next(probeOf(state, p)) })
-    see(hot(looks).pipe(map(() => [p.failedProbes !== undefined, p.silentMs])), expected, {
+    see(hot(looks).pipe(map(() => [p.liveness.failedProbes !== undefined, p.liveness.silentMs])), expected, {
       d: [true, 1250],
       a: [false, 250],
     })
@@ -120,7 +120,7 @@ describe('a reply without a newer heartbeat', () => {
         x: () => requests.next({ ...requestTo(p), purpose }),
         s: () => state.peers.setStatus(p, status),
         l: () => {
-          result = [p.status, p.silentMs, state.lossRate.rate < rate]
+          result = [p.status, p.liveness.silentMs, state.lossRate.rate < rate]
         },
       })
     })

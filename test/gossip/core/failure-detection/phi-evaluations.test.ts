@@ -26,12 +26,12 @@ test('a peer is evaluated at once and then with the others, until it answers or 
   inFramesOf(125, ({ state, scheduler, peers, act, hot, see }) => {
     const { p, q } = peers('p', 'q', 'healthy')
     failedProbesOf(state, p)
-    q.suspicion = new Suspicion() // a failed peer keeps it
+    Object.assign(q.liveness, { suspicion: new Suspicion() }) // a failed peer keeps it
     const doubts = '  p--q-----------'
     const events = '  ---a------f----'
     const expected = 'p-pqq-q-q------'
 
-    act(events, { a: () => p.acknowledged(), f: () => declareFailed(state, q, 9) })
+    act(events, { a: () => p.liveness.acknowledged(), f: () => declareFailed(state, q, 9) })
     see(phiEvaluations(hot(doubts, { p, q }), state, scheduler).pipe(map(({ peer }) => peer)), expected)
   }))
 

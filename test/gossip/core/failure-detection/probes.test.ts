@@ -42,9 +42,9 @@ describe('silent peers', () => {
       const expected = '  -----pp-----pp---'
 
       act(events, {
-        a: () => p.acknowledged(),
+        a: () => p.liveness.acknowledged(),
         s: () => {
-          p.suspicion = new Suspicion()
+          Object.assign(p.liveness, { suspicion: new Suspicion() })
         },
       })
       see(silentPeers(hot(heartbeats), state), expected)
@@ -80,10 +80,7 @@ describe('peers in doubt', () => {
   test('are not probed while helpers probe them, nor once their suspicion is confirmed', () =>
     inFramesOf(250, ({ state, scheduler, peers, act, hot, see }) => {
       const { p } = peers('p', 'a', 'b', 'c')
-      const suspect = (reporters: string) => () => {
-        p.suspicion ??= new Suspicion()
-        p.suspicion.merge(suspicion(reporters), { awakeMs: 0, monotonicMs: 0, wallMs: 0 })
-      }
+      const suspect = (reporters: string) => () => p.liveness.suspect(suspicion(reporters))
       failedProbesOf(state, p)
       const events = '     --h-s-c--'
       const evaluations = 'ppppppppp'
@@ -91,7 +88,7 @@ describe('peers in doubt', () => {
 
       act(events, {
         h: () => {
-          p.failedProbes!.areHelpersAsked = true
+          p.liveness.failedProbes!.areHelpersAsked = true
         },
         s: suspect('a'),
         c: suspect('abc'),
@@ -104,7 +101,7 @@ test('a node at maxPeers probes a confirmed suspect itself', () =>
   inFramesOf(250, ({ state, scheduler, peers, hot, see }) => {
     const { p } = peers('p')
     peers(...Array.from({ length: state.settings.maxPeers - 1 }, (_, i) => `n${i}`))
-    p.suspicion = new Suspicion()
-    p.suspicion.merge(suspicion('abc'), { awakeMs: 0, monotonicMs: 0, wallMs: 0 })
+    Object.assign(p.liveness, { suspicion: new Suspicion() })
+    p.liveness.suspicion!.merge(suspicion('abc'), { awakeMs: 0, monotonicMs: 0, wallMs: 0 })
     see(doubtedPeers(hot('pp-', { p: { peer: p, phi: 9 } }), state, scheduler), 'pp-')
   }))

@@ -39,8 +39,8 @@ const names = map(({ deltas, suspicions = [] }: RumorMessage) =>
 )
 
 const suspect = (peer: Replica): void => {
-  peer.suspicion = new Suspicion()
-  peer.suspicion.merge(
+  Object.assign(peer.liveness, { suspicion: new Suspicion() })
+  peer.liveness.suspicion!.merge(
     { heartbeat: 50, unansweredBy: ['q'], unreachableFrom: [] },
     { awakeMs: 0, monotonicMs: 0, wallMs: 0 },
   )
@@ -87,7 +87,7 @@ describe('a rumor', () => {
       const heard = ' a---a---a---a--------------'
       const pushed = '--b-----------------------b'
       const { state, spread$ } = node(time, { rumorFanout: 3 }, 5)
-      for (const name of ['a', 'b']) state.peers.get(name)!.brokenLinkMs = 0
+      for (const name of ['a', 'b']) state.peers.get(name)!.liveness.linkBroke(0)
       time.expectObservable(spread$(heard, { topic: 'bridge', pushes: 1 }).pipe(map(({ to }) => to))).toBe(pushed)
     }))
 
@@ -96,7 +96,7 @@ describe('a rumor', () => {
       const heard = ' a----- 248ms a--'
       const pushed = '--(aa) 248ms ---'
       const { state, spread$ } = node(time, { rumorFanout: 2, roundIntervalMs: 1 }, 5)
-      for (const peer of state.peers.all()) peer.brokenLinkMs = 0
+      for (const peer of state.peers.all()) peer.liveness.linkBroke(0)
       time.expectObservable(spread$(heard, { topic: 'bridge', pushes: 1 }).pipe(names)).toBe(pushed)
     }))
 

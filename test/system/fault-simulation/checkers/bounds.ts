@@ -18,9 +18,9 @@ export const memoryIsBounded = (limits: Pick<Settings, 'maxPeers' | 'maxStateByt
     if (peers.bytes > maxStateBytes) return `${own.name} holds ${peers.bytes} bytes, more than ${maxStateBytes}`
     let bytes = 0
     for (const { replica, entries } of peersOf(step)) {
-      const { name, resync } = replica
-      bytes += Math.max(bytesOf(entries), resync === undefined ? 0 : bytesOf(resync.entries))
-      const keys = Math.max(entries.length, resync?.entries.size ?? 0)
+      const { name } = replica
+      bytes += bytesOf(entries)
+      const keys = entries.length
       if (keys > 2 * maxKeysPerPeer)
         return `${own.name} holds ${keys} keys of ${name}, more than twice ${maxKeysPerPeer}`
     }

@@ -37,10 +37,9 @@ type Claims = readonly [name: string, generation: number, claims: Iterable<Claim
 function* claimsOf(step: Step, checked: WeakSet<object>): Iterable<Claims> {
   const { node, effects } = step
   for (const { replica, entries } of step.skipsScan ? [] : peersOf(step)) {
-    const { name, generation, resync } = replica
+    const { name, generation } = replica
     if (!checked.has(entries)) yield [name, generation, entries]
     checked.add(entries)
-    if (resync !== undefined) yield [name, generation, resync.entries]
   }
   for (const effect of effects) {
     if (effect.kind === 'send' || effect.kind === 'reply') {

@@ -29,9 +29,16 @@ const replication: Mutant[] = [
   },
   {
     name: 'resync-ignores-rewritten-keys',
+    file: 'state/peers/replica.ts',
+    text: 'digestMaxVersion(this) >= this.#sourceVersion',
+    replacement: 'digestMaxVersion(this) >= (this.resync?.goal ?? this.#sourceVersion)',
+  },
+  {
+    name: 'resync-ends-repeated-values',
     file: 'state/maps/resync.ts',
-    text: 'this.#awaited.update(this.maxVersion, this.#senderMaxVersion)',
-    replacement: '',
+    text: 'this.#repeated.add(version)',
+    replacement: 'continue',
+    generator: 'faults',
   },
   {
     name: 'no-resync',
@@ -87,8 +94,8 @@ const expiry: Mutant[] = [
   },
   {
     name: 'overdue-value-ends-as-deleted',
-    file: 'state/maps/resync.ts',
-    text: "current(copied ?? old).kind === 'expired' ? 'expired' : 'deleted'",
+    file: 'state/peers/replica.ts',
+    text: "old.deadlineMs <= this.environment.now.monotonicMs ? 'expired' : 'deleted'",
     replacement: "'deleted'",
   },
 ]
@@ -96,9 +103,15 @@ const expiry: Mutant[] = [
 const joining: Mutant[] = [
   {
     name: 'join-ignores-rewritten-keys',
-    file: 'joining/joining.ts',
-    text: '    awaitRewrittenKeys(state)',
-    replacement: '',
+    file: 'state/join-progress.ts',
+    text: 'replica.wholeVersion < version',
+    replacement: 'replica.maxVersion < version',
+  },
+  {
+    name: 'join-gives-up-after-a-few-passes',
+    file: 'state/peers/replica.ts',
+    text: 'maxLagRounds * this.environment.settings.roundIntervalMs',
+    replacement: '500',
   },
   {
     name: 'join-awaits-no-values',

@@ -18,7 +18,7 @@ export const wanted: readonly string[] = [
   ...['large runs', 'throttled runs', 'runs with zones'],
   ...['lost', 'cut off', 'queued'],
   ...['joined', 'recovered', 'failed', 'left', 'restarted', 'forgotten', 'returned'],
-  ...['cut delta', 'resync begun', 'resync continued', 'resync begun anew', 'resync ended', 'swap took back'],
+  ...['cut delta', 'resync begun', 'resync continued', 'resync begun anew', 'resync ended', 'resync ended a value'],
   ...['collection', 'expiry', 'deletion', 'generation-raised', 'own pause', 'incomplete digest'],
   ...['indirect probe', 'suspicion', 'refutation', 'failed unrefuted'],
   ...['move', 'namesake', 'yielded', 'clock a year off'],
@@ -128,8 +128,10 @@ export class Counter {
         const swapped = resync === undefined && gcVersion > was.maxVersion // only a finished resync raises the gc version so far
         if (swapped || (was.resync !== undefined && resync === undefined)) {
           this.#count('resync ended')
-          const removals = effects.filter((e) => e.kind === 'update' && e.update.version === gcVersion)
-          if (removals.length > 0) this.#count('swap took back')
+          const removals = effects.filter(
+            (e) => e.kind === 'update' && e.update.kind !== 'set' && e.update.version === maxVersion,
+          )
+          if (removals.length > 0) this.#count('resync ended a value')
         }
       }
       peers.set(name, { generation, maxVersion, resync, staged: resync?.maxVersion ?? 0 })

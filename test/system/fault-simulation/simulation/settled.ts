@@ -106,15 +106,14 @@ const notCopied = (
   return found
 }
 
-/** The additional space that a replica may need to equal its owner. During a resync, the larger of its two copies counts. */
-const growthBytes = ({ maxVersion, gcVersion, entries, resync, bytes: heldBytes }: Replica, own: OwnPeer): number => {
+/** The additional space that a replica may need to equal its owner. A resync frees the entries that are gone. */
+const growthBytes = ({ maxVersion, gcVersion, entries, resync }: Replica, own: OwnPeer): number => {
   const isBehind = maxVersion < own.gcVersion && gcVersion < own.gcVersion
-  const isAnew = resync === undefined ? isBehind : resync.goal < own.gcVersion
-  if (isAnew) return Math.max(0, own.entries.bytes - heldBytes)
-  let bytes = (resync ?? { entries }).entries.bytes
-  for (const entry of own.entries.since(resync?.maxVersion ?? maxVersion)) {
-    const replaced = resync === undefined ? (entries.get(entry.key)?.bytes ?? 0) : 0
+  if (isBehind || resync !== undefined) return Math.max(0, own.entries.bytes - entries.bytes)
+  let bytes = entries.bytes
+  for (const entry of own.entries.since(maxVersion)) {
+    const replaced = entries.get(entry.key)?.bytes ?? 0
     bytes += Math.max(0, entry.bytes - replaced)
   }
-  return bytes - heldBytes
+  return bytes - entries.bytes
 }

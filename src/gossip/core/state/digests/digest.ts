@@ -38,7 +38,7 @@ export const takeLargestDigest = (state: DigestState, maxBytes = Infinity): Dige
   const { gossiped } = peers
   const recentMs = now.monotonicMs - recentRounds * settings.roundIntervalMs
   const changed = gossiped.filter(({ changedMs }) => changedMs > recentMs).sort((a, b) => b.changedMs - a.changedMs)
-  const stalest = [...peers.live].sort((a, b) => a.intervals.lastMs - b.intervals.lastMs)
+  const stalest = [...peers.live].sort((a, b) => a.liveness.intervals.lastMs - b.liveness.intervals.lastMs)
 
   const hasOwn = 2 * sizes.row(digestRowOf(own, now.monotonicMs)) <= bytes || gossiped.length === 0 || random() < 0.5
   if (hasOwn) add(own, Infinity)

@@ -1,6 +1,6 @@
 import { pickSome, randomBelow } from '../../../../lib/pure/random.js'
 import type { Environment } from '../environment.js'
-import { deltaEntryOf } from '../maps/entry.js'
+import { deltaEntryOf, type Entry } from '../maps/entry.js'
 import { ageMs, isStarting, type PeerState } from '../maps/peer-state.js'
 import type { Delta, DeltaEntry } from '../messages/message.js'
 import type { Sizes } from '../messages/codec.js'
@@ -58,8 +58,16 @@ export const packInOrder = (
 
 /** The size of a delta with its first entry. With less space, the receiver would make no progress. */
 export const minUsefulBytes = ({ peer, fromVersion }: MissingDelta, sizes: Sizes): number => {
-  const [first] = peer.entries.since(fromVersion)
+  const [first] = entriesToSend(peer, fromVersion)
   return sizes.deltaHeader(peer) + (first?.bytes ?? 0)
+}
+
+/** An entry that a resync has not confirmed may be deleted, and the receiver would never get its tombstone. */
+const entriesToSend = ({ entries, resync }: PeerState, fromVersion: number): Iterable<Entry> =>
+  resync === undefined ? entries.since(fromVersion) : confirmed(entries.since(fromVersion), resync)
+
+function* confirmed(entries: Iterable<Entry>, resync: NonNullable<PeerState['resync']>): Iterable<Entry> {
+  for (const entry of entries) if (!resync.isUnconfirmed(entry)) yield entry
 }
 
 /** Whether the sender of a delta has more writes than the delta brings. */
@@ -88,8 +96,7 @@ export const packDelta = (
   if (bytes > budget) return undefined
   const entries: DeltaEntry[] = []
   let toVersion = peer.maxVersion
-  // While a resync is merged, the map has entries above the max version.
-  for (const entry of fromVersion < peer.maxVersion ? peer.entries.since(fromVersion) : []) {
+  for (const entry of entriesToSend(peer, fromVersion)) {
     if (bytes + Math.min(entry.bytes, roomBytes) > budget || peer.withholds?.(entry) === true) {
       if (entries.length === 0 && !isWholeMap) return undefined
       toVersion = entries.at(-1)?.version ?? fromVersion
@@ -111,7 +118,7 @@ export const announcementOf = (peer: PeerState, nowMs: number): Delta => ({
   ageMs: ageMs(peer, nowMs),
   isStarting: (peer.status === 'alive' && isStarting(peer)) || undefined,
   fromVersion: peer.maxVersion,
-  gcVersion: peer.gcVersion,
+  gcVersion: Math.min(peer.gcVersion, peer.maxVersion), // a resync learns the gc version before it gets there
   toVersion: peer.maxVersion,
   senderMaxVersion: peer.maxVersion,
   entries: [],

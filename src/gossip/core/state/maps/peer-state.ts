@@ -1,5 +1,6 @@
 import type { DigestRow, Sender, Status } from '../messages/message.js'
 import type { Entry } from './entry.js'
+import type { Resync } from './resync.js'
 import type { VersionedMap } from './versioned-map.js'
 
 /** The state of one node as this node knows it. This node's own state has the same form. */
@@ -8,14 +9,16 @@ export interface PeerState extends Sender {
   readonly status: Status
   /** When the status last changed, on the monotonic clock. */
   readonly statusSinceMs: number
-  /** The copy is complete up to this version. */
+  /** The copy has each entry up to this version that the peer has not replaced since. */
   readonly maxVersion: number
   /** Tombstones up to this version were collected. */
   readonly gcVersion: number
   readonly entries: VersionedMap
   readonly isIntroducedAsStarting?: boolean
-  /** Set while the copy is built again. */
-  readonly resync: { readonly maxVersion: number; readonly goal: number } | undefined
+  /** Set while the node reads the map again. */
+  readonly resync: Readonly<Pick<Resync, 'maxVersion' | 'goal' | 'isUnconfirmed'>> | undefined
+  /** Whether the node has stopped waiting for a whole copy. */
+  readonly isOutrun?: boolean
   /** Whether this node sends the entry to nobody, because it is catching up and would pass on a false expiry. */
   withholds?(entry: Entry): boolean
 }
@@ -24,7 +27,7 @@ export interface PeerState extends Sender {
 export const ageMs = (peer: Pick<PeerState, 'status' | 'statusSinceMs'>, nowMs: number): number =>
   peer.status === 'alive' ? 0 : Math.max(0, Math.round(nowMs - peer.statusSinceMs))
 
-/** The max version in a digest. During a resync it is that of the new copy, so that other nodes continue there. */
+/** The max version in a digest. During a resync it says how far the node has read, so that other nodes continue there. */
 export const digestMaxVersion = ({ resync, maxVersion }: PeerState): number => resync?.maxVersion ?? maxVersion
 
 /** The gc version in a digest. During a resync it is the goal. */

@@ -67,7 +67,7 @@ export class VersionedMap {
     if (after.deadlineMs !== Infinity) this.watch?.(after)
   }
 
-  /** Removes a key without a tombstone. Only for versions that the gc version covers, and for a copy that is not visible yet. */
+  /** Removes a key without a tombstone. Only for versions that the gc version covers. */
   drop(entry: Entry): void {
     if (!this.holds(entry)) return
     this.#erase(this.#indexOf(entry.key) as number)

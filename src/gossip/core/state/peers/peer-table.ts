@@ -25,8 +25,8 @@ export class PeerTable {
   readonly live = new PeerGroup()
   readonly failed = new PeerGroup()
   readonly left = new PeerGroup()
-  /** The peers whose resync is complete, and is being merged into the visible copy. */
-  readonly merging = new Set<Replica>()
+  /** The peers whose copy has work left for later turns of the event loop: see `continueCopy`. */
+  readonly unfinished = new Set<Replica>()
   /** The peers that this node knows by name only. */
   readonly requested = new Set<PeerName>()
   readonly forgotten: ForgottenPeers
@@ -111,10 +111,8 @@ export class PeerTable {
     this.#groupOf(replica.status).delete(replica)
     this.#groupOf(status).add(replica)
     this.#rings = {}
-    replica.status = status
-    replica.catchUp = undefined
-    replica.statusSinceMs = sinceMs
-    replica.changedMs = this.environment.now.monotonicMs
+    replica.statusChanged(status, sinceMs)
+    replica.forgetCatchUp()
     this.regroupedMs = replica.changedMs
   }
 
@@ -125,8 +123,7 @@ export class PeerTable {
   /** Adds a peer without entries, as a delta introduces it. It replaces an earlier generation. */
   add(delta: Delta): Replica {
     this.forgotten.delete(delta.name)
-    const replica = new Replica(delta, this.environment, this.deadlines)
-    replica.lastFailure = this.get(delta.name)?.lastFailure
+    const replica = new Replica(delta, this.environment, this.deadlines, this.get(delta.name)?.lastFailure)
     this.#remove(delta.name)
     this.regroupedMs = replica.changedMs
     this.#replicas.set(replica.name, replica)
@@ -146,21 +143,20 @@ export class PeerTable {
   #remove(name: PeerName): void {
     const replica = this.get(name)
     if (replica === undefined) return
-    this.bytes -= replica.bytes
+    this.bytes -= replica.entries.bytes
     this.#replicas.delete(name)
     this.#groupOf(replica.status).delete(replica)
     this.#rings = {}
-    this.merging.delete(replica)
+    this.unfinished.delete(replica)
     replica.entries.clear()
-    replica.resync?.entries.clear()
   }
 
   /** Runs a change of a replica, and updates what depends on its entries. */
   trackChange<T>(replica: Replica, change: () => T): T {
-    const { bytes } = replica
+    const { bytes } = replica.entries
     const zone = configuredZoneOf(replica)
     const result = change()
-    this.bytes += replica.bytes - bytes
+    this.bytes += replica.entries.bytes - bytes
     if (configuredZoneOf(replica) !== zone) delete this.#rings.zone
     return result
   }

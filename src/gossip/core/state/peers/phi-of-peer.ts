@@ -1,29 +1,27 @@
-import { Backoff } from '../../../../lib/pure/pacing.js'
-import type { Environment } from '../environment.js'
 import { type IntervalEstimate, maxPhi, phi } from '../evidence/phi.js'
-import { FailedProbes, unansweredPhi } from '../evidence/probe-loss.js'
+import { type FailedProbes, unansweredPhi } from '../evidence/probe-loss.js'
 import type { PeerName } from '../messages/message.js'
 import type { State } from '../node-state.js'
-import { heartbeatsPerRestingRound, maxBackoffRounds, minBackoffRounds, unreachablePhi } from '../tuning.js'
+import { heartbeatsPerRestingRound, unreachablePhi } from '../tuning.js'
 import type { Replica } from './replica.js'
 
 /**
  * The intervals at which the heartbeats of a peer arrive. Those of a large cluster get longer as soon as it comes to rest, because each
  * digest then lists only some peers. The measured mean would take minutes to follow.
  */
-const intervalsOf = ({ peers, settings }: State<'peers'>, { intervals }: Replica): IntervalEstimate => {
+const intervalsOf = ({ peers, settings }: State<'peers'>, { liveness: { intervals } }: Replica): IntervalEstimate => {
   const restingMs = (peers.live.size / heartbeatsPerRestingRound) * settings.roundIntervalMs
   return restingMs > intervals.meanMs ? { meanMs: restingMs, deviationMs: intervals.deviationMs } : intervals
 }
 
-export const silencePhi = (state: State<'peers'>, replica: Replica, silentMs = replica.silentMs): number =>
+export const silencePhi = (state: State<'peers'>, replica: Replica, silentMs = replica.liveness.silentMs): number =>
   phi(intervalsOf(state, replica), silentMs, state.settings.phi)
 
 export const isSilent = (state: State<'peers'>, replica: Replica): boolean =>
   silencePhi(state, replica) >= state.settings.suspectPhi
 
 /** -log10 of the probability that a live peer fails the probes that this one has failed. */
-export const probesPhi = ({ lossRate }: State<'lossRate'>, { failedProbes }: Replica): number =>
+export const probesPhi = ({ lossRate }: State<'lossRate'>, { liveness: { failedProbes } }: Replica): number =>
   failedProbes ? unansweredPhi(failedProbes.unanswered, lossRate) + failedProbes.unreachable * unreachablePhi : 0
 
 /**
@@ -36,7 +34,7 @@ export const phiOf = (
   silence = silencePhi(state, replica),
 ): number => {
   const { own, settings } = state
-  const { suspicion, failedProbes } = replica
+  const { suspicion, failedProbes } = replica.liveness
   const isFailedElsewhere = (failedProbes?.reportedFailedBy.size ?? 0) > 0
   const isReported = isFailedElsewhere || suspicion?.reporters.some((name) => name !== own.name) === true
   return Math.min(maxPhi, silence + probesPhi(state, replica) + (isReported ? settings.suspectPhi : 0))
@@ -47,7 +45,7 @@ export const phisOfLivePeers = (
   state: State<'own' | 'peers' | 'lossRate'>,
   awakeMs: number,
 ): ReadonlyMap<PeerName, number> => {
-  const silenceOf = (peer: Replica): number => silencePhi(state, peer, awakeMs - peer.intervals.lastMs)
+  const silenceOf = (peer: Replica): number => silencePhi(state, peer, awakeMs - peer.liveness.intervals.lastMs)
   return new Map(Array.from(state.peers.live, (peer) => [peer.name, phiOf(state, peer, silenceOf(peer))]))
 }
 
@@ -59,21 +57,10 @@ const intervalsUnderWay = ({ peers }: State<'peers'>): number => Math.max(3, Mat
  * crash, so they neither refute a suspicion nor end a failure.
  */
 export const unreachedHeartbeat = (state: State<'peers'>, replica: Replica): number => {
-  const behindMs = replica.silentMs + intervalsUnderWay(state) * intervalsOf(state, replica).meanMs
+  const behindMs = replica.liveness.silentMs + intervalsUnderWay(state) * intervalsOf(state, replica).meanMs
   return Math.min(Number.MAX_SAFE_INTEGER, replica.heartbeat + Math.ceil(behindMs / state.settings.heartbeatIntervalMs))
 }
 
 /** The record of a peer's failed probes. The first call starts it. */
-export const failedProbesOf = (state: State<'peers'>, replica: Replica): FailedProbes => {
-  replica.failedProbes ??= new FailedProbes(unreachedHeartbeat(state, replica))
-  return replica.failedProbes
-}
-
-/**
- * Records that a peer failed a probe but is alive, as happens when a link is cut. Each false alarm costs several nodes a probe, so the
- * backoff doubles until the peer answers this node again.
- */
-export const recordFalseAlarm = ({ settings: { roundIntervalMs }, now }: Environment, replica: Replica): void => {
-  replica.falseAlarms ??= new Backoff(minBackoffRounds * roundIntervalMs, maxBackoffRounds * roundIntervalMs)
-  if (!replica.falseAlarms.isActive(now.awakeMs)) replica.falseAlarms.failed(now.awakeMs)
-}
+export const failedProbesOf = (state: State<'peers'>, replica: Replica): FailedProbes =>
+  replica.liveness.failedProbes ?? replica.liveness.doubted(unreachedHeartbeat(state, replica))

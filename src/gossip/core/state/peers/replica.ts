@@ -1,137 +1,94 @@
-import type { FailedProbes } from '../evidence/probe-loss.js'
-import { Suspicion } from '../evidence/suspicion.js'
-import type { Delta, Status, SuspicionReport } from '../messages/message.js'
-import { type EntryChange, changeBetween, type Entry, expired } from '../maps/entry.js'
+import { announcementOf } from '../digests/scuttle-depth.js'
+import type { Delta, DeltaEntry, Status } from '../messages/message.js'
+import { type EntryChange, changeBetween, deltaEntryOf, type Entry, entryOf, expired } from '../maps/entry.js'
 import type { Failure } from '../events.js'
-import { appendDelta, Resync } from '../maps/resync.js'
-import { HeartbeatIntervals } from '../evidence/phi.js'
-import type { Address } from '../../../../lib/pure/address.js'
+import { Resync } from '../maps/resync.js'
 import { Backoff } from '../../../../lib/pure/pacing.js'
 import type { Environment } from '../environment.js'
-import type { PeerState } from '../maps/peer-state.js'
+import { digestMaxVersion, type PeerState } from '../maps/peer-state.js'
 import type { ExpiryDeadlines } from '../maps/deadlines.js'
 import type { VersionedMap } from '../maps/versioned-map.js'
-import { entriesPerTurn, maxDeclinedRounds, renewalMarginMs } from '../tuning.js'
-import type { PushTarget } from './push-target.js'
+import { entriesPerTurn, maxDeclinedRounds, maxLagRounds, renewalMarginMs } from '../tuning.js'
+import { PeerRecord } from './peer-record.js'
 
 interface Applied {
-  /** The changes that subscribers see, by ascending version. */
+  /** The changes that subscribers see, in their order. */
   readonly changes: readonly EntryChange[]
   readonly advanced: boolean
   readonly overKeyLimit: boolean
 }
 
-const nothing: Applied = { changes: [], advanced: false, overKeyLimit: false }
-
 /**
  * The copy of one peer's state, for one generation of that peer.
  *
- * The pair (goal of the resync, or else max version; max version) never decreases.
+ * The pair (goal of the resync, or else max version; max version) never decreases, except in `reveal`.
  */
-export class Replica implements PeerState {
-  readonly name: string
-  readonly generation: number
+export class Replica extends PeerRecord implements PeerState {
   readonly isIntroducedAsStarting: boolean
-  readonly intervals: HeartbeatIntervals
-  address: Address
-  heartbeat: number
-  status: Status = 'alive'
-  statusSinceMs: number
-  /** When the status or a value last changed, on the monotonic clock. */
-  changedMs: number
   maxVersion = 0
   gcVersion = 0
+  /**
+   * The last version at which the copy was whole: it had exactly the keys and values that the peer had at that version. While the node has
+   * given up on that (`isOutrun`), it is the max version.
+   */
+  wholeVersion = 0
   entries: VersionedMap
-  /** Whether the application knows the peer. One that was introduced as failed, or had left before this node started, is hidden. */
-  announced = false
+  /** The rest of a large copy that was hidden: see `reveal`. */
+  unshown: Iterator<Delta, void> | undefined
   resync: Resync | undefined
-  /** The probes that the peer failed since its last heartbeat or ack. */
-  failedProbes: FailedProbes | undefined
-  /** The suspicion that the peer has not refuted. A failed peer keeps it. */
-  suspicion: Suspicion | undefined
-  /** Set after a false alarm: for a while, failed probes count only if the heartbeats of the peer stop, too. */
-  falseAlarms: Backoff | undefined
-  /** How long the peer needed to refute a suspicion, at most, since this node last reached its port. */
-  slowestRefutationMs = 0
-  /** When another node last asked this one to probe the peer, in awake time. */
-  helpedMs = -Infinity
-  /** When an indirect probe by this node last showed a broken link between the peer and another one, in awake time. */
-  brokenLinkMs = -Infinity
-  /** The last failure of the peer. It outlasts a recovery and a restart. */
-  lastFailure: Failure | undefined
-  /** The shortest exchange with the peer. Longer ones have waited for a connection, or behind writes. */
-  shortestRoundTripMs: number | undefined
   lag: Lag | undefined
   /**
    * The version at which the copy is current; `Infinity` while the node waits for it. `undefined` if the node has not asked since the
    * peer's status changed, and since its own last long pause.
    */
   catchUp: { version: number } | undefined
-  /** Whether this node's latest exchange found the peer's port closed, or another process there. A timeout does not count. */
-  isPortClosed = false
-  pushed: PushTarget | undefined
-  /** How far the peer has this node's own map, by its last digest row about it. */
-  ackedVersion = 0
-  /** This node may forward this many more bytes of writes to the peer before the peer pulls again. */
-  forwardCreditBytes: number
   /** Set while the state of the peer does not fit (`maxStateBytes`, `maxKeysPerPeer`): see `decline`. */
   backPressure: Backoff | undefined
-  /** Until when the peer is expected to gossip peers that this node has forgotten, on the monotonic clock. */
-  outdatedUntilMs = -Infinity
   /** When the peer itself last told this node its version, on the monotonic clock: see `renewalChecks`. */
   confirmedMs = -Infinity
-  #merge: Iterator<EntryChange | undefined, void> | undefined
+  /**
+   * The highest max version among the senders of the copy's parts. A key that is rewritten moves to the end of its map, so the copy may
+   * lack any key until it reaches this version.
+   */
+  #sourceVersion = 0
+  /** Set while the copy is not whole. Its first pass ends at `version`, and the wait for rewritten keys counts from then on. */
+  #wait: { readonly version: number; waitedMs: number } | undefined
 
   constructor(
     first: Delta,
-    private readonly environment: Pick<Environment, 'settings' | 'sizes' | 'now'>,
+    environment: Pick<Environment, 'settings' | 'sizes' | 'now'>,
     private readonly deadlines: ExpiryDeadlines,
+    lastFailure?: Failure,
   ) {
-    const { settings, now } = environment
-    this.name = first.name
-    this.forwardCreditBytes = settings.initialWindowBytes
-    this.generation = first.generation
+    super(first, environment, lastFailure)
     this.isIntroducedAsStarting = first.isStarting === true
     this.entries = deadlines.newMap(first.name)
-    this.address = first.address
-    this.heartbeat = first.heartbeat
-    this.statusSinceMs = now.monotonicMs
-    this.changedMs = now.monotonicMs
-    this.intervals = new HeartbeatIntervals(settings, now.awakeMs)
   }
 
-  /** The awake time since the last newer heartbeat or ack. */
-  get silentMs(): number {
-    return this.environment.now.awakeMs - this.intervals.lastMs
+  /** Whether a resync has read the whole map, and only has to end the entries that are gone. */
+  get isSweeping(): boolean {
+    return this.resync !== undefined && this.resync.wholeVersion > 0
   }
 
-  /** An upper bound of the encoded bytes. During a resync only the larger of both copies counts, so that a full node can replace one. */
-  get bytes(): number {
-    return Math.max(this.entries.bytes, this.resync?.entries.bytes ?? 0)
+  /**
+   * Whether the node has stopped waiting for a whole copy. It never gets one if the peer writes faster than it can copy, and one such peer
+   * must not stop all deploys.
+   */
+  get isOutrun(): boolean {
+    return this.#wait !== undefined && this.#wait.waitedMs > maxLagRounds * this.environment.settings.roundIntervalMs
   }
 
-  /** The suspicion as a message carries it; `undefined` if there is none. */
-  get suspicionReport(): SuspicionReport | undefined {
-    if (this.suspicion === undefined) return undefined
-    const { heartbeat, unansweredBy, unreachableFrom } = this.suspicion
-    return { name: this.name, generation: this.generation, heartbeat, unansweredBy, unreachableFrom }
+  /** The node has been behind for another `ms`. A copy that waits for capacity has a different cause, and a different report. */
+  stayedBehind(ms: number): void {
+    if (this.#wait === undefined || this.maxVersion < this.#wait.version || this.backPressure !== undefined) return
+    this.#wait.waitedMs += ms
+    if (this.isOutrun) this.wholeVersion = this.maxVersion
   }
 
-  /** Records a report against the peer. Returns whether it says anything new. */
-  suspect(report: Omit<SuspicionReport, 'name' | 'generation'>): boolean {
-    this.suspicion ??= new Suspicion()
-    return this.suspicion.merge(report, this.environment.now)
-  }
-
-  clearDoubts(): void {
-    this.failedProbes = undefined
-    this.suspicion = undefined
-  }
-
-  /** Ends the silence of a peer that answered a direct or indirect probe, even if its heartbeat has not risen. */
-  acknowledged(): void {
-    this.intervals.lastMs = this.environment.now.awakeMs
-    this.clearDoubts()
+  /** A peer that recovers may write more slowly than before. */
+  override statusChanged(status: Status, sinceMs: number): void {
+    super.statusChanged(status, sinceMs)
+    this.#wait = undefined
   }
 
   /** The highest version of the peer that any node is known to have. The copy is behind while `maxVersion` is lower. */
@@ -141,7 +98,7 @@ export class Replica implements PeerState {
 
   /** Another node has this version of the peer. Call it after each delta, too, because the delta may end the lag. */
   heardOf(version: number, nowMs: number): void {
-    this.lag?.update(version, this.maxVersion, nowMs)
+    this.lag?.update(version, this.wholeVersion, nowMs)
     const isBehind = Math.max(version, this.heardVersion) > this.maxVersion
     this.lag = isBehind ? (this.lag ?? new Lag(version, nowMs)) : undefined
   }
@@ -149,6 +106,20 @@ export class Replica implements PeerState {
   /** How long this node waits for writes of the peer. The time before the peer joined or recovered does not count. */
   lagMs(nowMs: number): number {
     return Math.min(this.lag?.durationMs(nowMs) ?? 0, nowMs - this.statusSinceMs)
+  }
+
+  beginCatchUp(): { version: number } {
+    this.catchUp = { version: Infinity }
+    return this.catchUp
+  }
+
+  forgetCatchUp(): void {
+    this.catchUp = undefined
+  }
+
+  /** The peer itself has told the version that it had at that time of the monotonic clock. */
+  confirmed(timeMs: number): void {
+    this.confirmedMs = Math.max(this.confirmedMs, timeMs)
   }
 
   /** Whether the copy has all that the peer had written by that time of the monotonic clock. */
@@ -184,98 +155,153 @@ export class Replica implements PeerState {
     return this.backPressure?.isActive(this.environment.now.monotonicMs) === true
   }
 
-  canApply(delta: Delta): boolean {
-    const { resync } = this
-    if (resync?.isDone === true) return false
-    if (Resync.isStartedBy(delta, resync?.goal ?? this.maxVersion)) return true
-    return resync?.isContinuedBy(delta) ?? this.#continues(delta)
+  /** Starts or continues a resync, which needs no capacity. Returns whether the delta continues the copy. */
+  admit(delta: Delta): boolean {
+    if (delta.fromVersion === 0 && delta.gcVersion > (this.resync?.goal ?? this.maxVersion)) {
+      this.resync = new Resync(delta, this.maxVersion, this.entries)
+      this.gcVersion = delta.gcVersion
+      this.#sourceVersion = Math.max(this.#sourceVersion, delta.senderMaxVersion)
+    }
+    const { resync, maxVersion } = this
+    if (!(resync?.isContinuedBy(delta) ?? Math.max(delta.fromVersion, delta.gcVersion) <= maxVersion)) return false
+    if (delta.toVersion > digestMaxVersion(this))
+      this.#sourceVersion = Math.max(this.#sourceVersion, delta.senderMaxVersion)
+    resync?.read(delta, maxVersion)
+    return true
   }
 
   /** Applies a delta for the same generation. One that is old, repeated, or does not continue the copy changes nothing. */
   apply(delta: Delta, maxEntries: number, nowMs: number): Applied {
-    if (!this.canApply(delta)) return nothing
-    if (Resync.isStartedBy(delta, this.resync?.goal ?? this.maxVersion)) this.resync = new Resync(delta)
-    const { resync } = this
-    if (resync === undefined) return this.#append(delta, maxEntries, nowMs)
-    const advanced = resync.apply(delta, maxEntries, nowMs)
-    if (advanced) this.changedMs = nowMs
-    return { changes: this.mergeResync(), advanced, overKeyLimit: resync.overKeyLimit && !resync.isDone }
+    const { maxVersion, gcVersion } = this
+    const readVersion = digestMaxVersion(this)
+    if (!this.admit(delta)) return { changes: [], advanced: false, overKeyLimit: false }
+    this.collect(delta, entriesPerTurn + delta.entries.length)
+    const changes = this.#append(delta, maxEntries, nowMs)
+    this.resync?.read(delta, this.maxVersion)
+    const isWhole = digestMaxVersion(this) >= this.#sourceVersion
+    this.#wait = isWhole ? undefined : (this.#wait ?? { version: this.#sourceVersion, waitedMs: 0 })
+    if (isWhole) (this.resync ?? this).wholeVersion = this.maxVersion
+    else if (this.isOutrun) this.wholeVersion = this.maxVersion
+    if (this.maxVersion > maxVersion) this.changedMs = nowMs
+    const advanced = digestMaxVersion(this) > readVersion || this.gcVersion > gcVersion
+    const overKeyLimit = this.maxVersion < delta.toVersion
+    if (this.maxVersion > maxVersion && !overKeyLimit) this.backPressure = undefined
+    if (this.isSweeping) changes.push(...this.sweep())
+    return { changes, advanced, overKeyLimit }
   }
 
-  /** Merges the next slice of a complete resync into the visible copy. The last slice ends the resync. */
-  mergeResync(): EntryChange[] {
-    const { resync } = this
-    if (resync?.isDone !== true) return []
+  /** Adds the new entries of a delta, as long as the copy has at most `maxEntries`. */
+  #append(delta: Delta, maxEntries: number, nowMs: number): EntryChange[] {
+    const { entries, maxVersion } = this
     const changes: EntryChange[] = []
-    this.#merge ??= resync.mergeInto(this.entries, this.maxVersion, this.environment)
-    const steps = this.#merge
-    for (let count = 0; count < entriesPerTurn; count++) {
-      const step = steps.next()
-      if (step.done === true) {
-        resync.entries.clear()
-        this.resync = undefined
-        this.#merge = undefined
-        this.maxVersion = resync.maxVersion
-        this.gcVersion = resync.gcVersion
+    this.maxVersion = Math.max(maxVersion, delta.toVersion)
+    for (const incoming of delta.entries) {
+      if (incoming.version <= maxVersion) continue
+      if (entries.size >= maxEntries && entries.get(incoming.key) === undefined) {
+        this.maxVersion = incoming.version - 1
         break
       }
-      if (step.value !== undefined) changes.push(step.value)
+      const entry = entryOf(incoming, nowMs)
+      const change = changeBetween(entries.put(entry), entry)
+      if (entry.kind !== 'set' && entry.version <= this.gcVersion) entries.drop(entry)
+      if (change !== undefined) changes.push(change)
     }
     return changes
   }
 
-  /** Subscribers have seen no value of a hidden peer. So its copy becomes a complete resync of an empty one. */
-  reveal(): void {
-    if (this.resync === undefined) this.resync = Resync.completeAs(this)
-    else this.entries.clear()
+  /** Ends one slice of the entries that a resync has not found again. The last slice ends the resync. */
+  sweep(): EntryChange[] {
+    const changes: EntryChange[] = []
+    for (let count = 0; this.resync !== undefined && count < entriesPerTurn; count++) {
+      const { done, value: gone } = this.resync.goneEntries.next()
+      if (done === true) {
+        this.wholeVersion = this.resync.wholeVersion
+        this.resync = undefined
+      } else if (gone !== undefined) changes.push(...this.#end(gone))
+    }
+    return changes
+  }
+
+  /** Ends the oldest entries that a resync has not found again yet. Ending a key that is about to be rewritten would make no room. */
+  evictOld(lacksRoom: () => boolean, added: Delta['entries']): EntryChange[] {
+    const rewritten = new Set(added.map(({ key }) => key))
+    const changes: EntryChange[] = []
+    while (this.resync !== undefined && lacksRoom()) {
+      const { done, value: old } = this.resync.evictableEntries.next()
+      if (done === true) break
+      if (old !== undefined && !rewritten.has(old.key)) changes.push(...this.#end(old))
+    }
+    return changes
+  }
+
+  /** If the end of an overdue value is unknown, it counts as expired. An application would take a deletion for finished work. */
+  #end(old: Entry): EntryChange[] {
+    this.entries.drop(old)
+    if (old.kind !== 'set') return []
+    const kind = old.deadlineMs <= this.environment.now.monotonicMs ? 'expired' : 'deleted'
+    return [{ key: old.key, kind, version: this.maxVersion, value: null, previous: old.value, deadlineMs: Infinity }]
+  }
+
+  /**
+   * Returns the values of a hidden peer, of which subscribers have seen none. If they are too many for one turn, the copy starts empty
+   * again, and gets them back in slices, the first one at once. Those of an unfinished resync may be gone, so they have to come from other nodes.
+   */
+  reveal(): readonly EntryChange[] {
+    const { entries, environment, heardVersion } = this
+    if (entries.size <= entriesPerTurn) return [...entries].flatMap((entry) => changeBetween(undefined, entry) ?? [])
+    if (this.resync !== undefined) entries.clear()
+    else this.unshown = slicesOf(entries, announcementOf(this, environment.now.monotonicMs), environment)
     this.entries = this.deadlines.newMap(this.name)
+    this.resync = undefined
     this.maxVersion = 0
     this.gcVersion = 0
-    this.#merge = undefined
+    this.wholeVersion = 0
+    this.heardOf(heardVersion, environment.now.monotonicMs)
+    const first = this.takeUnshown()
+    return first === undefined ? [] : this.apply(first, Infinity, environment.now.monotonicMs).changes
+  }
+
+  takeUnshown(): Delta | undefined {
+    const slice = this.unshown?.next().value ?? undefined
+    if (slice === undefined) this.unshown = undefined
+    return slice
   }
 
   expire(entry: Entry): EntryChange | undefined {
-    // A resync shows no renewal before its last pass has ended, so the old value lasts as long as the new one.
-    const renewed = this.resync?.entries.get(entry.key)
-    const isRenewal = renewed !== undefined && renewed.version > entry.version && renewed.deadlineMs < Infinity
-    if (isRenewal && renewed.deadlineMs > this.environment.now.monotonicMs) {
-      this.entries.replace(entry, { ...entry, deadlineMs: renewed.deadlineMs })
-      return undefined
-    }
     const tombstone = expired(entry, this.environment.sizes)
     this.entries.replace(entry, tombstone)
-    const { gcVersion } = this.resync?.isDone === true ? this.resync : this
-    if (entry.version <= gcVersion) this.entries.drop(tombstone)
+    if (entry.version <= this.gcVersion) this.entries.drop(tombstone)
     return changeBetween(entry, tombstone)
   }
 
   /**
    * Drops the tombstones that the peer has collected. This happens before the entries of the delta need capacity. After `maxCount`
-   * of them the gc version stays behind, so that the digests of this node ask for it again.
+   * of them the gc version stays behind, so that the digests of this node ask for it again. A resync may never get some of them, so
+   * it takes the gc version at once.
    */
-  collect(delta: Delta, nowMs: number, maxCount = Infinity): void {
-    const { resync } = this
-    if (resync !== undefined) return resync.collect(delta, nowMs)
-    if (!this.#continues(delta) || delta.gcVersion <= this.gcVersion) return
-    this.gcVersion = this.entries.dropTombstones(this.gcVersion, delta.gcVersion, maxCount)
+  collect({ gcVersion }: Delta, maxCount = Infinity): void {
+    if (gcVersion <= this.gcVersion) return
+    const limit = gcVersion <= this.maxVersion ? maxCount : Infinity
+    this.gcVersion = this.entries.dropTombstones(this.gcVersion, gcVersion, limit)
   }
+}
 
-  #continues(delta: Delta): boolean {
-    return delta.fromVersion <= this.maxVersion && delta.gcVersion <= this.maxVersion
+/** Empties a map into deltas of `entriesPerTurn` entries. */
+function* slicesOf(
+  map: VersionedMap,
+  announcement: Delta,
+  { now, sizes }: Pick<Environment, 'now' | 'sizes'>,
+): Iterator<Delta, void> {
+  let fromVersion = 0
+  const entries: DeltaEntry[] = []
+  for (const entry of map) {
+    entries.push(deltaEntryOf(entry, now.monotonicMs, sizes))
+    if (entries.length < entriesPerTurn) continue
+    yield { ...announcement, fromVersion, toVersion: entry.version, entries: entries.splice(0) }
+    fromVersion = entry.version
   }
-
-  #append(delta: Delta, maxEntries: number, nowMs: number): Applied {
-    const { gcVersion, maxVersion } = this
-    this.collect(delta, nowMs, entriesPerTurn + delta.entries.length)
-    const changes: EntryChange[] = []
-    const overKeyLimit = appendDelta(this, delta, maxEntries, nowMs, (before, after) => {
-      const change = changeBetween(before, after)
-      if (change !== undefined) changes.push(change)
-    })
-    if (this.maxVersion > maxVersion) this.changedMs = nowMs
-    const advanced = this.maxVersion > maxVersion || this.gcVersion > gcVersion
-    return { changes, advanced, overKeyLimit }
-  }
+  map.clear()
+  yield { ...announcement, fromVersion, entries }
 }
 
 /**

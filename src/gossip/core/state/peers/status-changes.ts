@@ -1,9 +1,8 @@
 import { wallTimeOf } from '../../../../lib/pure/clock.js'
 import type { Environment } from '../environment.js'
-import type { MembershipEvent } from '../events.js'
+import type { Failure, MembershipEvent } from '../events.js'
 import { phi } from '../evidence/phi.js'
 import type { EntryChange, EntrySnapshot } from '../maps/entry.js'
-import { digestMaxVersion, isStarting } from '../maps/peer-state.js'
 import type { Delta, PeerName } from '../messages/message.js'
 import type { State } from '../node-state.js'
 import { timeToRefute } from '../tuning.js'
@@ -29,20 +28,8 @@ export const emitUpdates = ({ now, journal }: Environment, replica: Replica, cha
   }
 }
 
-/** Shows the next slice of a complete resync. After the last one, the peer is no longer among `peers.merging`. */
-export const mergeResync = (state: State<'peers'>, replica: Replica): void => {
-  const { peers, journal, now } = state
-  const wasStarting = isStarting(replica)
-  const version = digestMaxVersion(replica)
-  const changes = peers.trackChange(replica, () => replica.mergeResync())
-  emitUpdates(state, replica, changes)
-  replica.heardOf(version, now.monotonicMs)
-  if (wasStarting !== isStarting(replica)) journal.emit({ kind: 'peers' })
-  if (replica.resync?.isDone === true) peers.merging.add(replica)
-  if (replica.resync !== undefined) return
-  peers.merging.delete(replica)
-  replica.backPressure = undefined
-}
+export const changeCopy = (state: State<'peers'>, replica: Replica, change: () => readonly EntryChange[]): void =>
+  emitUpdates(state, replica, state.peers.trackChange(replica, change))
 
 /**
  * Adds a new peer, or a later generation of a known one. A live peer may replace one that failed or left. The caller declares a goodbye
@@ -59,7 +46,7 @@ export const introduce = (state: State<'own' | 'peers' | 'lossRate'>, delta: Del
   const replica = peers.add(delta)
   // The goodbye of a short-lived peer may overtake the rumor of its join.
   const hasLeftSinceStart = delta.status === 'left' && now.monotonicMs - delta.ageMs > own.statusSinceMs
-  replica.announced = isRestart || delta.status === 'alive' || hasLeftSinceStart
+  if (isRestart || delta.status === 'alive' || hasLeftSinceStart) replica.announce()
   if (replica.announced) emitMembership(state, isRestart ? 'restarted' : 'joined', replica, lost)
   if (delta.status === 'failed') adoptFailure(state, replica, delta.ageMs, sender)
   return replica
@@ -68,40 +55,40 @@ export const introduce = (state: State<'own' | 'peers' | 'lossRate'>, delta: Del
 export const recover = (state: State<'peers'>, replica: Replica): void => {
   state.peers.setStatus(replica, 'alive')
   if (replica.announced) return emitMembership(state, 'recovered', replica)
-  replica.announced = true
+  replica.announce()
   emitMembership(state, 'joined', replica)
-  state.peers.trackChange(replica, () => replica.reveal())
-  mergeResync(state, replica)
+  changeCopy(state, replica, () => replica.reveal())
+  if (replica.unshown !== undefined) state.peers.unfinished.add(replica)
 }
 
 /** Marks a peer as left. This is not a failure, and it is final for the generation. */
 export const declareLeft = (state: State<'peers'>, replica: Replica, sinceMs: number): void => {
-  replica.clearDoubts()
+  replica.liveness.clearDoubts()
   state.peers.setStatus(replica, 'left', sinceMs)
   if (replica.announced) emitMembership(state, 'left', replica)
 }
 
-/** Declares a peer failed, and emits the evidence. The peer keeps its suspicion, so that only a refutation ends the failure. */
+/** Declares a peer failed, and emits the evidence. */
 export const declareFailed = (
   { now, journal, peers }: State<'peers'>,
   replica: Replica,
   phi: number,
   // Other nodes pass on the last heartbeats of a peer even after it has crashed, but none of those ends the suspicion.
-  silentMs = Math.max(replica.silentMs, now.awakeMs - (replica.suspicion?.sinceMs ?? Infinity)),
+  silentMs = Math.max(replica.liveness.silentMs, now.awakeMs - (replica.liveness.suspicion?.sinceMs ?? Infinity)),
 ): void => {
-  const { unanswered = 0, unreachable = 0, reportedFailedBy } = replica.failedProbes ?? {}
-  const { unansweredBy = [], unreachableFrom = [] } = replica.suspicion ?? {}
+  const { unanswered = 0, unreachable = 0, reportedFailedBy } = replica.liveness.failedProbes ?? {}
+  const { unansweredBy = [], unreachableFrom = [] } = replica.liveness.suspicion ?? {}
   const declarations = reportedFailedBy?.size ?? 0
-  const reporters = replica.suspicion?.reporters.length ?? 0
+  const reporters = replica.liveness.suspicion?.reporters.length ?? 0
   const evidence = { unanswered, refused: unreachable, declarations, reporters, unansweredBy, unreachableFrom }
-  replica.intervals.isSkipped = true
-  replica.failedProbes = undefined
+  replica.liveness.declaredFailed()
   peers.setStatus(replica, 'failed')
   if (!replica.announced) return
   const { name: peer, address, generation } = replica
   const silentForMs = Math.round(silentMs)
-  replica.lastFailure = { kind: 'failed', peer, address, generation, at: now.wallMs, phi, silentForMs, evidence }
-  journal.emit({ kind: 'membership', event: replica.lastFailure })
+  const event: Failure = { kind: 'failed', peer, address, generation, at: now.wallMs, phi, silentForMs, evidence }
+  replica.failed(event)
+  journal.emit({ kind: 'membership', event })
 }
 
 /** Declares a peer failed that this node has not watched itself. According to the sender, it failed `ageMs` ago, and had time to refute before. */
@@ -113,10 +100,10 @@ export const adoptFailure = (
   seenSilentMs = 0,
 ): void => {
   failedProbesOf(state, replica).reportedFailedBy.add(sender)
-  const silence = phi(replica.intervals, ageMs, state.settings.phi)
+  const silence = phi(replica.liveness.intervals, ageMs, state.settings.phi)
   const silentMs = Math.max(seenSilentMs, ageMs + timeToRefute.crash.rounds * state.settings.roundIntervalMs)
   declareFailed(state, replica, phiOf(state, replica, silence), silentMs)
-  replica.statusSinceMs = state.now.monotonicMs - ageMs
+  replica.reportedGone(state.now.monotonicMs - ageMs)
 }
 
 export const forgetGone = (state: State<'peers'>): void => {
@@ -127,13 +114,13 @@ export const forgetGone = (state: State<'peers'>): void => {
 }
 
 /** Frees bytes by forgetting gone peers. Forgets none if that is not enough, because contacts to failed peers heal partitions. */
-export const evictGone = (state: State<'peers'>, bytes: number): boolean => {
+export const evictGone = (state: State<'peers'>, bytes: number, gone: Iterable<Replica>): boolean => {
   const going: Replica[] = []
   let missing = bytes
-  for (const replica of [...state.peers.left, ...state.peers.failed]) {
+  for (const replica of gone) {
     if (missing <= 0) break
-    if (replica.bytes > 0) going.push(replica)
-    missing -= replica.bytes
+    if (replica.entries.bytes > 0) going.push(replica)
+    missing -= replica.entries.bytes
   }
   if (missing > 0) return false
   for (const replica of going) forget(state, replica)

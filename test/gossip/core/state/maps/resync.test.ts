@@ -1,5 +1,4 @@
 import { digestRowOf } from '../../../../../src/gossip/core/state/maps/peer-state.js'
-import { Resync } from '../../../../../src/gossip/core/state/maps/resync.js'
 import { ExpiryDeadlines } from '../../../../../src/gossip/core/state/maps/deadlines.js'
 import { Replica } from '../../../../../src/gossip/core/state/peers/replica.js'
 import { jsonSizes } from '../../../../../src/gossip/network/wire/peer-state.js'
@@ -13,7 +12,7 @@ const told = (changes: readonly { kind: string; key: string; version: number }[]
 const behind = () => replicaOf(delta({ entries: [set(1, 'a'), set(2, 'b'), set(3, 'c'), set(4, 'd')] }))
 
 describe('a resync', () => {
-  it('builds a second map, and shows progress and goal in its row', () => {
+  it('keeps the old values, and shows progress and goal in its row', () => {
     const replica = behind()
     const applied = replica.apply(
       delta({ gcVersion: 6, entries: [set(3, 'c')], toVersion: 3, senderMaxVersion: 10 }),
@@ -25,12 +24,12 @@ describe('a resync', () => {
     expect(digestRowOf(replica, 0)).toMatchObject({ maxVersion: 3, gcVersion: 10 })
   })
 
-  it('replaces the map at its goal, and emits the changes in version order, with the gc version for collected keys', () => {
+  it('emits the writes in version order, and then the ends of collected keys', () => {
     const replica = behind()
     replica.apply(delta({ gcVersion: 6, entries: [set(3, 'c')], toVersion: 3, senderMaxVersion: 10 }), 100, 0)
     const rest = delta({ fromVersion: 3, gcVersion: 6, entries: [set(5, 'd'), deleted(8, 'b'), set(10, 'e')] })
     const applied = replica.apply(rest, 100, 0)
-    expect(told(applied.changes)).toEqual(['set d@5', 'deleted a@6', 'deleted b@8', 'set e@10'])
+    expect(told(applied.changes)).toEqual(['set d@5', 'deleted b@8', 'set e@10', 'deleted a@10'])
     expect([replica.maxVersion, replica.gcVersion, replica.resync]).toEqual([10, 6, undefined])
   })
 
@@ -60,77 +59,28 @@ describe('a resync', () => {
     ['a gc version above the goal', { fromVersion: 3, gcVersion: 11, senderMaxVersion: 12 }, false],
     ['a gap', { fromVersion: 4, senderMaxVersion: 10 }, false],
   ])('applies a delta only if it continues the new copy: %s', (_, parts, isContinued) => {
-    const resync = new Resync(delta({ gcVersion: 6, toVersion: 3, senderMaxVersion: 10 }))
-    resync.apply(delta({ gcVersion: 6, entries: [set(3, 'c')], toVersion: 3, senderMaxVersion: 10 }), 100, 0)
+    const replica = behind()
+    replica.apply(delta({ gcVersion: 6, entries: [set(3, 'c')], toVersion: 3, senderMaxVersion: 10 }), 100, 0)
     const piece = delta({ gcVersion: 6, toVersion: 9, entries: [set(8, 'x')], ...parts })
-    expect(resync.isContinuedBy(piece)).toBe(isContinued)
-    expect(resync.apply(piece, 100, 0)).toBe(isContinued)
-    expect([resync.maxVersion, resync.entries.size]).toEqual(isContinued ? [9, 2] : [3, 1])
+    expect(replica.apply(piece, 100, 0).advanced).toBe(isContinued)
+    expect([replica.resync?.maxVersion, replica.entries.size]).toEqual(isContinued ? [9, 5] : [3, 4])
   })
 
-  it('stops at the limit of keys, but updates existing keys', () => {
-    const resync = new Resync(delta({ gcVersion: 6, senderMaxVersion: 20 }))
-    const first = delta({ gcVersion: 6, entries: [set(3, 'a'), set(7, 'b')], toVersion: 7, senderMaxVersion: 20 })
-    expect([resync.apply(first, 2, 0), resync.overKeyLimit]).toEqual([true, false])
-    const more = [set(8, 'a'), set(12, 'c'), set(13, 'b'), set(20, 'd')]
-    const rest = delta({ fromVersion: 7, gcVersion: 6, entries: more })
-    expect([resync.apply(rest, 2, 0), resync.overKeyLimit]).toEqual([true, true])
-    expect([resync.maxVersion, resync.isDone]).toEqual([11, false])
-    expect([...resync.entries].map(({ key, version }) => [key, version])).toEqual([
-      ['b', 7],
-      ['a', 8],
-    ])
-    expect([resync.apply(rest, 2, 0), resync.maxVersion]).toEqual([false, 11])
+  it('stops at the limit of keys, and continues with writes to existing keys', () => {
+    const replica = replicaOf(delta())
+    const entries = [set(3, 'a'), set(7, 'b'), set(9, 'c')]
+    expect(replica.apply(delta({ gcVersion: 6, entries, senderMaxVersion: 12 }), 2, 0).overKeyLimit).toBe(true)
+    expect(replica.resync).toMatchObject({ maxVersion: 8 })
+    replica.apply(delta({ fromVersion: 8, gcVersion: 6, entries: [deleted(12, 'a')] }), 2, 0)
+    expect(replica).toMatchObject({ maxVersion: 12, wholeVersion: 12, resync: undefined })
   })
 
   it('ignores a late part', () => {
-    const resync = new Resync(delta({ gcVersion: 6, senderMaxVersion: 12 }))
     const piece = delta({ gcVersion: 6, entries: [set(3, 'a'), set(7, 'b')], toVersion: 7, senderMaxVersion: 12 })
-    resync.apply(piece, 100, 0)
-    resync.apply(
-      delta({ fromVersion: 7, gcVersion: 6, entries: [deleted(8, 'a')], toVersion: 8, senderMaxVersion: 12 }),
-      100,
-      0,
-    )
-    expect(resync.apply(piece, 100, 0)).toBe(false)
-    expect([...resync.entries].map(({ key, version }) => [key, version])).toEqual([
-      ['b', 7],
-      ['a', 8],
-    ])
-  })
-
-  it('continues after the limit with writes to existing keys', () => {
-    const resync = new Resync(delta({ gcVersion: 6, senderMaxVersion: 12 }))
-    const piece = delta({
-      gcVersion: 6,
-      entries: [set(3, 'a'), set(7, 'b'), set(9, 'c')],
-      toVersion: 9,
-      senderMaxVersion: 12,
-    })
-    resync.apply(piece, 2, 0)
-    expect([resync.maxVersion, resync.overKeyLimit]).toEqual([8, true])
-    resync.apply(delta({ fromVersion: 8, gcVersion: 6, entries: [deleted(12, 'a')] }), 2, 0)
-    expect([resync.maxVersion, resync.overKeyLimit, resync.isDone]).toEqual([12, false, true])
-  })
-
-  it('drops collected and expired entries to make room', () => {
-    const resync = new Resync(delta({ gcVersion: 2, senderMaxVersion: 9 }))
-    const begun = [set(3, 'a'), deleted(4, 'b'), { ...set(5, 'c'), remainingMs: 1000 }]
-    resync.apply(delta({ gcVersion: 2, toVersion: 5, senderMaxVersion: 9, entries: begun }), 3, 0)
-    const rest = delta({ fromVersion: 5, gcVersion: 5, senderMaxVersion: 9, entries: [set(6, 'd'), set(9, 'e')] })
-    resync.collect(rest, 1000)
-    expect([resync.apply(rest, 3, 1000), resync.isDone]).toEqual([true, true])
-    expect([...resync.entries].map(({ key }) => key)).toEqual(['a', 'd', 'e'])
-  })
-
-  it('keeps uncollected tombstones and unexpired values', () => {
-    const resync = new Resync(delta({ gcVersion: 2, senderMaxVersion: 9 }))
-    const begun = [deleted(4, 'b'), { ...set(5, 'c'), remainingMs: 1000 }, deleted(6, 'd')]
-    resync.apply(delta({ gcVersion: 2, toVersion: 6, senderMaxVersion: 9, entries: begun }), 3, 0)
-    resync.collect(delta({ fromVersion: 6, gcVersion: 5, toVersion: 9, senderMaxVersion: 9 }), 999)
-    expect([...resync.entries].map(({ key }) => key)).toEqual(['c', 'd'])
-    resync.collect(delta({ fromVersion: 7, gcVersion: 9, toVersion: 9, senderMaxVersion: 9 }), 1000) // a gap
-    expect([...resync.entries].map(({ key }) => key)).toEqual(['c', 'd'])
+    const next = delta({ fromVersion: 7, gcVersion: 6, entries: [deleted(8, 'a')], senderMaxVersion: 12 })
+    const replica = replicaOf(piece, next)
+    expect(replica.apply(piece, 100, 0).advanced).toBe(false)
+    expect(liveMap(replica.entries)).toEqual({ b: 7 })
   })
 
   it('keeps its goal if the gc version rises but stays below the goal', () => {
@@ -141,7 +91,7 @@ describe('a resync', () => {
       100,
       0,
     )
-    expect(replica.resync).toMatchObject({ goal: 10, gcVersion: 9, maxVersion: 7 })
+    expect(replica).toMatchObject({ gcVersion: 9, resync: { goal: 10, maxVersion: 7 } })
     replica.apply(delta({ fromVersion: 7, gcVersion: 8, entries: [set(20, 'y')] }), 100, 0)
     expect([replica.maxVersion, replica.gcVersion]).toEqual([20, 9])
   })
@@ -150,8 +100,9 @@ describe('a resync', () => {
     const replica = behind()
     replica.apply(delta({ gcVersion: 6, entries: [set(3, 'c')], toVersion: 3, senderMaxVersion: 10 }), 100, 0)
     replica.apply(delta({ gcVersion: 12, entries: [set(2, 'b')], toVersion: 2, senderMaxVersion: 15 }), 100, 0)
-    expect(replica.resync).toMatchObject({ goal: 15, maxVersion: 2, gcVersion: 12 })
-    expect([...replica.resync!.entries]).toHaveLength(1)
+    expect(replica).toMatchObject({ gcVersion: 12, resync: { goal: 15, maxVersion: 2 } })
+    replica.apply(delta({ fromVersion: 2, gcVersion: 12, entries: [set(15, 'e')] }), 100, 0)
+    expect(liveMap(replica.entries)).toEqual({ b: 2, e: 15 })
   })
 
   it('keeps no tombstone that the gc version covers', () => {
@@ -169,17 +120,18 @@ describe('a resync whose peer rewrites keys meanwhile', () => {
   /** The peer has deleted `a`. The new copy has passed the first goal, but lacks `b`, which now has version 20. */
   const pastGoal = () => {
     const replica = behind()
-    for (const each of [first, part(4, 12, 20)]) expect(replica.apply(each, 100, 0).changes).toEqual([])
+    const changes = [first, part(4, 12, 20)].flatMap((each) => replica.apply(each, 100, 0).changes)
+    expect(told(changes)).toEqual(['set e@12'])
     return replica
   }
 
   it('does not take a key that has moved above the goal for deleted', () => {
     const { changes } = pastGoal().apply(part(12, 20, 20, 'b'), 100, 0)
-    expect(told(changes)).toEqual(['deleted a@6', 'set e@12', 'set b@20'])
+    expect(told(changes)).toEqual(['set b@20', 'deleted a@20'])
   })
 
   it('does not end with the last part of a sender that lacks the rewrites', () => {
-    expect(pastGoal().apply(part(12, 15, 15), 100, 0)).toMatchObject({ advanced: true, changes: [] })
+    expect(told(pastGoal().apply(part(12, 15, 15), 100, 0).changes)).toEqual(['set e@15'])
   })
 
   it.each([
@@ -189,16 +141,10 @@ describe('a resync whose peer rewrites keys meanwhile', () => {
     expect(pastGoal().apply({ ...part(12, 20, 20, 'b'), gcVersion }, 100, 0)).toMatchObject({ advanced })
   })
 
-  it('ends after four passes if the peer always stays ahead', () => {
+  it('ends no value while the peer stays ahead', () => {
     const replica = pastGoal()
-    const passes = [part(12, 20, 30), part(20, 30, 40), part(30, 40, 50)]
-    expect(passes.map((pass) => replica.apply(pass, 100, 0).changes.length > 0)).toEqual([false, false, true])
-  })
-
-  it('ends if the limit of keys leaves no room for the rest', () => {
-    const replica = pastGoal()
-    replica.apply(part(12, 20, 20, 'b'), 3, 0)
-    expect(replica).toMatchObject({ resync: undefined, maxVersion: 19 })
+    for (let version = 20; version < 200; version += 10) replica.apply(part(12, version, version + 10), 100, 0)
+    expect(liveMap(replica.entries)).toEqual({ a: 1, b: 2, c: 3, d: 4, e: 190 })
   })
 })
 
@@ -216,7 +162,7 @@ describe('the end of a resync', () => {
   it('does not restore a value that has expired on this node', () => {
     const { replica, applied } = swapWith(100, 900, true)
     expect(liveMap(replica.entries)).toEqual({ e: 10 })
-    expect(told(applied.changes)).toEqual(['deleted d@6', 'set e@10'])
+    expect(told(applied.changes)).toEqual(['set e@10', 'deleted d@10'])
   })
 
   it('does not restore a value that expired without a tombstone', () => {
@@ -233,31 +179,19 @@ describe('the end of a resync', () => {
   it.each([
     [100, 900],
     [900, 100],
-  ])('keeps the earlier deadline of a write: %i ms in the old copy, %i ms in the new one', (here, there) => {
+  ])('keeps the deadline of a write: %i ms in the old copy, %i ms in the new one', (here, there) => {
     const { replica, deadlines, applied } = swapWith(here, there, false)
-    expect(replica.entries.get('k')?.deadlineMs).toBe(100)
-    expect(told(applied.changes)).toEqual(['deleted d@6', 'set e@10'])
-    expect(deadlines.takeDue(100, Infinity).map(({ entry }) => entry.key)).toEqual(['k'])
+    expect(replica.entries.get('k')?.deadlineMs).toBe(here)
+    expect(told(applied.changes)).toEqual(['set e@10', 'deleted d@10'])
+    expect(deadlines.takeDue(here, Infinity).map(({ entry }) => entry.key)).toEqual(['k'])
   })
 
   it.each([100, 900])('keeps the visible value if a delta has another one for the same version (%i ms)', (forMs) => {
     const replica = replicaOf(delta({ entries: [set(1, 'k', 'told', 500), set(4, 'd')] }))
     const another = set(1, 'k', 'another', forMs)
     const { changes } = replica.apply(delta({ gcVersion: 6, entries: [another, set(10, 'e')] }), 100, 0)
-    expect(told(changes)).toEqual(['deleted d@6', 'set e@10'])
-    expect(replica.entries.get('k')).toMatchObject({ value: 'told', deadlineMs: Math.min(500, forMs) })
-  })
-
-  it('expires values whose time ran out during the resync', () => {
-    const replica = new Replica(
-      delta(),
-      { settings: testSettings, sizes: jsonSizes, now: at(60) },
-      new ExpiryDeadlines(),
-    )
-    replica.apply(delta({ gcVersion: 6, entries: [set(7, 'q', 1, 50)], toVersion: 7, senderMaxVersion: 10 }), 100, 0)
-    const { changes } = replica.apply(delta({ fromVersion: 7, gcVersion: 6, entries: [set(10, 'e')] }), 100, 60)
-    expect(replica.entries.get('q')).toMatchObject({ kind: 'expired', version: 7 })
-    expect(told(changes)).not.toContain('set q@7')
+    expect(told(changes)).toEqual(['set e@10', 'deleted d@10'])
+    expect(replica.entries.get('k')).toMatchObject({ value: 'told', deadlineMs: 500 })
   })
 })
 

@@ -81,7 +81,7 @@ describe('an expiring entry of a replica', () => {
     const replica = replicaOf(delta({ entries: [set(1, 'a', large, 100), deleted(2, 'b')] }))
     replica.expire(replica.entries.get('a')!)
     expect(replica.entries.get('a')?.bytes).toBe(deleted(2, 'b').bytes)
-    expect(replica.bytes).toBe(2 * deleted(2, 'b').bytes)
+    expect(replica.entries.bytes).toBe(2 * deleted(2, 'b').bytes)
   })
 
   it('leaves no tombstone if the gc version covers it', () => {

@@ -63,7 +63,7 @@ test('at `maxPeers`, new peers evict those that left, then failed ones, and neve
 test('a heartbeat that does not refute the suspicion does not end a failure, as it may be older', () => {
   const state = stateOn(new VirtualTimeScheduler())
   const peer = meet(state, 'p', { heartbeat: 10 })
-  peer.suspicion = suspicionOf('q')
+  Object.assign(peer.liveness, { suspicion: suspicionOf('q') })
   declareFailed(state, peer, 12)
   const changes = [100, 101].map((heartbeat) => mergeRow(state, row({ heartbeat }), 'q').map(({ kind }) => kind))
   expect(changes).toEqual([[], ['refuted', 'recovered']])
@@ -75,8 +75,8 @@ test('phi adds up the silence, the failed probes, and a suspicion from another n
   const before = phiOf(state, peer)
   failedProbesOf(state, peer).unreachable = 1
   expect(phiOf(state, peer) - before).toBeCloseTo(3)
-  peer.suspicion = suspicionOf('me')
+  Object.assign(peer.liveness, { suspicion: suspicionOf('me') })
   expect(phiOf(state, peer) - before).toBeCloseTo(3)
-  peer.suspicion = suspicionOf('q')
+  Object.assign(peer.liveness, { suspicion: suspicionOf('q') })
   expect(phiOf(state, peer) - before).toBeCloseTo(3 + state.settings.suspectPhi)
 })

@@ -1,7 +1,48 @@
 import { Backoff } from '../../../../lib/pure/pacing.js'
+import { isCut } from '../digests/scuttle-depth.js'
 import type { Generation } from '../generation.js'
+import { entryBytesOf } from '../maps/entry.js'
+import type { Delta } from '../messages/message.js'
+import type { OwnPeer } from '../own/own-peer.js'
 import type { Settings } from '../settings.js'
 import { congestionRounds } from '../tuning.js'
+
+/** What this node has sent to one peer, and how much more it may send. */
+export class Sent {
+  pushed: Readonly<PushTarget> | undefined
+  /** How far the peer has this node's own map, by its last digest row about it. */
+  ackedVersion = 0
+  /** This node may forward this many more bytes of writes to the peer before the peer pulls again. */
+  forwardCreditBytes: number
+
+  constructor(private readonly settings: Settings) {
+    this.forwardCreditBytes = settings.initialWindowBytes
+  }
+
+  /** A new target is assumed to have the writes of the last push. It pulls them otherwise. */
+  targeted({ generation, pushedVersion }: OwnPeer): Readonly<PushTarget> {
+    if (this.pushed?.generation !== generation) this.pushed = new PushTarget(generation, pushedVersion, this.settings)
+    return this.pushed
+  }
+
+  acknowledged(version: number): void {
+    this.ackedVersion = version
+  }
+
+  /** Returns whether the credit covers these bytes, and then spends it. */
+  tryForward(bytes: number): boolean {
+    if (bytes > this.forwardCreditBytes) return false
+    this.forwardCreditBytes -= bytes
+    return true
+  }
+
+  /** The peer has pulled these deltas. The rest of its window is its new credit. */
+  pulled(deltas: readonly Delta[], windowBytes: number, own: OwnPeer, nowMs: number): void {
+    this.forwardCreditBytes = deltas.some(isCut) ? 0 : windowBytes - entryBytesOf(deltas)
+    const delta = deltas.find(({ name }) => name === own.name)
+    if (delta !== undefined && this.pushed?.generation === own.generation) this.pushed.pulled(delta, windowBytes, nowMs)
+  }
+}
 
 /** What one generation of this node has pushed to one peer. */
 export class PushTarget {
@@ -23,6 +64,31 @@ export class PushTarget {
     this.creditBytes = settings.initialWindowBytes
     this.announcements = new Backoff(settings.rumorDelayMs, settings.roundIntervalMs)
     this.congestion = new Congestion(settings)
+  }
+
+  batchReturned(version: number): void {
+    this.sentVersion = Math.max(this.sentVersion, version)
+  }
+
+  /** Tells the peer of the writes up to a version. Returns whether the credit lets the writes themselves go. */
+  tryPush(version: number, bytes: number, nowMs: number): boolean {
+    const fits = bytes <= this.creditBytes
+    this.toldVersion = version
+    if (fits) {
+      this.sentVersion = version
+      this.creditBytes -= bytes
+    } else this.announcements.failed(nowMs)
+    return fits
+  }
+
+  pulled(delta: Delta, windowBytes: number, nowMs: number): void {
+    this.sentVersion = Math.max(this.sentVersion, delta.toVersion)
+    this.toldVersion = delta.senderMaxVersion
+    this.creditBytes = isCut(delta) ? 0 : windowBytes - entryBytesOf([delta])
+    this.congestion.pulled(delta.entries.length, isCut(delta), nowMs)
+    // After a cut answer the peer pulls again, and needs no announcement.
+    if (isCut(delta)) this.announcements.failed(nowMs)
+    else this.announcements.succeeded()
   }
 }
 

@@ -1,0 +1,73 @@
+import type { Delta } from '../../../../src/gossip/core/state/messages/message.js'
+import { row, set } from '../../core/support/make.js'
+import { RecordedCluster } from '../recorded-cluster.js'
+
+/** A reader to which each delta of the writer brings one new key, and says that the writer has more. */
+const behindWriter = () => {
+  const cluster = new RecordedCluster()
+  const [reader, writer] = cluster.join('reader', 'writer')
+  cluster.pause('writer')
+  let heartbeat = 0
+  // The heartbeat refutes each suspicion, so the writer stays alive.
+  const tell = (part: Partial<Delta>) =>
+    reader.tell(
+      writer.delta({ toVersion: part.entries?.at(-1)?.version ?? 0, ...part, heartbeat: (heartbeat += 1000) }),
+    )
+  const trail = (fromVersion: number, seconds: number, gcVersion = 0): void => {
+    for (let version = fromVersion + 1; version <= fromVersion + seconds; version++) {
+      const entries = [set(version, `k${version}`)]
+      tell({ gcVersion, fromVersion: version - 1, entries, senderMaxVersion: version + 1 })
+      cluster.advanceBy(1000)
+    }
+  }
+  /** Leaves the reader at version 4 of a resync that has met `kept` again, but not `old`. */
+  const beginResync = (): void => {
+    tell({ entries: [set(1, 'old'), set(2, 'kept')] })
+    tell({ gcVersion: 3, entries: [set(2, 'kept'), set(4, 'k4')], senderMaxVersion: 5 })
+  }
+  const keys = () => Object.keys(reader.valuesOf('writer'))
+  return { cluster, reader, writer, tell, trail, beginResync, keys }
+}
+
+test('a catch-up stops waiting for a copy that never becomes whole after 20 rounds, and the node says so', () => {
+  const { cluster, reader, writer, tell, trail } = behindWriter()
+  const states: boolean[] = []
+  trail(0, 1)
+  reader.gossip
+    .namespace('test')
+    .isCurrent$('writer')
+    .subscribe((isCurrent) => states.push(isCurrent))
+  cluster.advanceBy(10)
+  // The digest has a later heartbeat of the reader, so it answers the catch-up.
+  trail(1, 2)
+  const { name, generation, heartbeat } = reader.state.own
+  const rows = [row({ name: 'writer', generation: writer.state.own.generation }), row({ name, generation, heartbeat })]
+  reader.replyTo(rows, { sender: writer.sender, complete: false })
+  trail(3, 17)
+  expect(states).toEqual([false])
+  trail(20, 4)
+  expect(states).toEqual([false, true])
+  expect(reader.reported('replication-lag').at(-1)?.message).toContain('stops waiting')
+})
+
+describe('a resync that never becomes whole', () => {
+  it('keeps an old value, which the writer may only have rewritten', () => {
+    const { trail, beginResync, keys } = behindWriter()
+    beginResync()
+    trail(4, 30, 3)
+    expect(keys()).toContain('old')
+  })
+
+  it('passes on the values after 20 rounds, except the old ones that it has not met again', () => {
+    const { reader, trail, beginResync } = behindWriter()
+    const passedOn = () =>
+      reader
+        .replyTo([row({ name: 'teller' })])
+        .deltas.flatMap(({ name, entries }) => (name === 'writer' ? entries.map(({ key }) => key) : []))
+    beginResync()
+    trail(4, 18, 3)
+    expect(passedOn()).toEqual([])
+    trail(22, 5, 3)
+    expect(passedOn().slice(0, 3)).toEqual(['kept', 'k4', 'k5'])
+  })
+})
