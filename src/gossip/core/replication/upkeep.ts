@@ -3,6 +3,7 @@ import { formatAddress } from '../../../lib/pure/address.js'
 import { formatDuration } from '../../../lib/pure/clock.js'
 import { handle, paced } from '../../../lib/pure/operators.js'
 import type { Heartbeat } from '../state/events.js'
+import { awaitedPeers } from '../state/join-progress.js'
 import type { State } from '../state/node-state.js'
 import type { Replica } from '../state/peers/replica.js'
 import { forgetGone } from '../state/peers/status-changes.js'
@@ -22,7 +23,7 @@ export const raiseHeartbeat = ({ own, journal }: State<'own'>, above = own.heart
 }
 
 /** The work that is due about once a second. It runs with the heartbeat, because a timer of its own would wake an idle process. */
-export const upkeep = (state: State<'own' | 'peers' | 'writes'>): void => {
+export const upkeep = (state: State<'own' | 'peers' | 'writes' | 'joining'>): void => {
   state.own.collect(state.now.monotonicMs)
   state.writes.emitPressure()
   forgetGone(state)
@@ -30,12 +31,15 @@ export const upkeep = (state: State<'own' | 'peers' | 'writes'>): void => {
   giveUpOnFastWriters(state)
 }
 
-const giveUpOnFastWriters = ({ peers, settings, journal }: State<'peers'>): void => {
+/** Only a join, a catch-up and a resync need a whole copy. A copy that waits for capacity has a different report. */
+const giveUpOnFastWriters = (state: State<'peers' | 'joining'>): void => {
+  const { peers, settings, journal } = state
+  const awaited = awaitedPeers(state)
   for (const replica of peers.behind()) {
-    replica.stayedBehind(settings.heartbeatIntervalMs)
-    if (!replica.isOutrun) continue
-    const { name, address } = replica
-    const message = `this node stops waiting for the values of ${name}, and may lack some of its keys: that peer writes faster than this node can copy; write less, or check the network and the load of this process`
+    const { name, address, catchUp, wholeVersion, resync, old, backPressure } = replica
+    const isAwaited = awaited.includes(name) || wholeVersion < (catchUp?.version ?? 0) || (resync ?? old) !== undefined
+    if (!isAwaited || backPressure !== undefined || replica.waited(settings.heartbeatIntervalMs) === 'waits') continue
+    const message = `this node stops waiting for the values of ${name}, and may lack some of its keys or show deleted ones: that peer writes faster than this node can copy; write less, or check the network and the load of this process`
     journal.report({ kind: 'replication-lag', message, peer: name, address: formatAddress(address) }, `outrun ${name}`)
   }
 }

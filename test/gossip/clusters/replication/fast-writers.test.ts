@@ -50,7 +50,32 @@ test('a catch-up stops waiting for a copy that never becomes whole after 20 roun
   expect(reader.reported('replication-lag').at(-1)?.message).toContain('stops waiting')
 })
 
+test('a reader that keeps up with a steady delay reports nothing', () => {
+  const { reader, trail } = behindWriter()
+  trail(0, 90)
+  expect(reader.reported('replication-lag')).toEqual([])
+  expect(reader.gossip.stats.replicationLagMs).toBeLessThanOrEqual(1000)
+})
+
+test('a reader without old values reports only once that it stops waiting', () => {
+  const { reader, tell, trail } = behindWriter()
+  tell({ gcVersion: 3, entries: [set(4, 'k4')], senderMaxVersion: 5 })
+  trail(4, 120, 3)
+  expect(reader.reported('replication-lag')).toMatchObject([{ peer: 'writer' }])
+})
+
 describe('a resync that never becomes whole', () => {
+  it('is reported each minute, until the copy is whole and the deleted values end', () => {
+    const { reader, tell, trail, beginResync, keys } = behindWriter()
+    beginResync()
+    trail(4, 100, 3)
+    expect(reader.reported('replication-lag')).toHaveLength(2)
+    tell({ gcVersion: 3, fromVersion: 104, entries: [set(105, 'last')] })
+    expect(keys().slice(0, 2)).toEqual(['kept', 'k4'])
+    trail(105, 100, 3)
+    expect(reader.reported('replication-lag')).toHaveLength(2)
+  })
+
   it('keeps an old value, which the writer may only have rewritten', () => {
     const { trail, beginResync, keys } = behindWriter()
     beginResync()

@@ -64,27 +64,9 @@ test.each([1, 8])('a replica that always gets writes %i s late has a steady lag 
     const held = Math.max(0, written - lateSeconds)
     const entries = held === 0 ? [] : [set(held, 'k')]
     // The heartbeat refutes each suspicion, so the writer stays alive.
-    const heartbeat = 1000 * written
-    reader.tell(writer.delta({ heartbeat, fromVersion: written, toVersion: written, senderMaxVersion: written }))
-    reader.tell(writer.delta({ heartbeat, entries, toVersion: held, senderMaxVersion: held }))
+    reader.tell(writer.delta({ heartbeat: 1000 * written, entries, toVersion: held, senderMaxVersion: written }))
     if (held > 0) lags.add(lagOf(reader))
     cluster.advanceBy(1000)
   }
   expect([...lags]).toEqual([lateSeconds * 1000])
-})
-
-test('a copy that never becomes whole is reported, although each write arrives a second late', () => {
-  const cluster = new RecordedCluster()
-  const [reader, writer] = cluster.join('reader', 'writer')
-  cluster.pause('writer')
-  for (let held = 1; held <= 22; held++) {
-    reader.tell(
-      writer.delta({ heartbeat: 1000 * held, entries: [set(held, 'k')], toVersion: held, senderMaxVersion: held + 1 }),
-    )
-    cluster.advanceBy(1000)
-  }
-  expect(reader.reported('replication-lag')).toMatchObject([
-    { peer: 'writer', message: expect.stringContaining('has waited 20 s') as string },
-    { peer: 'writer', message: expect.stringContaining('stops waiting') as string },
-  ])
 })

@@ -125,7 +125,7 @@ test('a node introduces a peer to others without the old values that its resync 
   const a = new RecordedCluster().add('a')
   a.tell(delta({ entries: keys.map((key, i) => set(i + 1, key)) }))
   a.tell(delta({ gcVersion: 5000, toVersion: 5000 }))
-  expect(a.replyTo([]).deltas.find(({ name }) => name === 'p')).toMatchObject({ fromVersion: 5000, entries: [] })
+  expect(a.replyTo([]).deltas.find(({ name }) => name === 'p')).toMatchObject({ toVersion: 5000, entries: [] })
 })
 
 test('a node no longer counts a peer as too large after a resync that took several turns', () => {

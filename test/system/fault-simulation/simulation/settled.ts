@@ -98,7 +98,7 @@ const notCopied = (
   if (own.entries.size > 2 * maxKeysPerPeer) return []
   if (growthBytes(replica, own) > maxStateBytes - cluster.node(observer).peers.bytes) return []
   const found = mapDifferences(cluster, observer, owner)
-  if (resync !== undefined) found.push(`${observer}: copies ${name} anew`)
+  if ((resync ?? replica.old) !== undefined) found.push(`${observer}: copies ${name} again`)
   if (own.gcVersion !== gcVersion) found.push(`${observer}: collects ${name} up to ${gcVersion}, not ${own.gcVersion}`)
   else if (own.entries.size !== entries.size) {
     found.push(`${observer}: holds ${entries.size - own.entries.size} tombstones of ${name} too many`)

@@ -70,9 +70,7 @@ const isInRange = (name: PeerName, rows: readonly DigestRow[]): boolean => {
 
 /** What the sender of a digest row lacks of `peer`; `undefined` if a delta would tell it nothing. Without a row it lacks everything. */
 export const missingDelta = (peer: PeerState, row: DigestRow | undefined): MissingDelta | undefined => {
-  // A resync may never end if the node has stopped waiting. From its goal on, its confirmed entries are an ordinary copy that is behind.
-  const { resync, isOutrun = false } = peer
-  const isResyncing = resync !== undefined && !(isOutrun && resync.maxVersion >= resync.goal)
+  const isResyncing = peer.resync !== undefined
   if (row === undefined || row.generation < peer.generation) {
     // even an empty delta introduces the peer
     return { peer, fromVersion: isResyncing ? peer.maxVersion : 0, isWholeMap: true, isUnknownPeer: true }

@@ -63,11 +63,8 @@ export const minUsefulBytes = ({ peer, fromVersion }: MissingDelta, sizes: Sizes
 }
 
 /** An entry that a resync has not confirmed may be deleted, and the receiver would never get its tombstone. */
-const entriesToSend = ({ entries, resync }: PeerState, fromVersion: number): Iterable<Entry> =>
-  resync === undefined ? entries.since(fromVersion) : confirmed(entries.since(fromVersion), resync)
-
-function* confirmed(entries: Iterable<Entry>, resync: NonNullable<PeerState['resync']>): Iterable<Entry> {
-  for (const entry of entries) if (!resync.isUnconfirmed(entry)) yield entry
+function* entriesToSend({ entries, old }: PeerState, fromVersion: number): Iterable<Entry> {
+  for (const entry of entries.since(fromVersion)) if (old?.isUnconfirmed(entry) !== true) yield entry
 }
 
 /** Whether the sender of a delta has more writes than the delta brings. */

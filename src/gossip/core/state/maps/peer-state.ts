@@ -1,6 +1,6 @@
 import type { DigestRow, Sender, Status } from '../messages/message.js'
 import type { Entry } from './entry.js'
-import type { Resync } from './resync.js'
+import type { OldEntries, Resync } from './resync.js'
 import type { VersionedMap } from './versioned-map.js'
 
 /** The state of one node as this node knows it. This node's own state has the same form. */
@@ -16,9 +16,9 @@ export interface PeerState extends Sender {
   readonly entries: VersionedMap
   readonly isIntroducedAsStarting?: boolean
   /** Set while the node reads the map again. */
-  readonly resync: Readonly<Pick<Resync, 'maxVersion' | 'goal' | 'isUnconfirmed'>> | undefined
-  /** Whether the node has stopped waiting for a whole copy. */
-  readonly isOutrun?: boolean
+  readonly resync: Readonly<Pick<Resync, 'maxVersion' | 'goal'>> | undefined
+  /** Set from the start of a resync until the copy is whole, if it had any entries. */
+  readonly old?: OldEntries | undefined
   /** Whether this node sends the entry to nobody, because it is catching up and would pass on a false expiry. */
   withholds?(entry: Entry): boolean
 }

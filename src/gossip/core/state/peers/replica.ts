@@ -1,8 +1,8 @@
 import { announcementOf } from '../digests/scuttle-depth.js'
-import type { Delta, DeltaEntry, Status } from '../messages/message.js'
+import type { Delta, DeltaEntry } from '../messages/message.js'
 import { type EntryChange, changeBetween, deltaEntryOf, type Entry, entryOf, expired } from '../maps/entry.js'
 import type { Failure } from '../events.js'
-import { Resync } from '../maps/resync.js'
+import { OldEntries, Resync } from '../maps/resync.js'
 import { Backoff } from '../../../../lib/pure/pacing.js'
 import type { Environment } from '../environment.js'
 import { digestMaxVersion, type PeerState } from '../maps/peer-state.js'
@@ -14,7 +14,6 @@ import { PeerRecord } from './peer-record.js'
 interface Applied {
   /** The changes that subscribers see, in their order. */
   readonly changes: readonly EntryChange[]
-  readonly advanced: boolean
   readonly overKeyLimit: boolean
 }
 
@@ -27,15 +26,13 @@ export class Replica extends PeerRecord implements PeerState {
   readonly isIntroducedAsStarting: boolean
   maxVersion = 0
   gcVersion = 0
-  /**
-   * The last version at which the copy was whole: it had exactly the keys and values that the peer had at that version. While the node has
-   * given up on that (`isOutrun`), it is the max version.
-   */
+  /** The last version at which the copy had exactly the keys and values of the peer, or at which the node stopped waiting for that. */
   wholeVersion = 0
   entries: VersionedMap
   /** The rest of a large copy that was hidden: see `reveal`. */
   unshown: Iterator<Delta, void> | undefined
   resync: Resync | undefined
+  old: OldEntries | undefined
   lag: Lag | undefined
   /**
    * The version at which the copy is current; `Infinity` while the node waits for it. `undefined` if the node has not asked since the
@@ -51,6 +48,8 @@ export class Replica extends PeerRecord implements PeerState {
    * lack any key until it reaches this version.
    */
   #sourceVersion = 0
+  /** The last version at which the copy lacked no key; 0 from the start of a resync. It is whole once the old entries are swept. */
+  #reachedVersion = 0
   /** Set while the copy is not whole. Its first pass ends at `version`, and the wait for rewritten keys counts from then on. */
   #wait: { readonly version: number; waitedMs: number } | undefined
 
@@ -65,30 +64,23 @@ export class Replica extends PeerRecord implements PeerState {
     this.entries = deadlines.newMap(first.name)
   }
 
-  /** Whether a resync has read the whole map, and only has to end the entries that are gone. */
-  get isSweeping(): boolean {
-    return this.resync !== undefined && this.resync.wholeVersion > 0
+  /** Whether the copy has work for later turns of the event loop: see `reveal` and `sweep`. */
+  get isUnfinished(): boolean {
+    return this.unshown !== undefined || (this.old !== undefined && this.#reachedVersion > 0)
   }
 
   /**
-   * Whether the node has stopped waiting for a whole copy. It never gets one if the peer writes faster than it can copy, and one such peer
-   * must not stop all deploys.
+   * The node has waited for a whole copy for another `ms`. It never gets one if the peer writes faster than it can copy, and one such
+   * peer must not stop all deploys. The old entries stay when it gives up, because the peer may only have rewritten them.
    */
-  get isOutrun(): boolean {
-    return this.#wait !== undefined && this.#wait.waitedMs > maxLagRounds * this.environment.settings.roundIntervalMs
-  }
-
-  /** The node has been behind for another `ms`. A copy that waits for capacity has a different cause, and a different report. */
-  stayedBehind(ms: number): void {
-    if (this.#wait === undefined || this.maxVersion < this.#wait.version || this.backPressure !== undefined) return
+  waited(ms: number): 'waits' | 'gives-up' {
+    if (this.#wait === undefined || this.maxVersion < this.#wait.version) return 'waits'
     this.#wait.waitedMs += ms
-    if (this.isOutrun) this.wholeVersion = this.maxVersion
-  }
-
-  /** A peer that recovers may write more slowly than before. */
-  override statusChanged(status: Status, sinceMs: number): void {
-    super.statusChanged(status, sinceMs)
-    this.#wait = undefined
+    if (this.#wait.waitedMs <= maxLagRounds * this.environment.settings.roundIntervalMs) return 'waits'
+    this.#wait.waitedMs = 0
+    this.wholeVersion = this.maxVersion
+    if (this.resync?.maxVersion === this.resync?.goal) this.resync = undefined
+    return 'gives-up'
   }
 
   /** The highest version of the peer that any node is known to have. The copy is behind while `maxVersion` is lower. */
@@ -98,7 +90,7 @@ export class Replica extends PeerRecord implements PeerState {
 
   /** Another node has this version of the peer. Call it after each delta, too, because the delta may end the lag. */
   heardOf(version: number, nowMs: number): void {
-    this.lag?.update(version, this.wholeVersion, nowMs)
+    this.lag?.update(version, this.maxVersion, nowMs)
     const isBehind = Math.max(version, this.heardVersion) > this.maxVersion
     this.lag = isBehind ? (this.lag ?? new Lag(version, nowMs)) : undefined
   }
@@ -158,7 +150,9 @@ export class Replica extends PeerRecord implements PeerState {
   /** Starts or continues a resync, which needs no capacity. Returns whether the delta continues the copy. */
   admit(delta: Delta): boolean {
     if (delta.fromVersion === 0 && delta.gcVersion > (this.resync?.goal ?? this.maxVersion)) {
-      this.resync = new Resync(delta, this.maxVersion, this.entries)
+      this.resync = new Resync(delta.senderMaxVersion)
+      this.old = this.entries.size > 0 ? new OldEntries(this.entries, this.maxVersion) : undefined
+      this.#reachedVersion = 0
       this.gcVersion = delta.gcVersion
       this.#sourceVersion = Math.max(this.#sourceVersion, delta.senderMaxVersion)
     }
@@ -166,28 +160,28 @@ export class Replica extends PeerRecord implements PeerState {
     if (!(resync?.isContinuedBy(delta) ?? Math.max(delta.fromVersion, delta.gcVersion) <= maxVersion)) return false
     if (delta.toVersion > digestMaxVersion(this))
       this.#sourceVersion = Math.max(this.#sourceVersion, delta.senderMaxVersion)
-    resync?.read(delta, maxVersion)
+    if (resync !== undefined) this.old?.confirm(delta)
+    resync?.readUpTo(Math.min(delta.toVersion, maxVersion))
     return true
   }
 
   /** Applies a delta for the same generation. One that is old, repeated, or does not continue the copy changes nothing. */
   apply(delta: Delta, maxEntries: number, nowMs: number): Applied {
-    const { maxVersion, gcVersion } = this
-    const readVersion = digestMaxVersion(this)
-    if (!this.admit(delta)) return { changes: [], advanced: false, overKeyLimit: false }
+    const { maxVersion } = this
+    if (!this.admit(delta)) return { changes: [], overKeyLimit: false }
     this.collect(delta, entriesPerTurn + delta.entries.length)
     const changes = this.#append(delta, maxEntries, nowMs)
-    this.resync?.read(delta, this.maxVersion)
-    const isWhole = digestMaxVersion(this) >= this.#sourceVersion
-    this.#wait = isWhole ? undefined : (this.#wait ?? { version: this.#sourceVersion, waitedMs: 0 })
-    if (isWhole) (this.resync ?? this).wholeVersion = this.maxVersion
-    else if (this.isOutrun) this.wholeVersion = this.maxVersion
-    if (this.maxVersion > maxVersion) this.changedMs = nowMs
-    const advanced = digestMaxVersion(this) > readVersion || this.gcVersion > gcVersion
+    this.resync?.readUpTo(Math.min(delta.toVersion, this.maxVersion))
+    if (digestMaxVersion(this) >= this.#sourceVersion) {
+      this.#reachedVersion = this.maxVersion
+      this.#wait = undefined
+      this.resync = undefined
+      changes.push(...this.sweep())
+    } else this.#wait ??= { version: this.#sourceVersion, waitedMs: 0 }
     const overKeyLimit = this.maxVersion < delta.toVersion
+    if (this.maxVersion > maxVersion) this.changedMs = nowMs
     if (this.maxVersion > maxVersion && !overKeyLimit) this.backPressure = undefined
-    if (this.isSweeping) changes.push(...this.sweep())
-    return { changes, advanced, overKeyLimit }
+    return { changes, overKeyLimit }
   }
 
   /** Adds the new entries of a delta, as long as the copy has at most `maxEntries`. */
@@ -209,27 +203,29 @@ export class Replica extends PeerRecord implements PeerState {
     return changes
   }
 
-  /** Ends one slice of the entries that a resync has not found again. The last slice ends the resync. */
+  /** Ends one slice of the unconfirmed old entries, in a copy that lacks no key. After the last slice, the copy is whole. */
   sweep(): EntryChange[] {
     const changes: EntryChange[] = []
-    for (let count = 0; this.resync !== undefined && count < entriesPerTurn; count++) {
-      const { done, value: gone } = this.resync.goneEntries.next()
-      if (done === true) {
-        this.wholeVersion = this.resync.wholeVersion
-        this.resync = undefined
-      } else if (gone !== undefined) changes.push(...this.#end(gone))
+    for (let count = 0; this.old !== undefined && count < entriesPerTurn; count++) {
+      const entry = this.old.toSweep.next().value
+      if (entry === undefined) this.old = undefined
+      else if (this.old.isUnconfirmed(entry)) changes.push(...this.#end(entry))
     }
+    if (this.old === undefined) this.wholeVersion = this.#reachedVersion
     return changes
   }
 
-  /** Ends the oldest entries that a resync has not found again yet. Ending a key that is about to be rewritten would make no room. */
-  evictOld(lacksRoom: () => boolean, added: Delta['entries']): EntryChange[] {
+  /** Ends unconfirmed old entries early, once the resync has read past all of them. Ending a key that is in `added` would make no room. */
+  evictOld(bytes: number, count = 0, added: Delta['entries'] = []): EntryChange[] {
+    const { old, entries } = this
+    if (old === undefined || digestMaxVersion(this) < old.maxVersion) return []
+    const limit = { bytes: entries.bytes - bytes, size: entries.size - count }
     const rewritten = new Set(added.map(({ key }) => key))
     const changes: EntryChange[] = []
-    while (this.resync !== undefined && lacksRoom()) {
-      const { done, value: old } = this.resync.evictableEntries.next()
-      if (done === true) break
-      if (old !== undefined && !rewritten.has(old.key)) changes.push(...this.#end(old))
+    while (entries.bytes > limit.bytes || entries.size > limit.size) {
+      const entry = old.toEvict.next().value
+      if (entry === undefined) break
+      if (old.isUnconfirmed(entry) && !rewritten.has(entry.key)) changes.push(...this.#end(entry))
     }
     return changes
   }
@@ -249,10 +245,11 @@ export class Replica extends PeerRecord implements PeerState {
   reveal(): readonly EntryChange[] {
     const { entries, environment, heardVersion } = this
     if (entries.size <= entriesPerTurn) return [...entries].flatMap((entry) => changeBetween(undefined, entry) ?? [])
-    if (this.resync !== undefined) entries.clear()
+    if (this.resync !== undefined || this.old !== undefined) entries.clear()
     else this.unshown = slicesOf(entries, announcementOf(this, environment.now.monotonicMs), environment)
     this.entries = this.deadlines.newMap(this.name)
     this.resync = undefined
+    this.old = undefined
     this.maxVersion = 0
     this.gcVersion = 0
     this.wholeVersion = 0

@@ -58,7 +58,7 @@ export const recover = (state: State<'peers'>, replica: Replica): void => {
   replica.announce()
   emitMembership(state, 'joined', replica)
   changeCopy(state, replica, () => replica.reveal())
-  if (replica.unshown !== undefined) state.peers.unfinished.add(replica)
+  if (replica.isUnfinished) state.peers.unfinished.add(replica)
 }
 
 /** Marks a peer as left. This is not a failure, and it is final for the generation. */
@@ -114,7 +114,7 @@ export const forgetGone = (state: State<'peers'>): void => {
 }
 
 /** Frees bytes by forgetting gone peers. Forgets none if that is not enough, because contacts to failed peers heal partitions. */
-export const evictGone = (state: State<'peers'>, bytes: number, gone: Iterable<Replica>): boolean => {
+export const evictGone = (state: State<'peers'>, bytes: number, gone: Iterable<Replica>): void => {
   const going: Replica[] = []
   let missing = bytes
   for (const replica of gone) {
@@ -122,9 +122,7 @@ export const evictGone = (state: State<'peers'>, bytes: number, gone: Iterable<R
     if (replica.entries.bytes > 0) going.push(replica)
     missing -= replica.entries.bytes
   }
-  if (missing > 0) return false
-  for (const replica of going) forget(state, replica)
-  return true
+  if (missing <= 0) for (const replica of going) forget(state, replica)
 }
 
 export const forget = (state: State<'peers'>, replica: Replica): void => {

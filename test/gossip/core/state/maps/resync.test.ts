@@ -19,7 +19,7 @@ describe('a resync', () => {
       100,
       0,
     )
-    expect(applied).toMatchObject({ changes: [], advanced: true })
+    expect(applied.changes).toEqual([])
     expect(liveMap(replica.entries)).toEqual({ a: 1, b: 2, c: 3, d: 4 })
     expect(digestRowOf(replica, 0)).toMatchObject({ maxVersion: 3, gcVersion: 10 })
   })
@@ -47,7 +47,7 @@ describe('a resync', () => {
   ])('is not continued by %s', (_, parts) => {
     const replica = behind()
     replica.apply(delta({ gcVersion: 6, entries: [set(3, 'c')], toVersion: 3, senderMaxVersion: 10 }), 100, 0)
-    expect(replica.apply(delta(parts), 100, 0)).toMatchObject({ advanced: false, changes: [] })
+    expect(replica.apply(delta(parts), 100, 0)).toMatchObject({ changes: [] })
     expect(replica.resync).toMatchObject({ maxVersion: 3, goal: 10 })
   })
 
@@ -62,7 +62,7 @@ describe('a resync', () => {
     const replica = behind()
     replica.apply(delta({ gcVersion: 6, entries: [set(3, 'c')], toVersion: 3, senderMaxVersion: 10 }), 100, 0)
     const piece = delta({ gcVersion: 6, toVersion: 9, entries: [set(8, 'x')], ...parts })
-    expect(replica.apply(piece, 100, 0).advanced).toBe(isContinued)
+    replica.apply(piece, 100, 0)
     expect([replica.resync?.maxVersion, replica.entries.size]).toEqual(isContinued ? [9, 5] : [3, 4])
   })
 
@@ -79,7 +79,7 @@ describe('a resync', () => {
     const piece = delta({ gcVersion: 6, entries: [set(3, 'a'), set(7, 'b')], toVersion: 7, senderMaxVersion: 12 })
     const next = delta({ fromVersion: 7, gcVersion: 6, entries: [deleted(8, 'a')], senderMaxVersion: 12 })
     const replica = replicaOf(piece, next)
-    expect(replica.apply(piece, 100, 0).advanced).toBe(false)
+    expect(replica.apply(piece, 100, 0).changes).toEqual([])
     expect(liveMap(replica.entries)).toEqual({ b: 7 })
   })
 
@@ -135,10 +135,10 @@ describe('a resync whose peer rewrites keys meanwhile', () => {
   })
 
   it.each([
-    [12, true],
-    [13, false],
-  ])('continues only if the copy has seen all collected tombstones: gc version %i', (gcVersion, advanced) => {
-    expect(pastGoal().apply({ ...part(12, 20, 20, 'b'), gcVersion }, 100, 0)).toMatchObject({ advanced })
+    [12, ['set b@20', 'deleted a@20']],
+    [13, []],
+  ])('continues only if the copy has seen all collected tombstones: gc version %i', (gcVersion, changes) => {
+    expect(told(pastGoal().apply({ ...part(12, 20, 20, 'b'), gcVersion }, 100, 0).changes)).toEqual(changes)
   })
 
   it('ends no value while the peer stays ahead', () => {

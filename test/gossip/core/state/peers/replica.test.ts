@@ -15,7 +15,6 @@ describe('a replica', () => {
       ['deleted', 'a', 4, 1],
       ['set', 'c', 5, undefined],
     ])
-    expect(applied.advanced).toBe(true)
     expect(shown(replica)).toEqual([5, 0, { b: 3, c: 5 }])
   })
 
@@ -33,7 +32,7 @@ describe('a replica', () => {
     const replica = replicaOf(delta({ entries: [set(1, 'a'), set(3, 'b')] }))
     const before = shown(replica)
     const applied = replica.apply(delta(parts), 10, 0)
-    expect([applied.changes, applied.advanced]).toEqual([[], false])
+    expect(applied.changes).toEqual([])
     expect(shown(replica)).toEqual(before)
   })
 
@@ -52,7 +51,7 @@ describe('a replica', () => {
   it('drops tombstones only when the gc version rises', () => {
     const replica = replicaOf(delta({ entries: [set(1, 'a'), deleted(2, 'b'), expired(3, 'c'), deleted(4, 'd')] }))
     expect(replica.entries.size).toBe(4)
-    expect(replica.apply(delta({ fromVersion: 4, gcVersion: 3 }), 10, 0)).toMatchObject({ advanced: true, changes: [] })
+    expect(replica.apply(delta({ fromVersion: 4, gcVersion: 3 }), 10, 0)).toMatchObject({ changes: [] })
     expect([...replica.entries].map(({ key }) => key)).toEqual(['a', 'd'])
   })
 
