@@ -62,6 +62,27 @@ describe('between regions', () => {
   })
 })
 
+test('a timeout of 3 s keeps the counts exact while nine processes start at once', async () => {
+  // A new process may learn only in its next round that another one is ready. With this seed, the default timeout ends first.
+  const deployment = new SimulatedDeployment(
+    ({ gossip }) => limiters.express(gossip, { limit: 10, windowMs: 600_000, timeoutMs: 3000 }),
+    { seed: 8, createsAppFirst: true, link: { latencyMs: 1, jitterMs: 3 } },
+  )
+  const { cluster } = deployment
+  const clients = Array.from({ length: 30 }, (_, i) => `client-${i}`)
+  const startAndHit = async (host: string) => {
+    const limiter = deployment.start(host)
+    await cluster.gossip(host).ready()
+    return Promise.all(clients.map(limiter))
+  }
+  for (const host of 'abc') deployment.start(host)
+  await cluster.advanceByAsync(3000)
+  const answers = await cluster.settle(Promise.all(Array.from('defghijkl', startAndHit)))
+  expect(deployment.messagesOf('rate-limit-local')).toEqual([])
+  const counts = clients.map((_, i) => new Set(answers.map((ofHost) => ofHost[i]?.hits)))
+  expect(counts).toEqual(clients.map(() => new Set([1, 2, 3, 4, 5, 6, 7, 8, 9])))
+})
+
 test('a store that closes before the start does not keep its node unready', async () => {
   const cluster = new SimulatedCluster()
   const gossip = cluster.prepare('a')
