@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { Server } from 'socket.io'
-import { type Client, type Node, Site, type SiteOptions, withEngine } from './simulated.js'
+import { type Client, neverMs, type Node, Site, type SiteOptions, withEngine } from './simulated.js'
 
 const clientCount = 6
 /** Clients 0 to 3 use the main namespace. The other two share a dynamic one, which most servers do not have. */
@@ -76,7 +76,7 @@ class ObservedServers {
     else if (operation.kind === 'ask') {
       this.results.push(
         selected
-          .timeout(50_000)
+          .timeout(neverMs)
           .emitWithAck('ask', value)
           .then((all: number[]) => all.sort()),
       )

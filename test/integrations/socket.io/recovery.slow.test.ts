@@ -1,6 +1,6 @@
 import { BoundedMap } from '../../../src/lib/pure/bounded-map.js'
 import { seededRandom } from '../../../src/lib/random.js'
-import { type Client, type Node, Site, type SiteOptions } from './simulated.js'
+import { type Client, neverMs, type Node, Site, type SiteOptions } from './simulated.js'
 
 let site: Site
 afterEach(() => site.close())
@@ -586,7 +586,7 @@ describe('a client recovers', () => {
     a.of('/document').emit('x', 2)
     b.of('/document').emit('x', 3)
     await site.advance(20)
-    const answers = b.of('/document').timeout(5000).emitWithAck('ask')
+    const answers = b.of('/document').timeout(neverMs).emitWithAck('ask')
     client.socket.on('ask', (answer: (value: number) => void) => answer(4))
     expect([client.heard, await site.settle(answers)]).toEqual([[1, 2, 3], [4]])
   })

@@ -4,7 +4,7 @@ import { createAdapter } from 'grapevine-rx/socket.io'
 import { EMPTY } from 'rxjs'
 import { Server } from 'socket.io'
 import type { LocalSockets } from '../../../src/integrations/socket.io/namespaces.js'
-import { type Node, Site, type SiteOptions, withEngine } from './simulated.js'
+import { neverMs, type Node, Site, type SiteOptions, withEngine } from './simulated.js'
 
 let site: Site
 afterEach(() => site.close())
@@ -108,7 +108,7 @@ describe('servers that come and go', () => {
   test('a broadcast with acknowledgements does not wait for a server that has crashed', async () => {
     const [a] = await start()
     site.cluster.crash('b')
-    expect(await site.settle(a.timeout(50_000).emitWithAck('ask'))).toEqual([])
+    expect(await site.settle(a.timeout(neverMs).emitWithAck('ask'))).toEqual([])
   })
 
   test('an adapter does not start its node, and closes without it', async () => {

@@ -9,6 +9,9 @@ import { io as connect, type Socket } from 'socket.io-client'
 import type { NodeTime } from '../../../src/tools/testing/node-time.js'
 import { SimulatedDeployment } from '../../support/simulated-deployment.js'
 
+/** The timers of Socket.IO are real, and CI lets a simulation wait for the CPU for minutes. So none of them may fire. */
+export const neverMs = 86_400_000
+
 export interface SiteOptions extends AdapterOptions {
   readonly seed?: number
   readonly failedGraceMs?: number
@@ -106,7 +109,7 @@ export class Site extends SimulatedDeployment<Node, SiteOptions> {
 
   /** Ends the real timers of Socket.IO. */
   async close(): Promise<void> {
-    for (const client of this.#clients) client.drop()
+    for (const client of this.#clients) client.close()
     await this.advance(10)
   }
 }
@@ -120,7 +123,7 @@ export const withEngine = (io: Server, time?: NodeTime): Server => {
   const close = (): void => connections.forEach((connection) => connection.close())
   const engine = Object.assign(new EventEmitter(), { close })
   engine.on('connection', (connection: Connection) => connections.add(connection))
-  return io.bind(engine)
+  return io.connectTimeout(neverMs).bind(engine)
 }
 
 /** The server's end of a connection. */
@@ -150,7 +153,7 @@ export class Client {
   readonly socket: Socket
   /** The first argument of each event `x`. */
   readonly heard: unknown[] = []
-  #connection: Connection | undefined
+  readonly #connections: Connection[] = []
 
   constructor(
     cluster: SimulatedCluster,
@@ -169,9 +172,9 @@ export class Client {
         (data) => transmit(connection, () => receive({ type: 'message', data })),
         () => transmit(connection, closed),
       )
-      this.#connection = connection
+      this.#connections.push(connection)
       this.server.engine.emit('connection', connection)
-      const handshake = { sid: 'id', upgrades: [], pingInterval: 1e6, pingTimeout: 1e6 }
+      const handshake = { sid: 'id', upgrades: [], pingInterval: neverMs, pingTimeout: neverMs }
       transmit(connection, () => receive({ type: 'open', data: JSON.stringify(handshake) }))
       return connection
     }
@@ -214,14 +217,20 @@ export class Client {
 
   /** The network loses everything from now on, and neither end notices. */
   cut(): void {
-    this.#connection!.isCut = true
+    this.#connections.at(-1)!.isCut = true
   }
 
   /** The connection breaks, and both ends notice. */
   drop(): void {
     this.cut()
-    this.#connection!.close()
+    this.#connections.at(-1)!.close()
     this.socket.io.engine.close()
+  }
+
+  /** Also ends the earlier connections, whose handshake may still hold a timer. */
+  close(): void {
+    this.drop()
+    for (const connection of this.#connections) connection.close()
   }
 
   reconnect(server: Server): void {

@@ -122,7 +122,8 @@ class User {
     const { history } = this.site
     if (this.#client?.socket.connected !== true) history.violate('each client connects', this.name)
     else this.#expect('a client that stays connected gets each event', Infinity, Infinity)
-    this.#disconnect(true)
+    this.#isEnding = true
+    this.#client?.close()
   }
 
   /** The server may notice the end of the connection, or not. */
