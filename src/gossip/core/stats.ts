@@ -24,17 +24,6 @@ export interface Stats {
   readonly keys: number
 }
 
-export const statsBeforeStart: Stats = {
-  exchanges: { answered: 0, timedOut: 0, unreachable: 0 },
-  roundTripSumMs: 0,
-  pauseSumMs: 0,
-  stalenessMs: 0,
-  replicationLagMs: 0,
-  lagMsByPeer: new Map(),
-  stateBytes: 0,
-  keys: 0,
-}
-
 /** A shorter delay of a timer does not count as a pause. */
 const minPauseMs = 50
 

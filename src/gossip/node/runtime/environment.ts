@@ -2,7 +2,8 @@ import type { SchedulerLike } from 'rxjs'
 import type { Input } from '../../core/wiring/inputs.js'
 import type { Clock } from '../../../lib/pure/clock.js'
 import type { Random } from '../../../lib/pure/random.js'
-import type { WatchedNode } from '../../core/node.js'
+import type { Address } from '../../../lib/pure/address.js'
+import type { PeerName } from '../../core/state/messages/message.js'
 import type { Effect } from '../../core/state/journal.js'
 import { aFunction, anObject, checkValue, hasMethod, type Overrides, type Rule, where } from '../../../lib/arguments.js'
 import { ConfigError } from '../../../lib/errors.js'
@@ -11,6 +12,14 @@ import { processScheduler } from '../../../lib/schedulers.js'
 import { nssocketTransport } from '../../network/transport/tcp/transport.js'
 import type { Transport } from '../../network/transport/transport.js'
 import { optionPaths, usageOf } from '../options/parse.js'
+
+/** A node as `environment.watch` sees it. */
+export interface WatchedNode {
+  /** The name under which peers know the node. */
+  readonly name: PeerName
+  /** The address to which peers send. */
+  readonly address: Address
+}
 
 /** The external dependencies of a node. Tests can replace each of them. */
 export interface GossipEnvironment {

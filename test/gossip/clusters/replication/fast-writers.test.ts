@@ -25,7 +25,7 @@ const behindWriter = () => {
     tell({ entries: [set(1, 'old'), set(2, 'kept')] })
     tell({ gcVersion: 3, entries: [set(2, 'kept'), set(4, 'k4')], senderMaxVersion: 5 })
   }
-  const keys = () => Object.keys(reader.valuesOf('writer'))
+  const keys = () => Object.keys(reader.valuesOf('writer') ?? {})
   return { cluster, reader, writer, tell, trail, beginResync, keys }
 }
 

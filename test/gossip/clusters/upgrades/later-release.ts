@@ -1,7 +1,7 @@
 import { isRight, left } from 'fp-ts/lib/Either.js'
 import { formatAddress } from '../../../../src/lib/pure/address.js'
-import { type Codec, commonVersion, type VersionRange } from '../../../../src/gossip/core/state/messages/codec.js'
-import { jsonCodec } from '../../../../src/gossip/network/wire/codec.js'
+import { commonVersion, type VersionRange } from '../../../../src/gossip/core/state/messages/codec.js'
+import { type Codec, jsonCodec } from '../../../../src/gossip/network/wire/codec.js'
 
 interface Parsed {
   readonly v: number

@@ -71,7 +71,7 @@ test('a node at rest skips a round if its peer has just started an exchange, unt
     const writes = '    -----------------w---'
     const contacts = '  a---------a---------a'
     const state = stateWith(scheduler, everyFiveMs)
-    meet(state, 'a').changedMs = -Infinity
+    Object.assign(meet(state, 'a'), { changedMs: -Infinity })
     state.peers.regroupedMs = -Infinity
     hot(writes).subscribe((key) => state.writes.write({ key, value: 1, deadlineMs: Infinity, bytes: 10 }))
     const rounds$ = gossipRounds({ ...quiet, initiators$: hot(initiators) }, atOnce, state, scheduler)

@@ -2,7 +2,7 @@ import type { Address } from '../../../../src/lib/pure/address.js'
 import type { Json } from '../../../../src/lib/pure/json.js'
 import type { Delta, DeltaEntry, DigestRow } from '../../../../src/gossip/core/state/messages/message.js'
 import { ExpiryDeadlines } from '../../../../src/gossip/core/state/maps/deadlines.js'
-import { Replica } from '../../../../src/gossip/core/state/peers/replica.js'
+import { MutableReplica } from '../../../../src/gossip/core/state/peers/replica.js'
 import { jsonSizes } from '../../../../src/gossip/network/wire/peer-state.js'
 import { at, generationAt, testSettings } from './settings.js'
 
@@ -65,8 +65,8 @@ export const row = (parts: Partial<DigestRow> = {}): DigestRow => ({
 })
 
 /** A replica that has taken those deltas, at time 0. */
-export const replicaOf = (...deltas: readonly Delta[]): Replica => {
-  const replica = new Replica(
+export const replicaOf = (...deltas: readonly Delta[]): MutableReplica => {
+  const replica = new MutableReplica(
     deltas[0] ?? delta(),
     { settings: testSettings, sizes: jsonSizes, now: at(0) },
     new ExpiryDeadlines(),

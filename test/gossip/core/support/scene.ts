@@ -13,7 +13,7 @@ import {
 } from '../../../../src/gossip/core/rounds/exchange.js'
 import type { Effect } from '../../../../src/gossip/core/state/journal.js'
 import type * as Wire from '../../../../src/gossip/core/state/messages/message.js'
-import { Replica } from '../../../../src/gossip/core/state/peers/replica.js'
+import { MutableReplica, type Replica } from '../../../../src/gossip/core/state/peers/replica.js'
 import { seededRandom } from '../../../../src/lib/random.js'
 import { jsonSizes } from '../../../../src/gossip/network/wire/peer-state.js'
 import { inVirtualTime, type VirtualTime } from '../../../support/virtual-time.js'
@@ -111,7 +111,7 @@ const sceneOf = ({ scheduler, hot, cold, expectObservable }: VirtualTime) => {
       ),
     /** Expects these emissions, and unsubscribes where the marble ends. A replica appears as its name. */
     see: (actual$: Observable<unknown>, marbles: string, values?: Record<string, unknown>): void => {
-      const named$ = actual$.pipe(map((value) => (value instanceof Replica ? value.name : value)))
+      const named$ = actual$.pipe(map((value) => (value instanceof MutableReplica ? value.name : value)))
       expectObservable(named$, `${'-'.repeat(marbles.trim().length)}!`).toBe(marbles, values)
     },
   }

@@ -50,7 +50,7 @@ export class FailedProbes {
   /** Probes whose connection was refused or timed out. */
   unreachable = 0
   /** When the last of those failed, in awake time. */
-  unreachableMs = -Infinity
+  #unreachableMs = -Infinity
   /** Set once other nodes were asked to probe the peer. */
   areHelpersAsked = false
   /** Nodes that say in their digests that the peer has failed. */
@@ -61,4 +61,12 @@ export class FailedProbes {
    * do not prove that the peer is alive.
    */
   constructor(readonly staleHeartbeat: number) {}
+
+  /** Returns whether the failure is new evidence. One failed attempt to connect ends all exchanges that wait for it, and counts once. */
+  probeFailed(result: 'unanswered' | 'unreachable', nowMs: number): boolean {
+    if (result === 'unreachable' && this.#unreachableMs === nowMs) return false
+    if (result === 'unreachable') this.#unreachableMs = nowMs
+    this[result] += 1
+    return true
+  }
 }

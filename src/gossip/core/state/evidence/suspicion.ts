@@ -16,8 +16,6 @@ export class Suspicion {
   sinceMonotonicMs = -Infinity
   /** When this node learned that a second node cannot connect to the peer, or else that the first one cannot. */
   unreachableSinceMs = -Infinity
-  /** When this node last passed the suspicion on. */
-  spreadMs = -Infinity
 
   get reporters(): PeerName[] {
     return union(this.unansweredBy, this.unreachableFrom)

@@ -69,26 +69,14 @@ export const isMemberKey = (key: string): boolean =>
 export const namespaceOf = (key: string): string | undefined =>
   key.startsWith('\0') ? key.slice(1, key.indexOf('/')) : undefined
 
-const noRoles: readonly string[] = Object.freeze([])
-
-/** The roles of a member. An entry that is not a list of strings counts as no role. */
-export const rolesOf = ({ entries }: PeerState): readonly string[] => {
-  const roles = entries.get(rolesKey)?.value
-  return Array.isArray(roles) && roles.every((role) => typeof role === 'string') ? Object.freeze(roles) : noRoles
-}
-
 /** The option `zone` of a member. An entry that is not a string counts as none. */
 export const configuredZoneOf = ({ entries }: PeerState): string | undefined => {
   const zone = entries.get(zoneKey)?.value
   return typeof zone === 'string' ? zone : undefined
 }
 
-export const zoneOf = (member: PeerState): string => configuredZoneOf(member) ?? member.address.host
-
 /** A rumor introduces a peer without its entries. Until the first one arrives, the introduction tells whether the peer is starting. */
 export const isStarting = ({ entries, maxVersion, isIntroducedAsStarting }: PeerState): boolean =>
   maxVersion === 0 ? isIntroducedAsStarting === true : entries.get(startingKey)?.value === true
 
 export const isDraining = ({ entries }: PeerState): boolean => entries.get(drainingKey)?.value === true
-
-export const isReady = (peer: PeerState): boolean => peer.status === 'alive' && !isStarting(peer) && !isDraining(peer)

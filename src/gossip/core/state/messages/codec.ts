@@ -1,16 +1,6 @@
-import type { Either } from 'fp-ts/lib/Either.js'
 import type { Json } from '../../../../lib/pure/json.js'
 import type { Settings } from '../settings.js'
-import type {
-  Delta,
-  DigestRow,
-  IndirectProbe,
-  Message,
-  PeerName,
-  RefusalMessage,
-  Sender,
-  SuspicionReport,
-} from './message.js'
+import type { Delta, DigestRow, IndirectProbe, PeerName, RefusalMessage, Sender, SuspicionReport } from './message.js'
 
 /** Why something from the network is not a message that this node accepts. */
 export interface WireError {
@@ -34,15 +24,6 @@ export interface WireError {
 
 /** A frame as it travels: one line of text, or the bytes of a record. */
 export type Encoded = string | Uint8Array
-
-/** Encodes and decodes messages. It never throws, and its text contains no newline. */
-export interface Codec {
-  readonly encode: (message: Message) => string
-  /** Takes what `encode` returned, or the bytes of its text. A `Left` says what is wrong. */
-  readonly decode: (data: Encoded) => Either<WireError, Message>
-  /** The maximum size of an encoded message from any node, in bytes of UTF-8. */
-  readonly maxMessageBytes: number
-}
 
 /** The lowest and the highest protocol version that a node speaks. It speaks all versions between them, too. */
 export type VersionRange = readonly [min: number, max: number]

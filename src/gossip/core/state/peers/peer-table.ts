@@ -6,7 +6,7 @@ import type { ExpiryDeadlines } from '../maps/deadlines.js'
 import type { Delta, PeerName, Status } from '../messages/message.js'
 import { maxRequested } from '../tuning.js'
 import { type EndedGeneration, ForgottenPeers, goneGossipMs } from './forgotten-peers.js'
-import { Replica } from './replica.js'
+import { MutableReplica, type Replica } from './replica.js'
 import { Ring } from './ring.js'
 
 /** The peers that have one status. */
@@ -123,7 +123,7 @@ export class PeerTable {
   /** Adds a peer without entries, as a delta introduces it. It replaces an earlier generation. */
   add(delta: Delta): Replica {
     this.forgotten.delete(delta.name)
-    const replica = new Replica(delta, this.environment, this.deadlines, this.get(delta.name)?.lastFailure)
+    const replica = new MutableReplica(delta, this.environment, this.deadlines, this.get(delta.name)?.lastFailure)
     this.#remove(delta.name)
     this.regroupedMs = replica.changedMs
     this.#replicas.set(replica.name, replica)

@@ -17,12 +17,15 @@ interface Applied {
   readonly overKeyLimit: boolean
 }
 
+/** Other files change a peer only through its methods. */
+export type Replica = Readonly<MutableReplica>
+
 /**
  * The copy of one peer's state, for one generation of that peer.
  *
  * The pair (goal of the resync, or else max version; max version) never decreases, except in `reveal`.
  */
-export class Replica extends PeerRecord implements PeerState {
+export class MutableReplica extends PeerRecord implements PeerState {
   readonly isIntroducedAsStarting: boolean
   maxVersion = 0
   gcVersion = 0

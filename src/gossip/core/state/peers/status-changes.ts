@@ -115,14 +115,10 @@ export const forgetGone = (state: State<'peers'>): void => {
 
 /** Frees bytes by forgetting gone peers. Forgets none if that is not enough, because contacts to failed peers heal partitions. */
 export const evictGone = (state: State<'peers'>, bytes: number, gone: Iterable<Replica>): void => {
-  const going: Replica[] = []
-  let missing = bytes
-  for (const replica of gone) {
-    if (missing <= 0) break
-    if (replica.entries.bytes > 0) going.push(replica)
-    missing -= replica.entries.bytes
-  }
-  if (missing <= 0) for (const replica of going) forget(state, replica)
+  const holders = [...gone].filter(({ entries }) => entries.bytes > 0)
+  if (holders.reduce((sum, { entries }) => sum + entries.bytes, 0) < bytes) return
+  const maxBytes = state.peers.bytes - bytes
+  for (const replica of holders) if (state.peers.bytes > maxBytes) forget(state, replica)
 }
 
 export const forget = (state: State<'peers'>, replica: Replica): void => {

@@ -108,7 +108,7 @@ describe('a partial digest', () => {
     const peers = Array.from({ length: 60 }, (_, i) => meet(state, `node-${i}.some-where.example.org:9000`))
     const seen = new Set<string>()
     for (; clock.frame < 300_000; clock.frame += 1000) {
-      for (const peer of peers.slice(0, 30)) peer.changedMs = clock.frame
+      for (const peer of peers.slice(0, 30)) Object.assign(peer, { changedMs: clock.frame })
       for (const name of namesOf(takeLargestDigest(state, 1200))) seen.add(name)
     }
     expect(seen.size).toBe(61)

@@ -1,6 +1,6 @@
 import { digestRowOf } from '../../../../../src/gossip/core/state/maps/peer-state.js'
 import { ExpiryDeadlines } from '../../../../../src/gossip/core/state/maps/deadlines.js'
-import { Replica } from '../../../../../src/gossip/core/state/peers/replica.js'
+import { MutableReplica } from '../../../../../src/gossip/core/state/peers/replica.js'
 import { jsonSizes } from '../../../../../src/gossip/network/wire/peer-state.js'
 import { at, testSettings } from '../../support/settings.js'
 import { deleted, delta, expired, liveMap, replicaOf, set } from '../../support/make.js'
@@ -152,7 +152,7 @@ describe('the end of a resync', () => {
   const expiring = (remainingMs: number) => set(3, 'k', 'v', remainingMs)
   const swapWith = (visibleMs: number, stagedMs: number, expiredBefore: boolean) => {
     const deadlines = new ExpiryDeadlines()
-    const replica = new Replica(delta(), { settings: testSettings, sizes: jsonSizes, now: at(0) }, deadlines)
+    const replica = new MutableReplica(delta(), { settings: testSettings, sizes: jsonSizes, now: at(0) }, deadlines)
     replica.apply(delta({ entries: [expiring(visibleMs), set(4, 'd')] }), 100, 0)
     if (expiredBefore) replica.expire(replica.entries.get('k')!)
     const whole = delta({ gcVersion: 6, entries: [expiring(stagedMs), set(10, 'e')] })
