@@ -80,7 +80,8 @@ const ofThisNode: readonly ChartOptions[] = [
     @if (!isOwnPage()) {
       <time-chart class="large" [options]="phi()" [maxTicks]="5" />
       <p class="quiet">
-        Phi rises while a peer is silent. A peer above the threshold fails only if it does not answer probes.
+        Phi adds up a peer's silence, its failed probes and the reports of other nodes. A peer above the threshold fails
+        only if it does not answer probes.
         @if (hasGaps()) {
           The history keeps the ${peersPerSample} highest values of each moment, so the chart has gaps.
         }
