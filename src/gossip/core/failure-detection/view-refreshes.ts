@@ -70,7 +70,7 @@ export const viewRefreshes = (
 
 const wake = (state: ViewState, view: ViewStatus): void => {
   if (state.health.view !== 'stale') setView(state, view)
-  for (const peer of state.peers.live) peer.forgetCatchUp()
+  for (const peer of state.peers.live) peer.interrupted()
   state.journal.emit({ kind: 'copies' })
   raiseHeartbeat(state)
 }

@@ -31,14 +31,16 @@ export const upkeep = (state: State<'own' | 'peers' | 'writes' | 'joining'>): vo
   giveUpOnFastWriters(state)
 }
 
-/** Only a join, a catch-up and a resync need a whole copy. A copy that waits for capacity has a different report. */
+/** Only a join, a catch-up and a resync need a whole copy. A peer that has ended, or does not fit, has a different report. */
 const giveUpOnFastWriters = (state: State<'peers' | 'joining'>): void => {
   const { peers, settings, journal } = state
   const awaited = awaitedPeers(state)
-  for (const replica of peers.behind()) {
-    const { name, address, catchUp, wholeVersion, resync, old, backPressure } = replica
+  for (const replica of peers.all()) {
+    const { name, address, status, catchUp, wholeVersion, resync, old, backPressure } = replica
     const isAwaited = awaited.includes(name) || wholeVersion < (catchUp?.version ?? 0) || (resync ?? old) !== undefined
-    if (!isAwaited || backPressure !== undefined || replica.waited(settings.heartbeatIntervalMs) === 'waits') continue
+    if (!isAwaited) continue
+    replica.waited(settings.heartbeatIntervalMs)
+    if (!replica.isOutrun || status !== 'alive' || backPressure !== undefined) continue
     const message = `this node stops waiting for the values of ${name}, and may lack some of its keys or show deleted ones: that peer writes faster than this node can copy; write less, or check the network and the load of this process`
     journal.report({ kind: 'replication-lag', message, peer: name, address: formatAddress(address) }, `outrun ${name}`)
   }

@@ -1,10 +1,13 @@
 import type { Delta } from '../../../../src/gossip/core/state/messages/message.js'
-import { row, set } from '../../core/support/make.js'
+import { delta, row, set } from '../../core/support/make.js'
 import { RecordedCluster } from '../recorded-cluster.js'
+
+/** A reader has room for six of these. */
+const large = 'x'.repeat(15_000)
 
 /** A reader to which each delta of the writer brings one new key, and says that the writer has more. */
 const behindWriter = () => {
-  const cluster = new RecordedCluster()
+  const cluster = new RecordedCluster({ maxStateBytes: 100_000 })
   const [reader, writer] = cluster.join('reader', 'writer')
   cluster.pause('writer')
   let heartbeat = 0
@@ -22,11 +25,15 @@ const behindWriter = () => {
   }
   /** Leaves the reader at version 4 of a resync that has met `kept` again, but not `old`. */
   const beginResync = (): void => {
-    tell({ entries: [set(1, 'old'), set(2, 'kept')] })
+    tell({ entries: [set(1, 'old', large), set(2, 'kept')] })
     tell({ gcVersion: 3, entries: [set(2, 'kept'), set(4, 'k4')], senderMaxVersion: 5 })
   }
   const keys = () => Object.keys(reader.valuesOf('writer') ?? {})
-  return { cluster, reader, writer, tell, trail, beginResync, keys }
+  const passedOn = () =>
+    reader
+      .replyTo([row({ name: 'teller' })])
+      .deltas.flatMap(({ name, entries }) => (name === 'writer' ? entries.map(({ key }) => key) : []))
+  return { cluster, reader, writer, tell, trail, beginResync, keys, passedOn }
 }
 
 test('a catch-up stops waiting for a copy that never becomes whole after 20 rounds, and the node says so', () => {
@@ -84,15 +91,41 @@ describe('a resync that never becomes whole', () => {
   })
 
   it('passes on the values after 20 rounds, except the old ones that it has not met again', () => {
-    const { reader, trail, beginResync } = behindWriter()
-    const passedOn = () =>
-      reader
-        .replyTo([row({ name: 'teller' })])
-        .deltas.flatMap(({ name, entries }) => (name === 'writer' ? entries.map(({ key }) => key) : []))
+    const { trail, beginResync, passedOn } = behindWriter()
     beginResync()
     trail(4, 18, 3)
     expect(passedOn()).toEqual([])
     trail(22, 5, 3)
     expect(passedOn().slice(0, 3)).toEqual(['kept', 'k4', 'k5'])
+  })
+
+  it('also passes them on if the writer has crashed with its last writes, and does not blame its speed', () => {
+    const { cluster, reader, trail, beginResync, passedOn } = behindWriter()
+    beginResync()
+    trail(4, 1, 3)
+    cluster.crash('writer')
+    cluster.advanceBy(28_000)
+    expect([passedOn(), reader.reported('replication-lag')]).toEqual([['kept', 'k4', 'k5'], []])
+  })
+
+  describe('beside another peer that needs room', () => {
+    const other = delta({ name: 'other', entries: [1, 2, 3, 4, 5, 6].map((i) => set(i, `k${i}`, large)) })
+
+    it('ends its unconfirmed values', () => {
+      const { reader, trail, beginResync, keys } = behindWriter()
+      beginResync()
+      trail(4, 25, 3)
+      reader.tell(other)
+      expect([keys().slice(0, 2), reader.gossip.entries('other').size]).toEqual([['kept', 'k4'], 6])
+    })
+
+    it('keeps the values that it has yet to read again after a restart, because they would never return', () => {
+      const { reader, tell, trail, beginResync, keys } = behindWriter()
+      beginResync()
+      trail(4, 25, 3)
+      tell({ gcVersion: 50, senderMaxVersion: 60 })
+      reader.tell(other)
+      expect([keys().slice(0, 2), reader.state.peers.declined]).toEqual([['old', 'kept'], ['other']])
+    })
   })
 })

@@ -119,17 +119,10 @@ describe('a resync near maxStateBytes', () => {
     expect(a.valuesOf('p')).toEqual({})
   })
 
-  it('gives the room of unconfirmed values to another peer', () => {
+  it('keeps the room of its unconfirmed values from another peer, because their rewrites will need it', () => {
     const a = holding('kept', 'b', 'c', 'd', 'e')
     a.tell(delta({ gcVersion: 6, entries: [large(1, 'kept'), large(7, 'new')], toVersion: 7, senderMaxVersion: 9 }))
     a.tell(delta({ name: 'other', entries: [large(1, 'x'), large(2, 'y')] }))
-    expect([deletedIn(a.updatesOf('p')), a.gossip.entries('other').size]).toEqual([['deleted b@7', 'deleted c@7'], 2])
-  })
-
-  it('gives no room of values that it has yet to read again, because they would never return', () => {
-    const a = holding('a', 'b', 'c', 'd', 'e', 'f')
-    a.tell(delta({ gcVersion: 7, entries: [large(1, 'a')], toVersion: 1, senderMaxVersion: 9 }))
-    a.tell(delta({ name: 'other', entries: [large(1, 'x')] }))
     expect([deletedIn(a.updatesOf('p')), a.state.peers.declined]).toEqual([[], ['other']])
   })
 

@@ -112,7 +112,7 @@ export class PeerTable {
     this.#groupOf(status).add(replica)
     this.#rings = {}
     replica.statusChanged(status, sinceMs)
-    replica.forgetCatchUp()
+    replica.interrupted()
     this.regroupedMs = replica.changedMs
   }
 

@@ -72,18 +72,17 @@ export class MutableReplica extends PeerRecord implements PeerState {
     return this.unshown !== undefined || (this.old !== undefined && this.#reachedVersion > 0)
   }
 
-  /**
-   * The node has waited for a whole copy for another `ms`. It never gets one if the peer writes faster than it can copy, and one such
-   * peer must not stop all deploys. The old entries stay when it gives up, because the peer may only have rewritten them.
-   */
-  waited(ms: number): 'waits' | 'gives-up' {
-    if (this.#wait === undefined || this.maxVersion < this.#wait.version) return 'waits'
-    this.#wait.waitedMs += ms
-    if (this.#wait.waitedMs <= maxLagRounds * this.environment.settings.roundIntervalMs) return 'waits'
-    this.#wait.waitedMs = 0
+  /** Whether the node has stopped waiting for a whole copy. A peer may write faster than it can copy, and must not stop all deploys. */
+  get isOutrun(): boolean {
+    return (this.#wait?.waitedMs ?? 0) > maxLagRounds * this.environment.settings.roundIntervalMs
+  }
+
+  /** The node has waited for a whole copy for another `ms`. The old entries outlast that wait, because they may only be rewritten. */
+  waited(ms: number): void {
+    if (this.#wait !== undefined && this.maxVersion >= this.#wait.version) this.#wait.waitedMs += ms
+    if (!this.isOutrun) return
     this.wholeVersion = this.maxVersion
     if (this.resync?.maxVersion === this.resync?.goal) this.resync = undefined
-    return 'gives-up'
   }
 
   /** The highest version of the peer that any node is known to have. The copy is behind while `maxVersion` is lower. */
@@ -108,8 +107,10 @@ export class MutableReplica extends PeerRecord implements PeerState {
     return this.catchUp
   }
 
-  forgetCatchUp(): void {
+  /** The status of the peer has changed, or this node was paused. */
+  interrupted(): void {
     this.catchUp = undefined
+    if (this.#wait !== undefined) this.#wait.waitedMs = 0
   }
 
   /** The peer itself has told the version that it had at that time of the monotonic clock. */
@@ -157,7 +158,7 @@ export class MutableReplica extends PeerRecord implements PeerState {
       this.old = this.entries.size > 0 ? new OldEntries(this.entries, this.maxVersion) : undefined
       this.#reachedVersion = 0
       this.gcVersion = delta.gcVersion
-      this.#sourceVersion = Math.max(this.#sourceVersion, delta.senderMaxVersion)
+      this.#sourceVersion = Math.max(this.#sourceVersion, delta.senderMaxVersion) // also if the delta has no entries
     }
     const { resync, maxVersion } = this
     if (!(resync?.isContinuedBy(delta) ?? Math.max(delta.fromVersion, delta.gcVersion) <= maxVersion)) return false
@@ -209,25 +210,27 @@ export class MutableReplica extends PeerRecord implements PeerState {
   /** Ends one slice of the unconfirmed old entries, in a copy that lacks no key. After the last slice, the copy is whole. */
   sweep(): EntryChange[] {
     const changes: EntryChange[] = []
-    for (let count = 0; this.old !== undefined && count < entriesPerTurn; count++) {
-      const entry = this.old.toSweep.next().value
-      if (entry === undefined) this.old = undefined
-      else if (this.old.isUnconfirmed(entry)) changes.push(...this.#end(entry))
+    let count = 0
+    for (const entry of this.old?.pass('sweep') ?? []) {
+      if (count === entriesPerTurn) return changes
+      count += 1
+      if (this.old?.isUnconfirmed(entry) === true) changes.push(...this.#end(entry))
     }
-    if (this.old === undefined) this.wholeVersion = this.#reachedVersion
+    this.old = undefined
+    this.wholeVersion = this.#reachedVersion
     return changes
   }
 
-  /** Ends unconfirmed old entries early, once the resync has read past all of them. Ending a key that is in `added` would make no room. */
+  /** Ends unconfirmed old entries early, as far as the resync has read. Ending a key that is in `added` would make no room. */
   evictOld(bytes: number, count = 0, added: Delta['entries'] = []): EntryChange[] {
     const { old, entries } = this
-    if (old === undefined || digestMaxVersion(this) < old.maxVersion) return []
+    if (old === undefined) return []
     const limit = { bytes: entries.bytes - bytes, size: entries.size - count }
     const rewritten = new Set(added.map(({ key }) => key))
     const changes: EntryChange[] = []
-    while (entries.bytes > limit.bytes || entries.size > limit.size) {
-      const entry = old.toEvict.next().value
-      if (entry === undefined) break
+    for (const entry of old.pass('eviction')) {
+      const hasRoom = entries.bytes <= limit.bytes && entries.size <= limit.size
+      if (hasRoom || entry.version > digestMaxVersion(this)) break
       if (old.isUnconfirmed(entry) && !rewritten.has(entry.key)) changes.push(...this.#end(entry))
     }
     return changes
