@@ -3,6 +3,7 @@ import { Dice } from '../simulation/dice.js'
 import { smallMessages } from '../simulation/families.js'
 import { type Action, type FaultSimulation, forcedBatching } from '../simulation/simulation.js'
 import { clockStep, cutLink, type Episode, pause, replace, seedsRestart } from './episodes.js'
+import { leaveAfterBatches, oneLinkLeft } from './scenarios.js'
 
 /** The longest episode. It outlasts the failure detector and an idle connection. */
 const maxEpisodeMs = 7000
@@ -34,10 +35,7 @@ export const tinyFamily = 'leases, tiny'
  * A few leases on two to four nodes, with one to three faults, for about ten seconds. Small messages and windows take the place of
  * hundreds of leases, and writes are aimed at the moments in which the nodes react, instead of meeting them by chance.
  */
-export const drawTinySimulation = (seed: number): FaultSimulation => {
-  const random = seededRandom(seed)
-  for (let i = 0; i < 8; i++) random() // neighbouring seeds begin alike
-  const dice = new Dice(random)
+const drawMix = (dice: Dice, seed: number): FaultSimulation => {
   const hostPrefix = dice.chance(0.25) ? '127.0.0.' : 'n'
   const nodes = Array.from({ length: dice.one([2, 2, 2, 2, 2, 3, 3, 4]) }, (_, i) => `${hostPrefix}${i + 1}`)
   const seeds = nodes.slice(0, dice.one([1, 1, 2]))
@@ -78,4 +76,12 @@ export const drawTinySimulation = (seed: number): FaultSimulation => {
     actions: actions.sort((a, b) => a.atMs - b.atMs),
     endsMs: Math.max(...actions.map(({ atMs }) => atMs)) + dice.one([1200, 3200, 3200, 6200]),
   }
+}
+
+export const drawTinySimulation = (seed: number): FaultSimulation => {
+  const random = seededRandom(seed)
+  for (let i = 0; i < 8; i++) random() // neighbouring seeds begin alike
+  const dice = new Dice(random)
+  const mix = drawMix(dice, seed)
+  return dice.chance(0.1) ? { ...mix, ...dice.one([leaveAfterBatches, oneLinkLeft])(dice) } : mix
 }

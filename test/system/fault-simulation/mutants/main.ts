@@ -31,6 +31,7 @@ const fuzzWith = async (mutant: Mutant): Promise<typeof fuzz> => {
     platform: 'node',
     format: 'esm',
     packages: 'external',
+    alias: { rxjs: './node_modules/rxjs/dist/esm/index.js' }, // as in `npm run fuzz`
     logLevel: 'error',
     plugins: [mutate],
     outfile,
