@@ -32,8 +32,8 @@ export class MutableReplica extends PeerRecord implements PeerState {
   /** The last version at which the copy had exactly the keys and values of the peer, or at which the node stopped waiting for that. */
   wholeVersion = 0
   entries: VersionedMap
-  /** The rest of a large copy that was hidden: see `reveal`. */
-  unshown: Iterator<Delta, void> | undefined
+  /** The rest of a large copy that was hidden: see `reveal`. Deltas beyond its version follow it, because the peer may leave meanwhile. */
+  unshown: { readonly slices: Iterator<Delta, void>; readonly version: number; readonly later: Delta[] } | undefined
   resync: Resync | undefined
   old: OldEntries | undefined
   lag: Lag | undefined
@@ -171,7 +171,8 @@ export class MutableReplica extends PeerRecord implements PeerState {
 
   /** Applies a delta for the same generation. One that is old, repeated, or does not continue the copy changes nothing. */
   apply(delta: Delta, maxEntries: number, nowMs: number): Applied {
-    const { maxVersion } = this
+    const { maxVersion, unshown } = this
+    if (unshown !== undefined && delta.toVersion > unshown.version) unshown.later.push(delta)
     if (!this.admit(delta)) return { changes: [], overKeyLimit: false }
     this.collect(delta, entriesPerTurn + delta.entries.length)
     const changes = this.#append(delta, maxEntries, nowMs)
@@ -251,8 +252,9 @@ export class MutableReplica extends PeerRecord implements PeerState {
   reveal(): readonly EntryChange[] {
     const { entries, environment, heardVersion } = this
     if (entries.size <= entriesPerTurn) return [...entries].flatMap((entry) => changeBetween(undefined, entry) ?? [])
+    const slices = slicesOf(entries, announcementOf(this, environment.now.monotonicMs), environment)
     if (this.resync !== undefined || this.old !== undefined) entries.clear()
-    else this.unshown = slicesOf(entries, announcementOf(this, environment.now.monotonicMs), environment)
+    else this.unshown = { slices, version: this.maxVersion, later: [] }
     this.entries = this.deadlines.newMap(this.name)
     this.resync = undefined
     this.old = undefined
@@ -260,14 +262,15 @@ export class MutableReplica extends PeerRecord implements PeerState {
     this.gcVersion = 0
     this.wholeVersion = 0
     this.heardOf(heardVersion, environment.now.monotonicMs)
-    const first = this.takeUnshown()
-    return first === undefined ? [] : this.apply(first, Infinity, environment.now.monotonicMs).changes
+    return this.takeUnshown().flatMap((first) => this.apply(first, Infinity, environment.now.monotonicMs).changes)
   }
 
-  takeUnshown(): Delta | undefined {
-    const slice = this.unshown?.next().value ?? undefined
-    if (slice === undefined) this.unshown = undefined
-    return slice
+  takeUnshown(): Delta[] {
+    const { slices, later = [] } = this.unshown ?? {}
+    const slice = slices?.next().value
+    if (slice !== undefined) return [slice]
+    this.unshown = undefined
+    return later
   }
 
   expire(entry: Entry): EntryChange | undefined {
