@@ -1,7 +1,6 @@
 import { defer, delay, filter, map, merge, type Observable, type SchedulerLike, share, tap } from 'rxjs'
 import { type Emit, handle, mapToMany, paced } from '../../../lib/pure/operators.js'
-import { announcementOf } from '../state/digests/scuttle-depth.js'
-import type { PeerState } from '../state/maps/peer-state.js'
+import { announcementOf, type PeerState } from '../state/maps/peer-state.js'
 import type { Delta } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
 import type { Replica } from '../state/peers/replica.js'

@@ -1,6 +1,6 @@
-import { announcementOf, isCut, packDelta } from '../state/digests/scuttle-depth.js'
+import { isCut, packDelta } from '../state/digests/scuttle-depth.js'
 import { entryBytesOf } from '../state/maps/entry.js'
-import type { PeerState } from '../state/maps/peer-state.js'
+import { announcementOf, type PeerState } from '../state/maps/peer-state.js'
 import type { Delta } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
 import type { Replica } from '../state/peers/replica.js'

@@ -12,10 +12,10 @@ const behindWriter = () => {
   cluster.pause('writer')
   let heartbeat = 0
   // The heartbeat refutes each suspicion, so the writer stays alive.
-  const tell = (part: Partial<Delta>) =>
-    reader.tell(
-      writer.delta({ toVersion: part.entries?.at(-1)?.version ?? 0, ...part, heartbeat: (heartbeat += 1000) }),
-    )
+  const tell = (part: Partial<Delta>): void => {
+    heartbeat += 1000
+    reader.tell(writer.delta({ toVersion: part.entries?.at(-1)?.version ?? 0, ...part, heartbeat }))
+  }
   const trail = (fromVersion: number, seconds: number, gcVersion = 0): void => {
     for (let version = fromVersion + 1; version <= fromVersion + seconds; version++) {
       const entries = [set(version, `k${version}`)]
@@ -37,7 +37,7 @@ const behindWriter = () => {
 }
 
 test('a catch-up stops waiting for a copy that never becomes whole after 20 rounds, and the node says so', () => {
-  const { cluster, reader, writer, tell, trail } = behindWriter()
+  const { cluster, reader, writer, trail } = behindWriter()
   const states: boolean[] = []
   trail(0, 1)
   reader.gossip

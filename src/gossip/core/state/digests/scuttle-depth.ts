@@ -1,7 +1,7 @@
 import { pickSome, randomBelow } from '../../../../lib/pure/random.js'
 import type { Environment } from '../environment.js'
 import { deltaEntryOf, type Entry } from '../maps/entry.js'
-import { ageMs, isStarting, type PeerState } from '../maps/peer-state.js'
+import { announcementOf, type PeerState } from '../maps/peer-state.js'
 import type { Delta, DeltaEntry } from '../messages/message.js'
 import type { Sizes } from '../messages/codec.js'
 import { maxExchangedBytes, randomOrderOneIn } from '../tuning.js'
@@ -104,19 +104,3 @@ export const packDelta = (
   }
   return { delta: { ...announcementOf(peer, nowMs), fromVersion, toVersion, entries }, bytes }
 }
-
-/** A delta without entries. It tells the address, the heartbeat, the status and the max version of a peer. */
-export const announcementOf = (peer: PeerState, nowMs: number): Delta => ({
-  name: peer.name,
-  address: peer.address,
-  generation: peer.generation,
-  heartbeat: peer.heartbeat,
-  status: peer.status,
-  ageMs: ageMs(peer, nowMs),
-  isStarting: (peer.status === 'alive' && isStarting(peer)) || undefined,
-  fromVersion: peer.maxVersion,
-  gcVersion: Math.min(peer.gcVersion, peer.maxVersion), // a resync learns the gc version before it gets there
-  toVersion: peer.maxVersion,
-  senderMaxVersion: peer.maxVersion,
-  entries: [],
-})

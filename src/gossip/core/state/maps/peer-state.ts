@@ -1,4 +1,4 @@
-import type { DigestRow, Sender, Status } from '../messages/message.js'
+import type { Delta, DigestRow, Sender, Status } from '../messages/message.js'
 import type { Entry } from './entry.js'
 import type { OldEntries, Resync } from './resync.js'
 import type { VersionedMap } from './versioned-map.js'
@@ -43,6 +43,22 @@ export const digestRowOf = (peer: PeerState, nowMs: number): DigestRow => ({
   gcVersion: digestGcVersion(peer),
   status: peer.status,
   ageMs: ageMs(peer, nowMs),
+})
+
+/** A delta without entries. It tells the address, the heartbeat, the status and the max version of a peer. */
+export const announcementOf = (peer: PeerState, nowMs: number): Delta => ({
+  name: peer.name,
+  address: peer.address,
+  generation: peer.generation,
+  heartbeat: peer.heartbeat,
+  status: peer.status,
+  ageMs: ageMs(peer, nowMs),
+  isStarting: (peer.status === 'alive' && isStarting(peer)) || undefined,
+  fromVersion: peer.maxVersion,
+  gcVersion: Math.min(peer.gcVersion, peer.maxVersion), // a resync learns the gc version before it gets there
+  toVersion: peer.maxVersion,
+  senderMaxVersion: peer.maxVersion,
+  entries: [],
 })
 
 /**
