@@ -1,5 +1,5 @@
-import { isCut, packDelta } from '../state/digests/scuttle-depth.js'
-import { entryBytesOf } from '../state/maps/entry.js'
+import { packDelta } from '../state/digests/scuttle-depth.js'
+import { entryBytesOf, isCut } from '../state/maps/entry.js'
 import { announcementOf, type PeerState } from '../state/maps/peer-state.js'
 import type { Delta } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'

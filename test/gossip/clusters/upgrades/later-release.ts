@@ -1,7 +1,8 @@
 import { isRight, left } from 'fp-ts/lib/Either.js'
 import { formatAddress } from '../../../../src/lib/pure/address.js'
 import { commonVersion, type VersionRange } from '../../../../src/gossip/core/state/messages/codec.js'
-import { type Codec, jsonCodec } from '../../../../src/gossip/network/wire/codec.js'
+import type { Codec } from '../../../../src/gossip/network/codec.js'
+import { jsonCodec } from '../../../../src/gossip/network/wire/codec.js'
 
 interface Parsed {
   readonly v: number

@@ -1,5 +1,5 @@
 import { left, right } from 'fp-ts/lib/Either.js'
-import type { Codec } from '../../../../src/gossip/network/wire/codec.js'
+import type { Codec } from '../../../../src/gossip/network/codec.js'
 import type { Message } from '../../../../src/gossip/core/state/messages/message.js'
 import { generateKey, Keyring, readKey } from '../../../../src/gossip/network/security/keyring.js'
 import { type Sessions, sessionsOf } from '../../../../src/gossip/network/security/session.js'

@@ -1,4 +1,4 @@
-import type { Codec } from '../../../../src/gossip/network/wire/codec.js'
+import type { Codec } from '../../../../src/gossip/network/codec.js'
 import type { GossipNode } from '../../../../src/gossip/core/node.js'
 import type { Settings } from '../../../../src/gossip/core/state/settings.js'
 import { indexesMatch } from './indexes.js'

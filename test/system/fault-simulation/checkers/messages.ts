@@ -1,4 +1,4 @@
-import type { Codec } from '../../../../src/gossip/network/wire/codec.js'
+import type { Codec } from '../../../../src/gossip/network/codec.js'
 import type { Message } from '../../../../src/gossip/core/state/messages/message.js'
 import type { Checker } from './step.js'
 

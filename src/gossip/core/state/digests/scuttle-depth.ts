@@ -1,6 +1,6 @@
 import { pickSome, randomBelow } from '../../../../lib/pure/random.js'
 import type { Environment } from '../environment.js'
-import { deltaEntryOf, type Entry } from '../maps/entry.js'
+import { deltaEntryOf, type Entry, isCut } from '../maps/entry.js'
 import { announcementOf, type PeerState } from '../maps/peer-state.js'
 import type { Delta, DeltaEntry } from '../messages/message.js'
 import type { Sizes } from '../messages/codec.js'
@@ -66,9 +66,6 @@ export const minUsefulBytes = ({ peer, fromVersion }: MissingDelta, sizes: Sizes
 function* entriesToSend({ entries, old }: PeerState, fromVersion: number): Iterable<Entry> {
   for (const entry of entries.since(fromVersion)) if (old?.isUnconfirmed(entry) !== true) yield entry
 }
-
-/** Whether the sender of a delta has more writes than the delta brings. */
-export const isCut = ({ toVersion, senderMaxVersion }: Delta): boolean => toVersion < senderMaxVersion
 
 /**
  * The free space in which any entry may start. A peer with higher limits can write entries that fit into no message of this node,

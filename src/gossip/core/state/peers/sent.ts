@@ -1,7 +1,6 @@
 import { Backoff } from '../../../../lib/pure/pacing.js'
-import { isCut } from '../digests/scuttle-depth.js'
 import type { Generation } from '../generation.js'
-import { entryBytesOf } from '../maps/entry.js'
+import { entryBytesOf, isCut } from '../maps/entry.js'
 import type { Delta } from '../messages/message.js'
 import type { OwnPeer } from '../own/own-peer.js'
 import type { Settings } from '../settings.js'
