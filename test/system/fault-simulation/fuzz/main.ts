@@ -1,5 +1,5 @@
 import { fuzz } from './fuzz-run.js'
-import { describeFailure, describeResult } from './describe.js'
+import { describeFailure, describeResult, replayCommand } from './describe.js'
 import { parseFlags } from './flags.js'
 
 /** A shorter fuzz run cannot be expected to meet every kind of fault. */
@@ -21,8 +21,10 @@ const result = await fuzz({
   progress: (done, failed) => showProgress(`${done}/${seeds} seeds, ${failed} failed (seed ${from + done - 1})`),
 })
 showProgress('')
-for (const failure of result.failed) console.log(`${describeFailure(failure)}\n`)
 console.log(describeResult(result))
+// Shrinking a large simulation can take longer than the whole run, so all commands come first.
+for (const failure of result.failed) console.log(`fails: ${replayCommand(failure)}`)
+for (const failure of result.failed) console.log(`\n${describeFailure(failure)}`)
 
 const isIncomplete = seeds >= seedsForAllKinds && result.missing.length > 0
 if (result.failed.length > 0 || isIncomplete) process.exitCode = 1

@@ -1,4 +1,5 @@
 import type { Settings } from '../../../../src/gossip/core/state/settings.js'
+import { maxDirectPeers } from '../../../../src/gossip/core/state/tuning.js'
 import { configOn } from './mixed.js'
 import { hostsOf, type FaultSimulation } from './simulation.js'
 
@@ -8,6 +9,9 @@ export const defaultBoundMs = 25_000
 /** The bound for other options. With tight limits on the state and a fan-out of 1, simulation 36 needs far longer than the default. */
 const tunedBoundMs = 60_000
 
+/** The digest in a message of this size lists about three peers. */
+const tinyMessageBytes = 1024
+
 /** Whether a node's grace time is so short that it must also forget the stopped peers in order to converge. */
 export const mustForget = ({ failedGraceMs }: Pick<Settings, 'failedGraceMs'>): boolean => failedGraceMs <= tunedBoundMs
 
@@ -15,6 +19,7 @@ export const mustForget = ({ failedGraceMs }: Pick<Settings, 'failedGraceMs'>): 
  * The time in which a simulation must converge. Options that tell a node to wait extend the bound for other options:
  *
  * - The protocol counts time in rounds and heartbeats, so intervals above 1 s multiply the bound.
+ * - Only digests spread a gc version. If they list a tenth of a large cluster, the bound triples: simulation 43000188 needs 178 s.
  * - Forgetting a stopped peer takes `failedGraceMs` more.
  * - Exponential phi reaches `suspectPhi` only after a silence of `suspectPhi` x ln 10 intervals.
  */
@@ -29,5 +34,7 @@ export const convergenceBoundMs = (simulation: FaultSimulation): number => {
   const silenceMs = max(({ phi, suspectPhi, maxIntervalMs }) =>
     phi.distribution === 'exponential' ? Math.round(suspectPhi * Math.LN10 * maxIntervalMs) : 0,
   )
-  return slowdown * tunedBoundMs + forgettingMs + silenceMs
+  const hasTinyDigests =
+    simulation.nodes.length > maxDirectPeers && max(({ maxMessageBytes }) => maxMessageBytes) <= tinyMessageBytes
+  return (hasTinyDigests ? 3 : 1) * slowdown * tunedBoundMs + forgettingMs + silenceMs
 }

@@ -48,9 +48,16 @@ export const runSimulation = (simulation: FaultSimulation, log?: (step: Step, no
     ({ own }) => settingsOn(own.address.host),
     jsonCodec(configOn(simulation, '').settings.maxMessageBytes),
   )
-  // A process whose messages wait for longer than the tolerance cannot be told from one that hangs.
-  const keepsUp = (host: string): boolean => injector.backlogMs(host) <= settingsOn(host).pauseToleranceMs
-  const checkQuiet = noFalseFailures((name, generation) => hostsRunning(cluster, name, generation).some(keepsUp))
+  const backlogs: { readonly host: string; readonly atMs: number; readonly waitMs: number }[] = []
+  // A node cannot tell a process that hangs from one at which a message is waiting for longer than that node tolerates.
+  const seemsToHang = (slowHost: string, toleranceMs: number): boolean =>
+    injector.backlogMs(slowHost) > toleranceMs ||
+    backlogs.some(
+      ({ host, atMs, waitMs }) => host === slowHost && waitMs > toleranceMs && atMs + waitMs >= cluster.scheduler.now(),
+    )
+  const checkQuiet = noFalseFailures((name, generation, observer) =>
+    hostsRunning(cluster, name, generation).some((host) => !seemsToHang(host, settingsOn(observer).pauseToleranceMs)),
+  )
   const isScanDue = scanSchedule(simulation.nodes.length > maxDirectPeers ? stepsPerLargeScan : 1)
   const yielded = new Set<Step['node']>()
   let quietFromMs = isOnlyThrottled(simulation) ? 0 : Infinity
@@ -63,6 +70,9 @@ export const runSimulation = (simulation: FaultSimulation, log?: (step: Step, no
       const step = { node, input, effects, skipsScan: !isScanDue(node, effects) }
       log?.(step, cluster.scheduler.now())
       counter.step(step)
+      const { host } = node.own.address
+      const waitMs = injector.backlogMs(host)
+      if (waitMs > 0) backlogs.push({ host, atMs: cluster.scheduler.now(), waitMs })
       if (effects.some(({ kind }) => kind === 'yielded')) yielded.add(step.node)
       if (violations.length >= maxViolations) return
       violations.push(...checkSafety(step))
