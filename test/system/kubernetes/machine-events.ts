@@ -5,7 +5,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { progress } from '../../../bench/lib/report.js'
 import { until } from '../chaos/deployment.js'
 import { apiServerDeployment, grantRole } from './api-server.js'
-import { type Course, type KubernetesEvent, overloadWarnings } from './event.js'
+import { type Course, type KubernetesEvent, overloadWarnings, rateLimitWarning } from './event.js'
 import { fromGuide, replace } from './guides.js'
 import { apply, deleteWorkload, emptyDatabase, listPods, type Pod, rolledOut } from './kubectl.js'
 import { machines, victim } from './machines.js'
@@ -64,6 +64,7 @@ const drainInTurn = async (): Promise<string> => {
 const drains: KubernetesEvent = {
   name: 'drains',
   title: 'all machines drained in turn, 6 pods',
+  expectedWarnings: [rateLimitWarning],
   maxRequestMs: 2000,
   prepare: deploySixPods,
   run: drainInTurn,
