@@ -14,6 +14,8 @@ const farOffsetsMs = [0, 0, 400 * dayMs, 400 * dayMs, 1100 * dayMs, -400 * dayMs
 
 const keyCount = 20
 
+export const allKeys: readonly string[] = Array.from({ length: keyCount }, (_, i) => `k${i}`)
+
 const keysOf = (dice: Dice, most: number): string[] => {
   const first = dice.between(0, keyCount - 1)
   return Array.from({ length: dice.between(1, most) }, (_, i) => `k${(first + i) % keyCount}`)

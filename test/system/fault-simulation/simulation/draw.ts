@@ -1,5 +1,6 @@
 import { seededRandom } from '../../../../src/lib/random.js'
 import { Dice } from './dice.js'
+import { allKeys } from './draw-faults.js'
 import { families, type Family, smallMessages } from './families.js'
 import { drawMixed } from './mixed.js'
 import type { Action, FaultSimulation } from './simulation.js'
@@ -36,6 +37,9 @@ const isLarge = (seed: number): boolean => seed > lastPlainSeed && seed % 5 === 
 
 /** Five consecutive simulations in 25 have throttled nodes, so one of those is large. */
 const isThrottled = (seed: number): boolean => seed > lastPlainSeed && Math.floor(seed / 5) % 5 === 1
+
+/** Two simulations in twenty have a congested writer: one with default options, and one with others. Neither is large. */
+const isCongested = (seed: number): boolean => seed > lastPlainSeed && [6, 11].includes(seed % 20)
 
 /** Zones shape only the trees of large clusters. Three in seven of those have zones. */
 const hasZones = (seed: number): boolean => isLarge(seed) && [2, 3, 4].includes(seed % 7)
@@ -75,6 +79,7 @@ export const drawSimulation = (seed: number, config: SimulationConfig = defaultS
   const zones = hasZones(seed) ? drawZones(dice, hosts) : {}
   if (hasZones(seed)) actions.push(...lossOfZone(dice, zones, endsMs))
   if (isThrottled(seed)) actions.push(...throttling(dice, nodes, endsMs))
+  if (isCongested(seed)) actions.push(...congestion(dice, nodes, endsMs))
   actions.sort((a, b) => a.atMs - b.atMs)
   const configuration = hasDefaultOptions(seed) ? { options: {} } : { options: all, own }
   return { seed, family: family.name, nodes, stableNames, ...configuration, zones, encode, actions, endsMs }
@@ -126,4 +131,15 @@ const throttling = (dice: Dice, nodes: readonly string[], endsMs: number): Actio
   const count = dice.one([1, Math.ceil(nodes.length / 2), nodes.length])
   const atMs = dice.one([0, dice.between(0, Math.floor(endsMs / 2))])
   return dice.some(nodes, count).map((node) => ({ atMs, kind: 'throttle', node, costMs: dice.one([10, 25, 25, 100]) }))
+}
+
+/** All links become slow, and one node writes more than they carry for up to 10 s. Random faults almost never make writes wait. */
+const congestion = (dice: Dice, nodes: readonly string[], endsMs: number): Action[] => {
+  const fromMs = dice.between(0, Math.floor(endsMs / 2))
+  const node = dice.one(nodes)
+  const times = Array.from({ length: dice.between(20, 50) }, (_, i) => fromMs + i * 200).filter((atMs) => atMs < endsMs)
+  return [
+    { atMs: fromMs, kind: 'links', rule: { bytesPerSecond: dice.one([4000, 20_000]) } },
+    ...times.map((atMs): Action => ({ atMs, kind: 'write', node, keys: allKeys, bytes: 1000 })),
+  ]
 }

@@ -73,7 +73,7 @@ const caps: Family = {
   busy: (dice) => dice.one([1, 2, 4]),
 }
 
-/** More writes than fit into a message: nodes pull the rest, and writes wait while links are slow. */
+/** More writes than fit into a message, so that nodes pull the rest. */
 const pressure: Family = {
   ...general,
   name: 'write pressure',
