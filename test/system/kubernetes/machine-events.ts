@@ -137,7 +137,9 @@ const cutOff: KubernetesEvent = {
       return pods.every(({ name }) => recoveries.some(({ pod }) => pod === name))
     })
     await untilSixAreReady()
-    await delay(10_000) // the returning pods take their keys back under load
+    // The returning pods take their keys back under load. Prometheus needs up to 30 s to scrape their errors and fire its alert,
+    // which would otherwise count against the next event.
+    await delay(35_000)
     return 'goes on'
   },
 }
