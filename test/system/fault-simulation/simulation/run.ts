@@ -1,7 +1,7 @@
 import assert from 'node:assert'
 import { GossipNode } from '../../../../src/gossip/core/node.js'
 import { jsonCodec } from '../../../../src/gossip/network/wire/codec.js'
-import { maxDirectPeers } from '../../../../src/gossip/core/state/tuning.js'
+import { maxDirectPeers, minProbingMs } from '../../../../src/gossip/core/state/tuning.js'
 import type { Generation } from '../../../../src/gossip/core/state/generation.js'
 import type { PeerName } from '../../../../src/gossip/core/state/messages/message.js'
 import type { Settings } from '../../../../src/gossip/core/state/settings.js'
@@ -49,14 +49,16 @@ export const runSimulation = (simulation: FaultSimulation, log?: (step: Step, no
     jsonCodec(configOn(simulation, '').settings.maxMessageBytes),
   )
   const backlogs: { readonly host: string; readonly atMs: number; readonly waitMs: number }[] = []
-  // A node cannot tell a process that hangs from one at which a message is waiting for longer than that node tolerates.
-  const seemsToHang = (slowHost: string, toleranceMs: number): boolean =>
-    injector.backlogMs(slowHost) > toleranceMs ||
-    backlogs.some(
-      ({ host, atMs, waitMs }) => host === slowHost && waitMs > toleranceMs && atMs + waitMs >= cluster.scheduler.now(),
+  // A backlog delays the suspicion as well as the probes. So it may take only that part of the tolerance which follows the probes.
+  const cannotRefuteInTime = (slowHost: string, observer: string): boolean => {
+    const refuteMs = settingsOn(observer).pauseToleranceMs - minProbingMs
+    const waiting = backlogs.filter(
+      ({ host, atMs, waitMs }) => host === slowHost && atMs + waitMs >= cluster.scheduler.now(),
     )
+    return injector.backlogMs(slowHost) > refuteMs || waiting.some(({ waitMs }) => waitMs > refuteMs)
+  }
   const checkQuiet = noFalseFailures((name, generation, observer) =>
-    hostsRunning(cluster, name, generation).some((host) => !seemsToHang(host, settingsOn(observer).pauseToleranceMs)),
+    hostsRunning(cluster, name, generation).some((host) => !cannotRefuteInTime(host, observer)),
   )
   const isScanDue = scanSchedule(simulation.nodes.length > maxDirectPeers ? stepsPerLargeScan : 1)
   const yielded = new Set<Step['node']>()
