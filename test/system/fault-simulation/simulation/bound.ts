@@ -9,7 +9,7 @@ export const defaultBoundMs = 25_000
 /** The bound for other options. With tight limits on the state and a fan-out of 1, simulation 36 needs far longer than the default. */
 const tunedBoundMs = 60_000
 
-/** The digest in a message of this size lists about three peers. */
+/** With the short names of these simulations, the digest in a message of this size lists about three peers. */
 const tinyMessageBytes = 1024
 
 /** Whether a node's grace time is so short that it must also forget the stopped peers in order to converge. */
