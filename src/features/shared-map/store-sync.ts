@@ -62,6 +62,8 @@ export class StoreSync implements DurableStorage {
   readonly #rows: BucketRows
   readonly #queue = new Set<number>()
   readonly #uncommitted = new Map<number, UncommittedWrites>()
+  /** The uncommitted buckets whose write is new or has had a conflict. One that has failed is not urgent, or it could fail every batch. */
+  readonly #urgent = new Set<number>()
   /** The sequence number of the last write. */
   #lastWrite = 0
   /** All writes up to this sequence number are committed. */
@@ -145,6 +147,7 @@ export class StoreSync implements DurableStorage {
     this.#lastWrite += 1
     const first = this.#uncommitted.get(bucket)?.first ?? this.#lastWrite
     this.#uncommitted.set(bucket, { first, last: this.#lastWrite })
+    this.#urgent.add(bucket)
   }
 
   #enqueue(buckets: Iterable<number>): void {
@@ -175,6 +178,7 @@ export class StoreSync implements DurableStorage {
       tap((conflicts) => {
         this.#failure = undefined
         this.#enqueue(conflicts)
+        for (const bucket of conflicts) if (this.#uncommitted.has(bucket)) this.#urgent.add(bucket)
         consecutiveConflicts = conflicts.length === 0 ? 0 : consecutiveConflicts + 1
       }),
       map(() => this.#queue.size),
@@ -188,14 +192,24 @@ export class StoreSync implements DurableStorage {
    * would leave its rivals no time between their load and their save.
    */
   #syncNextBatch$(): Observable<readonly number[]> {
-    const batch = [...this.#queue].slice(0, this.#batchSize)
-    for (const bucket of batch) this.#queue.delete(bucket)
+    const batch = this.#takeBatch()
     return this.#rows.load$(batch).pipe(
       map(() => batch.filter((bucket) => !this.#rows.unreadable.has(bucket))),
       tap((loaded) => this.#recordLoad(loaded)),
       switchMap((loaded) => this.#save$(loaded)),
       tap({ error: () => this.#enqueue(batch) }),
     )
+  }
+
+  /** Urgent buckets overtake a poll, because a caller may wait for their commit. They leave half of the batch, so that the poll ends. */
+  #takeBatch(): number[] {
+    const urgent = [...this.#queue].filter((bucket) => this.#urgent.has(bucket)).slice(0, rowsPerBatch / 2)
+    const batch = [...new Set([...urgent, ...this.#queue])].slice(0, this.#batchSize)
+    for (const bucket of batch) {
+      this.#queue.delete(bucket)
+      this.#urgent.delete(bucket)
+    }
+    return batch
   }
 
   /** While all is saved, the rows are about as large as the buckets. The poll of a small map then needs only one load. */

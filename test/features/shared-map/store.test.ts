@@ -275,6 +275,66 @@ describe('a shared map with a store', () => {
     expect(Math.min(...(await cluster.settle(Promise.all(commits))))).toBeGreaterThan(10)
   })
 
+  describe('whose polls take many batches [slow]', () => {
+    const roundTripMs = 100
+    const slowCall = { requestMs: roundTripMs / 2, replyMs: roundTripMs / 2 }
+    const fill = async () => {
+      const a = join('a')
+      for (let i = 0; i < 3000; i++) a.set(`key-${i}`, 0)
+      await cluster.settle(a.replicated())
+      return a
+    }
+
+    it.each([0, 1])('commits a write with %i conflicts without waiting for the rest of a poll', async (conflicts) => {
+      const a = await fill()
+      let conflictsLeft = 0
+      database.fateOf = ({ method, ids }) => {
+        if (method === 'save' && conflictsLeft > 0) {
+          conflictsLeft -= 1
+          database.edit(type, ids[0]!, {})
+        }
+        return slowCall
+      }
+      const waitsMs: number[] = []
+      for (let i = 0; i < 60; i++) {
+        const startMs = cluster.scheduler.now()
+        conflictsLeft = conflicts
+        a.set(`key-${i}`, 1)
+        await cluster.settle(a.replicated())
+        waitsMs.push(cluster.scheduler.now() - startMs)
+      }
+      // The running batch and each attempt have a load and a save.
+      expect(Math.max(...waitsMs)).toBeLessThan((5 + 2 * conflicts) * roundTripMs)
+    })
+
+    it('polls most other rows although each call with one written row fails', async () => {
+      const a = await fill()
+      const loaded = new Set<string>()
+      database.fateOf = ({ ids }) => {
+        if (ids.includes(String(bucketOf('key-0')))) return 'refused'
+        for (const id of ids) loaded.add(id)
+        return undefined
+      }
+      a.set('key-0', 1)
+      cluster.advanceBy(15_000)
+      expect(loaded.size).toBeGreaterThan(800)
+    })
+
+    it('completes a poll although its own writes could fill every batch', async () => {
+      const a = await fill()
+      const loaded = new Set<string>()
+      database.fateOf = ({ ids }) => {
+        for (const id of ids) loaded.add(id)
+        return slowCall
+      }
+      for (let elapsedMs = 0; elapsedMs < 15_000; elapsedMs += roundTripMs) {
+        for (let i = 0; i < 200; i++) a.set(`key-${i}`, elapsedMs)
+        cluster.advanceBy(roundTripMs)
+      }
+      expect(loaded.size).toBe(new Set([...a.keys()].map(bucketOf)).size)
+    })
+  })
+
   it('saves and loads a map with entries in all buckets [slow]', async () => {
     const a = join('a')
     for (let i = 0; i < 20_000; i++) a.set(`key ${i}`, i)
