@@ -62,8 +62,8 @@ export class StoreSync implements DurableStorage {
   readonly #rows: BucketRows
   readonly #queue = new Set<number>()
   readonly #uncommitted = new Map<number, UncommittedWrites>()
-  /** The uncommitted buckets whose write is new or has had a conflict. One that has failed is not urgent, or it could fail every batch. */
-  readonly #urgent = new Set<number>()
+  /** The uncommitted buckets whose last batch has failed. They do not overtake others, or one of them could fail every batch. */
+  readonly #failed = new Set<number>()
   /** The sequence number of the last write. */
   #lastWrite = 0
   /** All writes up to this sequence number are committed. */
@@ -147,7 +147,6 @@ export class StoreSync implements DurableStorage {
     this.#lastWrite += 1
     const first = this.#uncommitted.get(bucket)?.first ?? this.#lastWrite
     this.#uncommitted.set(bucket, { first, last: this.#lastWrite })
-    this.#urgent.add(bucket)
   }
 
   #enqueue(buckets: Iterable<number>): void {
@@ -178,7 +177,6 @@ export class StoreSync implements DurableStorage {
       tap((conflicts) => {
         this.#failure = undefined
         this.#enqueue(conflicts)
-        for (const bucket of conflicts) if (this.#uncommitted.has(bucket)) this.#urgent.add(bucket)
         consecutiveConflicts = conflicts.length === 0 ? 0 : consecutiveConflicts + 1
       }),
       map(() => this.#queue.size),
@@ -193,21 +191,26 @@ export class StoreSync implements DurableStorage {
    */
   #syncNextBatch$(): Observable<readonly number[]> {
     const batch = this.#takeBatch()
+    const requeue = (): void => {
+      this.#enqueue(batch)
+      for (const bucket of batch) if (this.#uncommitted.has(bucket)) this.#failed.add(bucket)
+    }
     return this.#rows.load$(batch).pipe(
       map(() => batch.filter((bucket) => !this.#rows.unreadable.has(bucket))),
       tap((loaded) => this.#recordLoad(loaded)),
       switchMap((loaded) => this.#save$(loaded)),
-      tap({ error: () => this.#enqueue(batch) }),
+      tap({ error: requeue }),
     )
   }
 
-  /** Urgent buckets overtake a poll, because a caller may wait for their commit. They leave half of the batch, so that the poll ends. */
+  /** Uncommitted buckets overtake a poll, because a caller may wait for them. They leave half of the batch, so that the poll ends. */
   #takeBatch(): number[] {
-    const urgent = [...this.#queue].filter((bucket) => this.#urgent.has(bucket)).slice(0, rowsPerBatch / 2)
+    const isUrgent = (bucket: number): boolean => this.#uncommitted.has(bucket) && !this.#failed.has(bucket)
+    const urgent = [...this.#queue].filter(isUrgent).slice(0, rowsPerBatch / 2)
     const batch = [...new Set([...urgent, ...this.#queue])].slice(0, this.#batchSize)
     for (const bucket of batch) {
       this.#queue.delete(bucket)
-      this.#urgent.delete(bucket)
+      this.#failed.delete(bucket)
     }
     return batch
   }

@@ -307,18 +307,23 @@ describe('a shared map with a store', () => {
       expect(Math.max(...waitsMs)).toBeLessThan((5 + 2 * conflicts) * roundTripMs)
     })
 
-    it('polls most other rows although each call with one written row fails', async () => {
-      const a = await fill()
-      const loaded = new Set<string>()
-      database.fateOf = ({ ids }) => {
-        if (ids.includes(String(bucketOf('key-0')))) return 'refused'
-        for (const id of ids) loaded.add(id)
-        return undefined
-      }
-      a.set('key-0', 1)
-      cluster.advanceBy(15_000)
-      expect(loaded.size).toBeGreaterThan(800)
-    })
+    it.each([15_000, 50])(
+      'polls most other rows beside a failing row that it writes every %i ms',
+      async (intervalMs) => {
+        const a = await fill()
+        const loaded = new Set<string>()
+        database.fateOf = ({ ids }) => {
+          if (ids.includes(String(bucketOf('key-0')))) return 'refused'
+          for (const id of ids) loaded.add(id)
+          return undefined
+        }
+        for (let elapsedMs = 0; elapsedMs < 15_000; elapsedMs += intervalMs) {
+          a.set('key-0', elapsedMs + 1)
+          cluster.advanceBy(intervalMs)
+        }
+        expect(loaded.size).toBeGreaterThan(800)
+      },
+    )
 
     it('completes a poll although its own writes could fill every batch', async () => {
       const a = await fill()
