@@ -62,7 +62,7 @@ export class StoreSync implements DurableStorage {
   readonly #rows: BucketRows
   readonly #queue = new Set<number>()
   readonly #uncommitted = new Map<number, UncommittedWrites>()
-  /** The uncommitted buckets whose last batch has failed. They do not overtake others, or one of them could fail every batch. */
+  /** The uncommitted buckets whose last load or save has failed. They have no priority, because one of them could fail every batch. */
   readonly #failed = new Set<number>()
   /** The sequence number of the last write. */
   #lastWrite = 0
@@ -245,8 +245,11 @@ export class StoreSync implements DurableStorage {
     }
     const limits = Array.from(this.#uncommitted.values(), ({ first }) => first - 1)
     this.#committedUpTo.next(Math.min(this.#lastWrite, ...limits))
-    for (const outcome of outcomes)
-      if (outcome.kind === 'refused' && this.#uncommitted.has(outcome.bucket)) this.#refusals.next(outcome.reason)
+    for (const outcome of outcomes) {
+      if (outcome.kind !== 'refused' || !this.#uncommitted.has(outcome.bucket)) continue
+      this.#failed.add(outcome.bucket)
+      this.#refusals.next(outcome.reason)
+    }
   }
 
   /** Retries for as long as the store fails. `StoreClient` reports the outage. */

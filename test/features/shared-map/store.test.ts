@@ -325,6 +325,22 @@ describe('a shared map with a store', () => {
       },
     )
 
+    it('keeps polling at its normal rate although the database refuses one written row', async () => {
+      const a = await fill()
+      const loaded = new Set<string>()
+      database.fateOf = ({ method, ids }) => {
+        if (method === 'save' && ids.includes(String(bucketOf('key-0')))) return 'violates a constraint'
+        for (const id of ids) loaded.add(id)
+        return slowCall
+      }
+      for (let i = 0; i < 300; i++) {
+        if (i === 200) loaded.clear()
+        a.set(`key-${i}`, 1)
+        cluster.advanceBy(roundTripMs)
+      }
+      expect(loaded.size).toBe(new Set([...a.keys()].map(bucketOf)).size)
+    })
+
     it('completes a poll although its own writes could fill every batch', async () => {
       const a = await fill()
       const loaded = new Set<string>()
