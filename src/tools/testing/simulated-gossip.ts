@@ -1,15 +1,17 @@
 import { right } from 'fp-ts/lib/Either.js'
 import type { Subscription } from 'rxjs'
 import type { Message } from '../../gossip/core/state/messages/message.js'
+import { emptyLine, KeepAlive } from '../../gossip/network/transport/tcp/keep-alive.js'
 import { nssocketDefaults } from '../../gossip/network/transport/tcp/options.js'
-import { emptyLine, KeepAlive } from '../../gossip/network/transport/tcp/timeouts.js'
 import type { Session, SessionConnection, Sessions } from '../../gossip/network/transport/transport.js'
 import { Gate } from '../../lib/gate.js'
 import type { Frame, SimulatedSocket, SocketEvents } from './simulated-socket.js'
 
 interface GossipHandler extends Pick<SessionConnection, 'dialled' | 'received'> {
-  /** Whether it stays open although it is idle. It still closes if the peer has not answered the last message. */
-  readonly isKept: () => boolean
+  /** Whether it stays open although nothing has arrived. `awaitsAnswer`: the peer has not answered the last message. */
+  readonly isKept: (awaitsAnswer: boolean) => boolean
+  /** A frame has arrived. */
+  readonly answered: () => void
   /** Called once, when the connection takes no more messages. `lost` is the reason, unless this side has closed it. */
   readonly ended: (lost: string | undefined) => void
 }
@@ -22,7 +24,10 @@ export class SimulatedGossip implements SocketEvents {
   #dueMs = Infinity
   #timer: Subscription | undefined
   readonly #session: Session
-  readonly #keepAlive = new KeepAlive(nssocketDefaults.idleTimeoutMs)
+  readonly #keepAlive = new KeepAlive(nssocketDefaults.idleTimeoutMs, (ms) => {
+    const timer = this.socket.owner.time.schedule(() => this.#writeFrame(emptyLine, emptyLine.length), ms)
+    return () => timer.unsubscribe()
+  })
 
   constructor(
     private readonly socket: SimulatedSocket,
@@ -84,17 +89,18 @@ export class SimulatedGossip implements SocketEvents {
     if (!this.#hasEnded) this.#postponeTimeout()
     else if (this.#nowMs > this.#dueMs) return this.socket.close()
     this.#awaitsAnswer = false
+    this.handler.answered()
     if (frame === emptyLine) return
-    if (this.handler.dialled === undefined) this.#keepAlive.received(this.#nowMs)
+    if (this.handler.dialled === undefined && !this.#hasEnded) this.#keepAlive.received()
     if (typeof frame === 'string' || frame instanceof Uint8Array) this.#session.receive(frame)
     else this.handler.received(right(frame))
-    if (this.#keepAlive.isDue(this.#nowMs)) this.#writeFrame(emptyLine, emptyLine.length)
   }
 
   closed(lost: string | undefined): void {
     if (this.#hasEnded) return
     this.#hasEnded = true
     this.#timer?.unsubscribe()
+    this.#keepAlive.cancel()
     this.handler.ended(lost)
   }
 
@@ -102,7 +108,7 @@ export class SimulatedGossip implements SocketEvents {
     if (this.#hasEnded) return
     if (this.#timer === undefined || !this.#awaitsAnswer) this.#postponeTimeout()
     this.#awaitsAnswer = true
-    this.#keepAlive.sent()
+    this.#keepAlive.cancel()
     this.socket.write(frame, bytes)
   }
 
@@ -117,11 +123,16 @@ export class SimulatedGossip implements SocketEvents {
   #startTimer(): void {
     const { links, time } = this.socket.owner
     const dueMs = this.#dueMs
-    const mustClose = (): boolean => this.#dueMs === dueMs && (this.#awaitsAnswer || !this.handler.isKept())
+    const mustClose = (): boolean => this.#dueMs === dueMs && !this.handler.isKept(this.#awaitsAnswer)
     const check = (): void => {
       this.#timer = undefined
+      if (this.#hasEnded) return
       if (mustClose()) this.end()
-      else if (!this.#hasEnded && this.#dueMs > dueMs) this.#startTimer()
+      else if (this.#dueMs > dueMs) this.#startTimer()
+      else if (this.#awaitsAnswer) {
+        this.#session.dropWaiting()
+        this.#postponeTimeout()
+      }
     }
     this.#timer = links.later(() => (mustClose() ? time.whenRunning(check) : check()), dueMs - this.#nowMs)
   }

@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import type { Message } from '../../../src/gossip/core/state/messages/message.js'
+import { pushCheckMs } from '../../../src/gossip/core/state/tuning.js'
 import { seededRandom } from '../../../src/lib/random.js'
 import type { LinkRule } from '../../../src/tools/testing/link.js'
 import { NodeTime, SimulatedCore } from '../../../src/tools/testing/node-time.js'
@@ -117,11 +118,13 @@ describe('a link', () => {
     const { scheduler, told, send } = make({ mtuBytes: 1400 })
     send('a', 'b')
     send('a', 'b', large)
+    // The answer to the first message passes for all three, so the timeout starts with the probe that follows a large push.
+    scheduler.advanceTo(pushCheckMs)
     send('a', 'b')
-    scheduler.advanceTo(7000)
+    scheduler.advanceBy(6001)
     send('a', 'b')
     scheduler.advanceTo(200_000)
-    expect(told).toEqual(['3 a>b 1', '7003 a>b 4'])
+    expect(told).toEqual(['3 a>b 1', '9004 a>b 4'])
   })
 })
 
@@ -214,14 +217,16 @@ describe('a connection', () => {
   it('is given up after 6 s without an answer, so the next message needs a new one', () => {
     const { scheduler, network, problems, send, connect } = make()
     connect('ab')
+    scheduler.advanceTo(3000)
     network.cut('a', 'b')
-    scheduler.advanceTo(6100)
     send('a', 'b')
-    scheduler.advanceTo(10_000)
-    expect(problems).toMatchObject([{ atMs: 8100, kind: 'unreachable', address: 'b:7000' }])
+    scheduler.advanceTo(9100)
+    send('a', 'b')
+    scheduler.advanceTo(12_000)
+    expect(problems).toMatchObject([{ atMs: 11_100, kind: 'unreachable', address: 'b:7000' }])
   })
 
-  it('stays open while idle only if it is one of the last eight, and tells the dialler of a crash', () => {
+  it('that is idle tells the dialler of a crash only if it is one of the last eight', () => {
     const hosts = 'b c d e f g h i j'.split(' ')
     const { scheduler, ends, problems, connect } = make({}, ['a', ...hosts])
     for (const host of hosts) ends.get(host)!.received$.subscribe(({ reply }) => reply(message(0)))

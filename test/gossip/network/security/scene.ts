@@ -60,7 +60,8 @@ export class Scene {
       this.isRead ||= 'deltas' in message && message.deltas.length > 0
       if (message.type === 'digest') this.#answers(message.exchange).map(codec.encode).forEach(write)
     }
-    return { send: (message) => this.#forgeries.get(message)!.forEach(write), receive, end: close, waitingBytes: 0 }
+    const send = (message: Message): void => this.#forgeries.get(message)!.forEach(write)
+    return { send, receive, end: close, dropWaiting: () => undefined, waitingBytes: 0 }
   }
 
   /** The attacker answers each digest that it can read. */

@@ -140,21 +140,23 @@ test('on a path that swallows large segments, a new route gets its answer, and t
 })
 
 describe('idle connections', () => {
-  test('stay open if they are among the last eight used and no message is unanswered', async () => {
+  test('stay open, and only the end of the last eight used is reported', async () => {
     const clock = jest.spyOn(performance, 'now').mockReturnValue(0)
     cleanUp(() => clock.mockRestore())
     const node = await listening({ idleTimeoutMs: 100 })
     const servers = await Promise.all(Array.from({ length: 9 }, () => rawServer()))
     for (const server of servers) await exchange(node, server, 1)
     clock.mockReturnValue(100)
-    await servers[0]!.accepted[0]!.closed
-    for (const server of servers.slice(1)) await exchange(node, server, 2)
+    const told = problem(node, 'disconnected')
+    for (const { accepted } of servers.slice(0, 2)) await once(accepted[0]!.socket.end(), 'close')
+    expect((await told).address).toBe(`127.0.0.1:${servers[1]!.address.port}`)
+    for (const server of servers.slice(2)) await exchange(node, server, 2)
     expect(servers.map(({ accepted }) => accepted.length)).toEqual(Array.from({ length: 9 }, () => 1))
   })
 
   test('that the node dialled close, and the next message dials again', async () => {
     const server = await rawServer()
-    const node = await listening({ idleTimeoutMs: 20 })
+    const node = await listening({ idleTimeoutMs: 20, inboundIdleTimeoutMs: 20 })
     node.transport.send(server.address, message(1))
     await server.connections(1)
     expect(await server.accepted[0]!.heard).toBe(lineOf(message(1)))
@@ -162,19 +164,15 @@ describe('idle connections', () => {
     await server.connections(2)
   })
 
-  test('get an empty line for pushes that have been unanswered for half of the timeout', async () => {
-    const clock = jest.spyOn(performance, 'now').mockReturnValue(0)
-    cleanUp(() => clock.mockRestore())
-    const node = await listening()
+  test('get one empty line for all pushes within a third of the timeout', async () => {
+    const node = await listening({ idleTimeoutMs: 60 })
     const raw = await rawClient(node.address)
-    for (const nowMs of [0, 2999, 3000, 5000]) {
-      clock.mockReturnValue(nowMs)
-      const received = next(node.transport.received$)
-      raw.socket.write(lineOf(message(1)))
-      await received
+    for (const pushes of [1, 3]) {
+      raw.socket.write(lineOf(message(1)).repeat(pushes))
+      await once(raw.socket, 'data')
     }
     await node.transport.close()
-    expect(await raw.heard).toBe('\n')
+    expect(await raw.heard).toBe('\n\n')
   })
 
   test('take an empty line as an answer, and not as a message', async () => {
@@ -189,7 +187,7 @@ describe('idle connections', () => {
 
   test('are closed if the peer never answers, although this node keeps sending', async () => {
     const server = await rawServer()
-    const node = await listening({ idleTimeoutMs: 50 })
+    const node = await listening({ idleTimeoutMs: 50, inboundIdleTimeoutMs: 100 })
     const sending = setInterval(() => node.transport.send(server.address, message(1)), 5)
     try {
       await server.connections(2)
@@ -205,7 +203,7 @@ describe('idle connections', () => {
       // The answer follows the node's FIN.
       socket.on('end', () => socket.end(lineOf(message(2))))
     })
-    const node = await listening({ idleTimeoutMs: 20 })
+    const node = await listening({ idleTimeoutMs: 20, inboundIdleTimeoutMs: 20 })
     const answered = next(node.transport.received$)
     node.transport.send(server.address, message(1))
     expect((await answered).content).toMatchObject({ right: message(2) })
@@ -346,7 +344,12 @@ describe('at maxOutboundConnections', () => {
   test('a lingering connection counts, and is destroyed to make room', async () => {
     const first = await rawServer()
     const second = await rawServer()
-    const node = await listening({ maxOutboundConnections: 1, idleTimeoutMs: 20, lingerMs: 1_000_000 })
+    const node = await listening({
+      maxOutboundConnections: 1,
+      idleTimeoutMs: 20,
+      inboundIdleTimeoutMs: 20,
+      lingerMs: 1_000_000,
+    })
     const ended = once(first.server, 'connection').then(([socket]) => once(socket as Socket, 'end'))
     first.server.on('connection', talksToTheEnd)
     node.transport.send(first.address, message(1))

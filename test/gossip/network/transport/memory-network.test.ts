@@ -59,6 +59,10 @@ test('two memory networks are separate, and a wildcard listener is reached at an
   a.send({ host: '10.0.0.9', port: 9002 }, message(2))
   scheduler.flush()
   expect(received).toMatchObject([{ from: '10.0.0.1:9000' }])
-  expect(problems).toMatchObject([{ kind: 'unreachable', address: '10.0.0.9:9002', refused: true }])
+  expect(problems).toMatchObject([
+    { kind: 'unreachable', address: '10.0.0.9:9002', refused: true },
+    // The listener closes the idle connection after two minutes.
+    { kind: 'disconnected', address: '10.0.0.7:9001' },
+  ])
   await expect(one.transport().listen(testSessions(), { host: '10.0.0.7', port: 9001 })).rejects.toThrow(BindError)
 })

@@ -1,11 +1,13 @@
 import { left, right } from 'fp-ts/lib/Either.js'
 import { filter, take, toArray } from 'rxjs'
-import { ConnectionPool } from '../../../../src/gossip/network/transport/tcp/connection-pool.js'
+import { ConnectionPool, type Pooled } from '../../../../src/gossip/network/transport/tcp/connection-pool.js'
 import { nssocketDefaults } from '../../../../src/gossip/network/transport/tcp/options.js'
 import { message } from './messages.js'
 import { closeAll, listening, next } from './sockets.js'
 
 afterEach(closeAll)
+
+const dialling = (address: string): Pooled => ({ address, route: 'any', isDrained: () => false, destroy: jest.fn() })
 
 test('a node does not flood a host at which somebody invents peers', async () => {
   const node = await listening()
@@ -31,18 +33,18 @@ test('a node does not flood a host at which somebody invents peers', async () =>
 
 test('a burst of dials that never connect leaves the connections to peers open', () => {
   const pool = new ConnectionPool(nssocketDefaults)
-  const gossip = { isDrained: true, destroy: jest.fn() }
-  pool.add({ address: 'connected:1', route: 'any', gossip }, 0)
+  const connected = { ...dialling('connected:1'), isDrained: () => true }
+  pool.add(connected, 0)
   pool.reached('known:1')
-  for (let port = 1; port <= 1000; port++) pool.add({ address: `silent:${port}`, route: 'any' }, 60_000)
+  for (let port = 1; port <= 1000; port++) pool.add(dialling(`silent:${port}`), 60_000)
 
-  expect(gossip.destroy).not.toHaveBeenCalled()
-  expect(pool.add({ address: 'known:1', route: 'any' }, 60_000)).toEqual({})
+  expect(connected.destroy).not.toHaveBeenCalled()
+  expect(pool.add(dialling('known:1'), 60_000)).toEqual({})
 })
 
 test('only the first reply from an unknown address lets a node dial another one', () => {
   const pool = new ConnectionPool(nssocketDefaults)
-  const dials = (port: number) => pool.add({ address: `host:${port}`, route: 'any' }, 0).refusal === undefined
+  const dials = (port: number) => pool.add(dialling(`host:${port}`), 0).refusal === undefined
   for (let port = 1; port <= 128; port++) dials(port)
   pool.reached('host:1')
   pool.received('host:1', left({ kind: 'not-admitted', detail: 'a stranger' }))
@@ -58,7 +60,7 @@ test('only the first reply from an unknown address lets a node dial another one'
 test('a node still dials a peer after it has reached 5,000 other addresses', () => {
   const pool = new ConnectionPool(nssocketDefaults)
   const refusals = [...Array(5001).keys(), 0].flatMap((port, second) => {
-    const connection = { address: `10.0.0.1:${port}`, route: 'any' } as const
+    const connection = dialling(`10.0.0.1:${port}`)
     const { refusal } = pool.add(connection, 1000 * second)
     pool.reached(connection.address)
     pool.remove(connection)

@@ -5,7 +5,7 @@ import { noop } from 'rxjs'
 import { type Address, formatAddress } from '../../../../lib/pure/address.js'
 import { pickSome } from '../../../../lib/pure/random.js'
 import { withoutMapping } from '../../../../lib/hosts.js'
-import type { Established } from './connection.js'
+import { type Established, keepAliveMs } from './connection.js'
 import type { HostNames } from './host-names.js'
 import type { NssocketTransportOptions } from './options.js'
 import { isSettledIn, setIoTimeout } from './timeouts.js'
@@ -46,6 +46,8 @@ export const dial = async (
       const remote = formatAddress({ host: withoutMapping(host), port: to.port })
       const socket = { tcp, stream: tcp, remote, dialled: formatAddress(to) }
       if (tls === undefined) return right(socket)
+      // The handshake may wait for minutes, and the machine may vanish meanwhile.
+      tcp.setKeepAlive(true, keepAliveMs)
       securing?.()
       return await secure(socket, tls, securing === undefined ? connectTimeoutMs : undefined)
     } catch (error) {

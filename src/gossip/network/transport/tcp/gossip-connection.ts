@@ -4,11 +4,12 @@ import nssocket from 'nssocket'
 import type { Address } from '../../../../lib/pure/address.js'
 import type { Message } from '../../../core/state/messages/message.js'
 import { asBuffer } from '../../../../lib/as-buffer.js'
+import { toSlot } from '../../../../lib/schedulers.js'
 import { messageOf } from '../../../../lib/show.js'
 import type { Encoded, Received, Session, Sessions, WireError } from '../transport.js'
 import type { TcpConnection, ConnectionHandler } from './connection.js'
 import { isBinary } from './frame.js'
-import { emptyLine, KeepAlive } from './timeouts.js'
+import { emptyLine, KeepAlive } from './keep-alive.js'
 
 /** The nssocket event of all gossip. A line is `["grapevine",{...}]`, or `["grapevine","base64"]` for a record. */
 const event = ['grapevine'] as const
@@ -56,7 +57,8 @@ export class GossipConnection {
     private readonly emit: (received: Received) => void,
     dialled?: Address,
   ) {
-    this.#keepAlive = dialled === undefined ? new KeepAlive(connection.context.options.idleTimeoutMs) : undefined
+    const { options } = connection.context
+    if (dialled === undefined) this.#keepAlive = new KeepAlive(options.idleTimeoutMs, (ms) => this.#answerIn(ms))
     // nssocket sees only complete lines within the size limit. Errors and closing stay with `TcpConnection`.
     const socket = Object.assign(new EventEmitter(), { write: (line: Buffer) => this.#write(line) })
     const lines = new nssocket.NsSocket(socket, nssocketOptions)
@@ -69,7 +71,7 @@ export class GossipConnection {
     lines.data(event, (frame) => (isRight(frame) ? this.#session.receive(frame.right) : this.#refuse(frame.left)))
     this.handler = {
       maxFrameBytes: maxLineBytes(sessions),
-      idleTimeoutMs: connection.context.options[dialled === undefined ? 'inboundIdleTimeoutMs' : 'idleTimeoutMs'],
+      idleTimeoutMs: options[dialled === undefined ? 'inboundIdleTimeoutMs' : 'idleTimeoutMs'],
       received: (line) => {
         const isKeepAlive = dialled !== undefined && line.length === emptyLine.length
         if (!isBinary(line) && line.length > prefix.length) socket.emit('data', line)
@@ -77,7 +79,9 @@ export class GossipConnection {
         this.#bytesSincePause += line.length
         if (this.#bytesSincePause >= bytesPerTurn) this.#pauseForThisTurn()
       },
+      waitsLonger: () => this.#session.dropWaiting(),
       stop: () => this.#session.end(),
+      closed: () => this.#keepAlive?.cancel(),
     }
   }
 
@@ -96,13 +100,16 @@ export class GossipConnection {
     }
   }
 
-  readonly destroy = (): void => this.connection.destroy()
-
   readonly #isOpen = (): boolean => this.connection.isOpen
 
   #write(line: Buffer | string): boolean {
-    this.#keepAlive?.sent()
+    this.#keepAlive?.cancel()
     return this.connection.write(line)
+  }
+
+  #answerIn(ms: number): () => void {
+    const timer = setTimeout(() => this.#write(emptyLine), toSlot(ms)).unref()
+    return () => clearTimeout(timer)
   }
 
   #pauseForThisTurn(): void {
@@ -118,11 +125,9 @@ export class GossipConnection {
       const refusal = { reason: 'certificate', expected: 'a valid certificate', received: fault } as const
       return this.#refuse({ kind: 'not-admitted', detail: fault, refusal })
     }
-    const nowMs = performance.now()
-    this.#keepAlive?.received(nowMs)
+    this.#keepAlive?.received()
     this.#emit(content)
     if (isRight(content)) this.connection.prove()
-    if (this.#keepAlive?.isDue(nowMs) === true) this.#write(emptyLine)
   }
 
   #refuse(error: WireError): void {

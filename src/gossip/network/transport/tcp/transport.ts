@@ -1,18 +1,14 @@
 import { type Observable, Subject } from 'rxjs'
-import { left } from 'fp-ts/lib/Either.js'
-import { type Address, formatAddress, isAddress, isDialable } from '../../../../lib/pure/address.js'
+import { type Address, formatAddress, isAddress } from '../../../../lib/pure/address.js'
 import { BindError } from '../../../../lib/errors.js'
 import type { Overrides } from '../../../../lib/arguments.js'
-import type { Received, Route, Sessions, Transport, TransportProblem } from '../transport.js'
-import type { Message } from '../../../core/state/messages/message.js'
-import { ConnectionPool, type Pooled } from './connection-pool.js'
+import type { Received, Sessions, Transport, TransportProblem } from '../transport.js'
 import { isBinary } from './frame.js'
 import { GossipConnection, maxLineBytes } from './gossip-connection.js'
+import { GossipSender } from './gossip-sender.js'
 import { completeNssocketOptions, type NssocketTransportOptions } from './options.js'
 import { Tls, type TlsCredentials } from './tls.js'
 import { TcpPort } from './tcp-port.js'
-import type { TcpConnection } from './connection.js'
-import type { DialFailure } from './dial.js'
 
 /** Encrypts connections with TLS 1.3. Both sides present certificates. */
 export interface TlsOption {
@@ -88,79 +84,5 @@ export const nssocketTransport = (options: Overrides<NssocketTransportOptions> &
       closing ??= close(flushMs)
       return closing
     },
-  }
-}
-
-const maxWaitingMessages = 1024
-
-interface Outbound extends Pooled {
-  readonly waiting: Message[]
-  gossip?: GossipConnection
-}
-
-/** Sends gossip, and opens the connections for it. */
-class GossipSender {
-  readonly #pool: ConnectionPool<Outbound>
-
-  constructor(
-    private readonly port: TcpPort,
-    private readonly sessions: Sessions,
-    private readonly emit: (received: Received) => void,
-  ) {
-    this.#pool = new ConnectionPool(port.options)
-  }
-
-  send(to: Address, message: Message, route: Route): void {
-    const address = formatAddress(to)
-    const outbound = this.#pool.use(address, route)
-    if (outbound === undefined) return this.#open(to, { address, route, waiting: [message] })
-    if (outbound.gossip !== undefined) outbound.gossip.send(message)
-    else if (outbound.waiting.length < maxWaitingMessages) outbound.waiting.push(message)
-    else this.#report(address, 'slow-reader', `not connected yet, and ${maxWaitingMessages} messages wait`)
-  }
-
-  #open(to: Address, outbound: Outbound): void {
-    const { address } = outbound
-    if (!isDialable(to)) return this.#report(address, 'unreachable', 'not an address that can be dialled')
-    const { refusal } = this.#pool.add(outbound, performance.now())
-    if (refusal !== undefined) return this.#report(address, 'not-sent', refusal)
-    this.port.dial(to, {
-      connected: (connection) => this.#connected(outbound, connection, to),
-      failed: (failure) => this.#failed(outbound, failure),
-    })
-  }
-
-  #connected(outbound: Outbound, connection: TcpConnection, to: Address): void {
-    const emit = (received: Received): void => {
-      this.#pool.received(outbound.address, received.content)
-      this.emit(received)
-      // A new route serves one exchange. Otherwise a seed would hold a connection for each node that has just started.
-      if (outbound.route === 'new') setImmediate(() => connection.end('listening'))
-    }
-    const gossip = new GossipConnection(connection, this.sessions, emit, to)
-    connection.use({
-      ...gossip.handler,
-      isKept: () => this.#pool.isKept(outbound),
-      ended: (lost) => {
-        if (lost !== undefined) connection.report('disconnected', lost)
-        this.#pool.retire(outbound)
-      },
-      closed: () => this.#pool.remove(outbound),
-    })
-    outbound.gossip = gossip
-    this.#pool.reached(outbound.address)
-    for (const message of outbound.waiting.splice(0)) gossip.send(message)
-  }
-
-  #failed(outbound: Outbound, { kind, refused, detail }: DialFailure): void {
-    const { address } = outbound
-    this.#pool.remove(outbound)
-    if (kind === 'certificate')
-      this.emit({ from: address, content: left({ kind: 'not-admitted', detail }), reply: () => undefined })
-    if (kind !== 'cancelled') this.#report(address, kind === 'certificate' ? 'unreachable' : kind, detail, refused)
-  }
-
-  #report(address: string, kind: TransportProblem['kind'], detail: string, refused = false): void {
-    this.port.report({ kind, address, outbound: true, refused, detail })
   }
 }
