@@ -134,7 +134,7 @@ export class SimulatedGossip implements SocketEvents {
         this.#postponeTimeout()
       }
     }
-    this.#timer = links.later(() => (mustClose() ? time.whenRunning(check) : check()), dueMs - this.#nowMs)
+    this.#timer = links.later(() => (mustClose() ? time.runFrom('timeouts', check) : check()), dueMs - this.#nowMs)
   }
 
   get #nowMs(): number {

@@ -256,7 +256,7 @@ export class SimulatedSocket {
 
   /** A pause can reorder the work that waits for a busy core, so each turn takes the oldest event. */
   #readOldest(): void {
-    this.owner.time.whenRunning(() => {
+    this.owner.time.runFrom(this, () => {
       const oldest = this.#isPaused ? undefined : this.#unread.shift()
       if (this.#stage !== 'closed') oldest?.()
     })

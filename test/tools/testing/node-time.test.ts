@@ -74,7 +74,7 @@ describe('timers', () => {
 })
 
 describe('a pause', () => {
-  it('delays all work until its end and keeps the order, while the clocks advance', () => {
+  it('delays all work until its end and keeps the order of the timers, while the clocks advance', () => {
     const { scheduler, time } = make()
     const log: string[] = []
     const tell = (what: string) => (): void => void log.push(`${time.now()} ${what}`)
@@ -89,9 +89,26 @@ describe('a pause', () => {
     expect(log).toEqual([])
     time.resume()
     expect(time.paused).toBe(false)
-    expect(log).toEqual(['100 a', '100 a message', '100 b'])
+    expect(log).toEqual(['100 a', '100 b', '100 a message'])
     scheduler.advanceTo(200)
     expect(log.at(-1)).toBe('200 after')
+  })
+
+  it('ends in each of the orders that Node has', () => {
+    const { scheduler, time } = make()
+    const orderAfterPause = (): string => {
+      const log: string[] = []
+      time.pause()
+      time.whenRunning(() => log.push('message'))
+      time.schedule(() => log.push('immediate'))
+      time.schedule(() => log.push('timer'), 10)
+      scheduler.advanceBy(100)
+      time.resume()
+      return log.join(' ')
+    }
+    expect(new Set(Array.from({ length: 30 }, orderAfterPause))).toEqual(
+      new Set(['timer message immediate', 'immediate timer message', 'message immediate timer']),
+    )
   })
 
   it('drops all ticks of an interval but one, as SIGSTOP does', () => {
