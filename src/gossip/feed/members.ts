@@ -70,6 +70,7 @@ export const followMembers$ = (
   return merge(
     gossip.membership$.pipe(tap(addEvent)),
     gossip.members$.pipe(tap(addMembers)),
+    gossip.revealedPeers$.pipe(tap((peer) => backlog.addMap(valuesOf(peer)))),
     gossip.changedKeys$(exactKeys).pipe(
       filter(({ key }) => isShown(key)),
       tap(({ peer, key, kind, version }) =>

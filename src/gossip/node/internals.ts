@@ -2,7 +2,7 @@
 import type { GossipInstance } from './gossip.js'
 import type { AnyValues, Gossip } from './contract/types.js'
 
-type InternalMember = 'changedKeys$' | 'config' | 'decode' | 'node' | 'steps$'
+type InternalMember = 'changedKeys$' | 'config' | 'decode' | 'node' | 'revealedPeers$' | 'steps$'
 
 export type NodeInternals = Gossip<AnyValues> & Pick<GossipInstance<AnyValues>, InternalMember>
 

@@ -14,7 +14,7 @@ import { internalsOf, type NodeInternals } from './internals.js'
 import { schemaByKey } from '../../lib/schema.js'
 import { isReserved } from './runtime/typed-values.js'
 import type { Gossip, Peer } from './contract/types.js'
-import { initialUpdates, snapshotsOf } from './values/updates.js'
+import { currentUpdates, snapshotsOf } from './values/updates.js'
 
 /** What a recording contains. It always has the names, addresses and events of the peers, and never the keys of a namespace. */
 export interface RecordOptions {
@@ -169,7 +169,7 @@ class Recorder {
   }
 
   #currentValues(now: Instant): RecordedUpdate[] {
-    const updates = initialUpdates(snapshotsOf(this.gossip.node), (key) => this.#includes(key), now)
+    const updates = currentUpdates(snapshotsOf(this.gossip.node), (key) => this.#includes(key), now, true)
     return Array.from(updates, (update) => this.#redacted(update))
   }
 

@@ -15,8 +15,8 @@ type KeyFilter = (key: string) => boolean
 type Batch = Iterable<AnyUpdate | undefined>
 
 /**
- * The updates of some keys: a `set` for each current value, then each change, and an `expired` for each value that is lost with its
- * process. So a fold of this stream equals the state, whenever it begins.
+ * The updates of some keys: a `set` for each current value, then each change, a `set` for each value of a peer that was hidden, and an
+ * `expired` for each value that is lost with its process. So a fold of this stream equals the state, whenever it begins.
  */
 export const completeUpdates$ = (
   includes: KeyFilter,
@@ -35,18 +35,21 @@ export const completeUpdates$ = (
     filter(({ key }) => includes(key)),
     map(markIfInitial),
   )
+  const setsOf = (snapshots: readonly PeerSnapshot[], isInitial: boolean): Batch =>
+    decoded(currentUpdates(snapshots, includes, driver.environment.clock(), isInitial))
+  const revealed$ = streams.effects$('revealed').pipe(map((snapshot) => setsOf([snapshot], !tracker.knowsMembers)))
   const ends$ = streams.losses$.pipe(map((loss) => decoded(lastUpdates(loss, includes))))
   // A subscription may begin inside a step. It skips the rest of that step, whose result is among the current values.
   const fromNextStep$ = streams.steps$.pipe(
     take(1),
-    switchMap(() => merge(changes$, ends$)),
+    switchMap(() => merge(changes$, revealed$, ends$)),
   )
   return new Observable((subscriber) => {
-    const initial = initialUpdates(snapshotsOf(driver.node), includes, driver.environment.clock())
+    const initial = setsOf(snapshotsOf(driver.node), true)
     const backlog = new Backlog(subscriber, driver)
     // In the queue, so that the calls of a new subscriber take effect after it has subscribed to the changes.
     driver.queue.runNow(() => {
-      backlog.next(decoded(initial))
+      backlog.next(initial)
       subscriber.add(fromNextStep$.subscribe(backlog))
     })
   })
@@ -59,15 +62,18 @@ export const snapshotsOf = (node: Driver['node']): PeerSnapshot[] =>
     .map(({ name, entries }) => ({ peer: name, entries: entries.snapshot() }))
 
 /** A `set` for each value, also for one that is overdue, because its `expired` is still to come. */
-export function* initialUpdates(
+export function* currentUpdates(
   snapshots: readonly PeerSnapshot[],
   includes: KeyFilter,
   now: Instant,
-): Iterable<JsonUpdate & { isInitial: true }> {
+  isInitial: boolean,
+): Iterable<JsonUpdate & { isInitial?: true }> {
   for (const { peer, entries } of snapshots) {
     for (const { key, kind, value, version, deadlineMs } of entries.values(includes)) {
       const expiresAt = deadlineMs === Infinity ? undefined : wallTimeOf(deadlineMs, now)
-      yield { peer, key, kind, value, previous: undefined, version, expiresAt, isInitial: true }
+      yield isInitial
+        ? { peer, key, kind, value, previous: undefined, version, expiresAt, isInitial }
+        : { peer, key, kind, value, previous: undefined, version, expiresAt }
     }
   }
 }

@@ -85,8 +85,8 @@ describe('no turn of the event loop emits more than the updates of one message a
       }),
     )
     await cluster.advanceByAsync(10)
-    expect(a.updates.map(({ key }) => key)).toEqual(keys.slice(0, -1))
-    expect(a.state.peers.get('p')).toMatchObject({ wholeVersion: 4000, resync: undefined, unshown: undefined })
+    expect(a.updates.map(({ key }) => key)).toEqual([...keys, 'k3499'])
+    expect(a.state.peers.get('p')).toMatchObject({ wholeVersion: 4000, resync: undefined })
     expect(a.state.peers.bytes).toBe(a.state.peers.get('p')!.entries.bytes)
   })
 

@@ -134,25 +134,6 @@ describe('a resync near maxStateBytes', () => {
   })
 })
 
-test('a hidden peer that recovers counts as behind until all slices of its copy are back', () => {
-  const a = new RecordedCluster().add('a')
-  a.tell(delta({ status: 'failed', entries: hosts(1001, 'k').map((key, i) => set(i + 1, key)) }))
-  a.replyTo([row({ heartbeat: 100, maxVersion: 1001 })])
-  expect(a.state.peers.behind().map(({ maxVersion, heardVersion }) => [maxVersion, heardVersion])).toEqual([
-    [1000, 1001],
-  ])
-})
-
-test('a hidden peer that recovers and leaves before all slices of its copy are back loses no write', () => {
-  const cluster = new RecordedCluster()
-  const a = cluster.add('a')
-  a.tell(delta({ status: 'failed', entries: hosts(1001, 'k').map((key, i) => set(i + 1, key)) }))
-  a.tell(delta({ heartbeat: 100, fromVersion: 1001, entries: [set(1002, 'pushed')] }))
-  a.tell(delta({ heartbeat: 101, status: 'left', fromVersion: 1002, entries: [set(1003, 'last')] }))
-  cluster.advanceBy(10)
-  expect(a.updatesOf('p').slice(1001)).toEqual(['set pushed@1002', 'set last@1003'])
-})
-
 // In the other order the write would look like a repetition, because subscribers would have seen its version.
 test('a resync emits a write at the gc version before the deletions that carry the same version', () => {
   const a = new RecordedCluster().add('a')

@@ -1,10 +1,10 @@
-import type { Delta, DeltaEntry } from '../messages/message.js'
-import { type EntryChange, changeBetween, deltaEntryOf, type Entry, entryOf, expired } from '../maps/entry.js'
+import type { Delta } from '../messages/message.js'
+import { type EntryChange, changeBetween, type Entry, entryOf, expired } from '../maps/entry.js'
 import type { Failure } from '../events.js'
 import { OldEntries, Resync } from '../maps/resync.js'
 import { Backoff } from '../../../../lib/pure/pacing.js'
 import type { Environment } from '../environment.js'
-import { announcementOf, digestMaxVersion, type PeerState } from '../maps/peer-state.js'
+import { digestMaxVersion, type PeerState } from '../maps/peer-state.js'
 import type { ExpiryDeadlines } from '../maps/deadlines.js'
 import type { VersionedMap } from '../maps/versioned-map.js'
 import { entriesPerTurn, maxDeclinedRounds, maxLagRounds, renewalMarginMs } from '../tuning.js'
@@ -22,7 +22,7 @@ export type Replica = Readonly<MutableReplica>
 /**
  * The copy of one peer's state, for one generation of that peer.
  *
- * The pair (goal of the resync, or else max version; max version) never decreases, except in `reveal`.
+ * The pair (goal of the resync, or else max version; max version) never decreases.
  */
 export class MutableReplica extends PeerRecord implements PeerState {
   readonly isIntroducedAsStarting: boolean
@@ -30,9 +30,7 @@ export class MutableReplica extends PeerRecord implements PeerState {
   gcVersion = 0
   /** The last version at which the copy had exactly the keys and values of the peer, or at which the node stopped waiting for that. */
   wholeVersion = 0
-  entries: VersionedMap
-  /** The rest of a large copy that was hidden: see `reveal`. Deltas beyond its version follow it, because the peer may leave meanwhile. */
-  unshown: { readonly slices: Iterator<Delta, void>; readonly version: number; readonly later: Delta[] } | undefined
+  readonly entries: VersionedMap
   resync: Resync | undefined
   old: OldEntries | undefined
   lag: Lag | undefined
@@ -66,9 +64,9 @@ export class MutableReplica extends PeerRecord implements PeerState {
     this.entries = deadlines.newMap(first.name)
   }
 
-  /** Whether the copy has work for later turns of the event loop: see `reveal` and `sweep`. */
+  /** Whether the copy has work for later turns of the event loop: see `sweep`. */
   get isUnfinished(): boolean {
-    return this.unshown !== undefined || (this.old !== undefined && this.#reachedVersion > 0)
+    return this.old !== undefined && this.#reachedVersion > 0
   }
 
   /** Whether the node has stopped waiting for a whole copy. A peer may write faster than it can copy, and must not stop all deploys. */
@@ -170,8 +168,7 @@ export class MutableReplica extends PeerRecord implements PeerState {
 
   /** Applies a delta for the same generation. One that is old, repeated, or does not continue the copy changes nothing. */
   apply(delta: Delta, maxEntries: number, nowMs: number): Applied {
-    const { maxVersion, unshown } = this
-    if (unshown !== undefined && delta.toVersion > unshown.version) unshown.later.push(delta)
+    const { maxVersion } = this
     if (!this.admit(delta)) return { changes: [], overKeyLimit: false }
     this.collect(delta, entriesPerTurn + delta.entries.length)
     const changes = this.#append(delta, maxEntries, nowMs)
@@ -244,34 +241,6 @@ export class MutableReplica extends PeerRecord implements PeerState {
     return [{ key: old.key, kind, version: this.maxVersion, value: null, previous: old.value, deadlineMs: Infinity }]
   }
 
-  /**
-   * Returns the values of a hidden peer, of which subscribers have seen none. If they are too many for one turn, the copy starts empty
-   * again, and gets them back in slices, the first one at once. Those of an unfinished resync may be gone, so they have to come from other nodes.
-   */
-  reveal(): readonly EntryChange[] {
-    const { entries, environment, heardVersion } = this
-    if (entries.size <= entriesPerTurn) return [...entries].flatMap((entry) => changeBetween(undefined, entry) ?? [])
-    const slices = slicesOf(entries, announcementOf(this, environment.now.monotonicMs), environment)
-    if (this.resync !== undefined || this.old !== undefined) entries.clear()
-    else this.unshown = { slices, version: this.maxVersion, later: [] }
-    this.entries = this.deadlines.newMap(this.name)
-    this.resync = undefined
-    this.old = undefined
-    this.maxVersion = 0
-    this.gcVersion = 0
-    this.wholeVersion = 0
-    this.heardOf(heardVersion, environment.now.monotonicMs)
-    return this.takeUnshown().flatMap((first) => this.apply(first, Infinity, environment.now.monotonicMs).changes)
-  }
-
-  takeUnshown(): Delta[] {
-    const { slices, later = [] } = this.unshown ?? {}
-    const slice = slices?.next().value
-    if (slice !== undefined) return [slice]
-    this.unshown = undefined
-    return later
-  }
-
   expire(entry: Entry): EntryChange | undefined {
     const tombstone = expired(entry, this.environment.sizes)
     this.entries.replace(entry, tombstone)
@@ -289,24 +258,6 @@ export class MutableReplica extends PeerRecord implements PeerState {
     const limit = gcVersion <= this.maxVersion ? maxCount : Infinity
     this.gcVersion = this.entries.dropTombstones(this.gcVersion, gcVersion, limit)
   }
-}
-
-/** Empties a map into deltas of `entriesPerTurn` entries. */
-function* slicesOf(
-  map: VersionedMap,
-  announcement: Delta,
-  { now, sizes }: Pick<Environment, 'now' | 'sizes'>,
-): Iterator<Delta, void> {
-  let fromVersion = 0
-  const entries: DeltaEntry[] = []
-  for (const entry of map) {
-    entries.push(deltaEntryOf(entry, now.monotonicMs, sizes))
-    if (entries.length < entriesPerTurn) continue
-    yield { ...announcement, fromVersion, toVersion: entry.version, entries: entries.splice(0) }
-    fromVersion = entry.version
-  }
-  map.clear()
-  yield { ...announcement, fromVersion, entries }
 }
 
 /**

@@ -1,8 +1,8 @@
-import { wallTimeOf } from '../../../../lib/pure/clock.js'
+import { type Instant, wallTimeOf } from '../../../../lib/pure/clock.js'
 import type { Environment } from '../environment.js'
-import type { Failure, MembershipEvent } from '../events.js'
+import type { Failure, JsonUpdate, MembershipEvent } from '../events.js'
 import { phi } from '../evidence/phi.js'
-import type { EntryChange, EntrySnapshot } from '../maps/entry.js'
+import { changeBetween, type EntryChange, type EntrySnapshot } from '../maps/entry.js'
 import type { Delta, PeerName } from '../messages/message.js'
 import type { State } from '../node-state.js'
 import { timeToRefute } from '../tuning.js'
@@ -20,12 +20,13 @@ const emitMembership = (
 /** Emits the changes of a peer's keys. The changes of a hidden peer are emitted when it joins. */
 export const emitUpdates = ({ now, journal }: Environment, replica: Replica, changes: readonly EntryChange[]): void => {
   if (!replica.announced) return
-  const peer = replica.name
-  for (const { key, kind, value: written, previous, version, deadlineMs } of changes) {
-    const value = kind === 'set' ? written : undefined
-    const expiresAt = deadlineMs === Infinity ? undefined : wallTimeOf(deadlineMs, now)
-    journal.emit({ kind: 'update', update: { peer, key, kind, value, previous, version, expiresAt } })
-  }
+  for (const change of changes) journal.emit({ kind: 'update', update: updateOf(replica.name, change, now) })
+}
+
+const updateOf = (peer: PeerName, change: EntryChange, now: Instant): JsonUpdate => {
+  const { key, kind, value, previous, version, deadlineMs } = change
+  const expiresAt = deadlineMs === Infinity ? undefined : wallTimeOf(deadlineMs, now)
+  return { peer, key, kind, value: kind === 'set' ? value : undefined, previous, version, expiresAt }
 }
 
 export const changeCopy = (state: State<'peers'>, replica: Replica, change: () => readonly EntryChange[]): void =>
@@ -57,8 +58,16 @@ export const recover = (state: State<'peers'>, replica: Replica): void => {
   if (replica.announced) return emitMembership(state, 'recovered', replica)
   replica.announce()
   emitMembership(state, 'joined', replica)
-  changeCopy(state, replica, () => replica.reveal())
-  if (replica.isUnfinished) state.peers.unfinished.add(replica)
+  revealValues(state, replica)
+}
+
+/** Emits the values that arrived while a peer was hidden. The copy stays as it is. */
+export const revealValues = ({ now, journal }: Environment, { name, entries }: Replica): void => {
+  if (entries.valueCount > 0) journal.emit({ kind: 'revealed', peer: name, entries: entries.snapshot() })
+  for (const entry of entries) {
+    const change = changeBetween(undefined, entry)
+    if (change !== undefined) journal.emit({ kind: 'update', update: updateOf(name, change, now), isRevealed: true })
+  }
 }
 
 /** Marks a peer as left. This is not a failure, and it is final for the generation. */
