@@ -96,7 +96,7 @@ describe('a resync of a map with too many keys', () => {
     const next = [set(10, 'k1', large), set(11, 'k5'), set(12, 'k6'), set(13, 'k2')]
     a.tell(delta({ fromVersion: 9, gcVersion: 5, toVersion: 20, senderMaxVersion: 20, entries: next }))
     expect(a.state.peers.bytes).toBeLessThanOrEqual(5000)
-    expect(a.reported('limit-exceeded')).toHaveLength(1)
+    expect(a.reported('limit-exceeded')).toHaveLength(2) // one for the old value that has ended early
     expect(a.state.peers.get('p')?.resync?.maxVersion).toBe(9)
   })
 })

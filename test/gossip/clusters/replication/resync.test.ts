@@ -1,5 +1,5 @@
-import { delta, row, set } from '../../core/support/make.js'
-import { RecordedCluster } from '../recorded-cluster.js'
+import { deleted, delta, row, set } from '../../core/support/make.js'
+import { RecordedCluster, type RecordedNode } from '../recorded-cluster.js'
 import { hosts } from '../support.js'
 
 test('a resync of many messages does not wait for rounds, and emits only the changes (see chitchat 127, 110) [slow]', () => {
@@ -103,6 +103,7 @@ describe('a resync near maxStateBytes', () => {
     return a
   }
   const deletedIn = (updates: string[]) => updates.filter((update) => update.startsWith('deleted'))
+  const earlyEndsOf = (node: RecordedNode) => node.reported('limit-exceeded').flatMap(({ count }) => count ?? [])
 
   it('makes room with other keys than those that the delta rewrites', () => {
     const a = holding('a', 'b', 'c', 'd', 'e', 'gone')
@@ -124,6 +125,24 @@ describe('a resync near maxStateBytes', () => {
     a.tell(delta({ gcVersion: 6, entries: [large(1, 'kept'), large(7, 'new')], toVersion: 7, senderMaxVersion: 9 }))
     a.tell(delta({ name: 'other', entries: [large(1, 'x'), large(2, 'y')] }))
     expect([deletedIn(a.updatesOf('p')), a.state.peers.declined]).toEqual([[], ['other']])
+  })
+
+  it('reports each early end of a value', () => {
+    const a = holding('a', 'b', 'c', 'd', 'e', 'f')
+    a.tell(delta({ gcVersion: 7, entries: [large(8, 'x'), large(9, 'y')], toVersion: 9, senderMaxVersion: 20 }))
+    a.tell(delta({ gcVersion: 7, fromVersion: 9, entries: [large(10, 'z')], toVersion: 10, senderMaxVersion: 20 }))
+    expect(deletedIn(a.updatesOf('p'))).toEqual(['deleted a@6', 'deleted b@6', 'deleted c@9'])
+    expect(earlyEndsOf(a)).toEqual([2, 1])
+  })
+
+  it('drops old tombstones before it ends a value, and then reports nothing', () => {
+    const a = new RecordedCluster({ maxStateBytes: 100_000 }).add('a')
+    const tombstones = hosts(200, 'x'.repeat(200)).map((key, i) => deleted(i + 3, key))
+    a.tell(delta({ entries: [large(1, 'a'), large(2, 'b'), ...tombstones] }))
+    a.tell(
+      delta({ gcVersion: 300, entries: [large(301, 'x'), large(302, 'y')], toVersion: 302, senderMaxVersion: 400 }),
+    )
+    expect([Object.keys(a.valuesOf('p')!), earlyEndsOf(a)]).toEqual([['a', 'b', 'x', 'y'], []])
   })
 
   it('forgets a peer that has left before it ends a value early', () => {

@@ -16,6 +16,15 @@ interface Applied {
   readonly overKeyLimit: boolean
 }
 
+/** What a copy has to free for a delta. */
+export interface Room {
+  readonly bytes: number
+  /** The number of keys. */
+  readonly count: number
+  /** The new entries of the delta. Ending one of their keys would make no room. */
+  readonly added: Delta['entries']
+}
+
 /** Other files change a peer only through its methods. */
 export type Replica = Readonly<MutableReplica>
 
@@ -218,16 +227,21 @@ export class MutableReplica extends PeerRecord implements PeerState {
     return changes
   }
 
-  /** Ends unconfirmed old entries early, as far as the resync has read. Ending a key that is in `added` would make no room. */
-  evictOld(bytes: number, count = 0, added: Delta['entries'] = []): EntryChange[] {
+  /** Drops old tombstones, and then ends unconfirmed old values early, as far as the resync has read. */
+  evictOld({ bytes, count, added }: Room): EntryChange[] {
     const { old, entries } = this
     if (old === undefined) return []
     const limit = { bytes: entries.bytes - bytes, size: entries.size - count }
     const rewritten = new Set(added.map(({ key }) => key))
     const changes: EntryChange[] = []
-    for (const entry of old.pass('eviction')) {
-      const hasRoom = entries.bytes <= limit.bytes && entries.size <= limit.size
-      if (hasRoom || entry.version > digestMaxVersion(this)) break
+    const hasRoom = (): boolean => entries.bytes <= limit.bytes && entries.size <= limit.size
+    // The peer has collected all old tombstones, so the resync need not have read past them.
+    for (const entry of old.pass('tombstones')) {
+      if (hasRoom()) break
+      if (entry.kind !== 'set' && !rewritten.has(entry.key)) entries.drop(entry)
+    }
+    for (const entry of old.pass('values')) {
+      if (hasRoom() || entry.version > digestMaxVersion(this)) break
       if (old.isUnconfirmed(entry) && !rewritten.has(entry.key)) changes.push(...this.#end(entry))
     }
     return changes
