@@ -31,7 +31,10 @@ export const compare = (
 ) => {
   /** Rows that request what this node lacks. */
   const requests: DigestRow[] = []
-  /** Rows of peers of which this node knows a newer heartbeat or status, and its own if the other node declines its writes. */
+  /**
+   * Rows of peers of which this node knows a newer heartbeat or status, or writes that the other node declines. That node may be pulling
+   * them from a partial copy, and must learn how many there are.
+   */
   const newer: DigestRow[] = []
   const missing: MissingDelta[] = []
   for (const row of rows) {
@@ -48,7 +51,7 @@ export const compare = (
     const isDeclined = delta !== undefined && row.generation === peer.generation && declined.includes(row.name)
     if (delta !== undefined && !isDeclined) missing.push(delta)
     if (isBehind(peer, row)) requests.push(digestRowOf(peer, now.monotonicMs))
-    else if (isStatusNewer(peer, row) || (isDeclined && peer === own)) newer.push(digestRowOf(peer, now.monotonicMs))
+    else if (isStatusNewer(peer, row) || isDeclined) newer.push(digestRowOf(peer, now.monotonicMs))
   }
   if (complete || rangeRows > 0) {
     const range = rows.slice(-rangeRows)

@@ -1,0 +1,66 @@
+import { timer } from 'rxjs'
+import { delta, row, set } from '../../core/support/make.js'
+import { RecordedCluster } from '../recorded-cluster.js'
+import { hosts } from '../support.js'
+
+describe('a node that joins beside other new nodes', () => {
+  test('learns the version of a peer from a member, although it pulls that peer from another node', () => {
+    const member = new RecordedCluster().add('member')
+    member.tell(delta({ entries: [set(1, 'first'), set(2, 'second')] }))
+    const { rows, deltas } = member.replyTo([row({ maxVersion: 1 })], { declined: ['p'] })
+    expect(rows).toContainEqual(row({ maxVersion: 2 }))
+    expect(deltas.map(({ name }) => name)).not.toContain('p')
+  })
+
+  test.each([1, 6])('has all old values when it knows the members (seed %i) [slow]', (seed) => {
+    const cluster = new RecordedCluster({}, { seed, link: { latencyMs: 1, jitterMs: 1, bytesPerSecond: 1e6 } })
+    const members = cluster.join(...hosts(3, 'old'))
+    for (const { gossip } of members) for (const key of hosts(400, 'k')) gossip.set(key, 'x'.repeat(500))
+    cluster.advanceBy(6000)
+    const counts: number[] = []
+    for (const name of hosts(6, 'new')) {
+      const { gossip } = cluster.add(name, { seeds: [...hosts(3, 'old'), ...hosts(6, 'new')] })
+      gossip.membersKnown$.subscribe(() => counts.push(...members.map(({ host }) => gossip.entries(host).size)))
+      cluster.advanceBy(300 * cluster.random())
+    }
+    cluster.advanceBy(4000)
+    expect(counts).toEqual(Array(18).fill(400))
+  })
+})
+
+describe('a node that joins over a slow link', () => {
+  const setLinks = (cluster: RecordedCluster, from: readonly string[], bytesPerSecond: number): void => {
+    for (const host of from) cluster.network.setLink(host, 'joiner', { bytesPerSecond })
+  }
+
+  test('expires no lease whose renewal it has yet to copy [slow]', () => {
+    const cluster = new RecordedCluster()
+    const [worker] = cluster.join('worker')
+    timer(0, 100, cluster.time('worker')).subscribe((turn) => {
+      for (const key of hosts(20, `lease:${turn % 30}:`)) worker.gossip.set(key, 'x'.repeat(470), { ttlMs: 10_000 })
+    })
+    cluster.advanceBy(6000)
+    setLinks(cluster, ['worker'], 20_000)
+    const joiner = cluster.add('joiner')
+    cluster.advanceBy(10_000)
+    expect([joiner.gossip.status, joiner.updates.length > 0]).toEqual(['joining', true])
+    setLinks(cluster, ['worker'], 1e8)
+    cluster.until(() => joiner.gossip.status === 'ready', 10_000)
+    cluster.advanceBy(1000)
+    expect(joiner.updates.filter(({ kind }) => kind !== 'set')).toEqual([])
+  })
+
+  test('expires the lease of a hanging peer on time, while it still copies another peer [slow]', () => {
+    const cluster = new RecordedCluster()
+    const [library, worker] = cluster.join('library', 'worker')
+    for (const key of hosts(600, 'doc:')) library.gossip.set(key, 'x'.repeat(980), { ttlMs: 60_000 })
+    timer(0, 1000, cluster.time('worker')).subscribe(() => worker.gossip.set('job', 17, { ttlMs: 3000 }))
+    cluster.advanceBy(2000)
+    setLinks(cluster, ['library', 'worker'], 30_000)
+    const joiner = cluster.add('joiner')
+    cluster.until(() => joiner.gossip.value('worker', 'job') === 17, 10_000)
+    cluster.pause('worker')
+    cluster.until(() => joiner.gossip.value('worker', 'job') === undefined, 3500)
+    expect(joiner.gossip.status).toBe('joining')
+  })
+})
