@@ -103,9 +103,9 @@ const expiry: Mutant[] = [
 const joining: Mutant[] = [
   {
     name: 'join-ignores-rewritten-keys',
-    file: 'state/join-progress.ts',
-    text: 'replica.wholeVersion < version',
-    replacement: 'replica.maxVersion < version',
+    file: 'state/node-state.ts',
+    text: 'replica.wholeVersion < goal.version',
+    replacement: 'replica.maxVersion < goal.version',
   },
   {
     name: 'join-gives-up-after-a-few-passes',

@@ -3,6 +3,13 @@ import { type Entry, EntryLog, type EntrySnapshot } from './entry.js'
 /** The log is compacted when its length exceeds twice the number of keys plus this margin. */
 const spare = 16
 
+/** Learns of each change of a map, after the change. */
+export interface MapWatcher {
+  /** `before` is `undefined` for a new key, and `after` for one that the map has dropped. */
+  changed(before: Entry | undefined, after: Entry | undefined): void
+  cleared(): void
+}
+
 /**
  * The keys of one node, by key and by version. Scuttlebutt needs "all entries newer than version v" (van Renesse et al. 2008, section
  * 3.2).
@@ -19,8 +26,7 @@ export class VersionedMap {
   readonly #versions = new Map<string, number>()
   #log = new EntryLog()
 
-  /** @param watch Gets each new entry that will expire. */
-  constructor(private readonly watch?: (entry: Entry) => void) {}
+  constructor(private readonly watcher?: MapWatcher) {}
 
   /** The number of keys, tombstones included. */
   get size(): number {
@@ -55,7 +61,7 @@ export class VersionedMap {
     this.#versions.set(entry.key, entry.version)
     this.#count(entry, 1)
     if (before !== undefined) this.#compact()
-    if (entry.deadlineMs !== Infinity) this.watch?.(entry)
+    this.watcher?.changed(before, entry)
     return before
   }
 
@@ -64,7 +70,7 @@ export class VersionedMap {
     this.#count(before, -1)
     this.#count(after, 1)
     this.#log.set(this.#indexOf(before.key) as number, after)
-    if (after.deadlineMs !== Infinity) this.watch?.(after)
+    this.watcher?.changed(before, after)
   }
 
   /** Removes a key without a tombstone. Only for versions that the gc version covers. */
@@ -73,6 +79,7 @@ export class VersionedMap {
     this.#erase(this.#indexOf(entry.key) as number)
     this.#versions.delete(entry.key)
     this.#compact()
+    this.watcher?.changed(entry, undefined)
   }
 
   /** Removes at most `maxCount` tombstones above `fromVersion` and up to `toVersion`. Returns the version up to which none is left. */
@@ -86,12 +93,13 @@ export class VersionedMap {
     return toVersion
   }
 
-  /** Frees the memory. Deadlines may still refer to a map that is no longer used. */
+  /** Frees the memory, and ends the deadlines of a map that is no longer used. */
   clear(): void {
     this.#log = new EntryLog()
     this.#versions.clear()
     this.valueCount = 0
     this.bytes = 0
+    this.watcher?.cleared()
   }
 
   /** The entries as they are now, whatever changes later. It copies two arrays, and makes the objects on demand. */

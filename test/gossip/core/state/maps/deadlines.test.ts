@@ -46,13 +46,48 @@ describe('deadlines', () => {
     expect(dueAt(deadlines, 50)).toEqual([2])
   })
 
-  it('take a limited number of entries, also of a map that is gone', () => {
+  it('take a limited number of entries, and none of a map that is gone', () => {
     const deadlines = new ExpiryDeadlines()
     const map = deadlines.newMap('p')
     for (const each of [1, 2, 3, 4, 5].map((i) => entry(i, `k${i}`, i))) map.put(each)
     expect(dueAt(deadlines, 10, 2)).toEqual([1, 2])
     map.clear()
-    expect([dueAt(deadlines, 10, 2), deadlines.earliestMs]).toEqual([[], 5])
+    expect([dueAt(deadlines, 10, 2), deadlines.earliestMs]).toEqual([[], Infinity])
+  })
+
+  it('hold the entries of an awaited owner, and no others', () => {
+    const awaited = new Set(['p'])
+    const deadlines = new ExpiryDeadlines((owner) => awaited.has(owner))
+    deadlines.newMap('p').put(entry(1, 'a', 10))
+    deadlines.newMap('q').put(entry(2, 'a', 20))
+    expect([deadlines.earliestMs, dueAt(deadlines, 30), deadlines.earliestMs]).toEqual([20, [2], Infinity])
+    awaited.clear()
+    expect(dueAt(deadlines, 30)).toEqual([1])
+  })
+
+  it('find the owners of the values that end soon without looking at each value', () => {
+    const deadlines = new ExpiryDeadlines()
+    const map = deadlines.newMap('p')
+    for (let i = 1; i <= 1000; i++) map.put(entry(i, `k${i}`, 10))
+    deadlines.newMap('later').put(entry(1, 'a', 11))
+    let reads = 0
+    for (const each of map) Object.defineProperty(each, 'deadlineMs', { get: () => ((reads += 1), 10) })
+    expect([...deadlines.ownersEndingBy(10)]).toEqual(['p'])
+    expect(reads).toBeLessThan(10)
+  })
+
+  it.each(['deleted', 'dropped'])('release most values of a quiet map that were %s [slow]', async (how) => {
+    const map = new ExpiryDeadlines().newMap('p')
+    for (let i = 1; i <= 1000; i++) map.put(entry(i, `k${i}`, 1e9))
+    const values = [...map].map((each) => {
+      if (how === 'dropped') map.drop(each)
+      else map.put({ ...entry(1000 + each.version, each.key, Infinity), kind: 'deleted' })
+      return new WeakRef(each)
+    })
+    await new Promise(setImmediate)
+    collectGarbage()
+    expect(values.filter((each) => each.deref() !== undefined).length).toBeLessThan(200)
+    expect(map.valueCount).toBe(0)
   })
 
   it('release most overwritten entries, even after 20,000 others have expired [slow]', async () => {
@@ -74,17 +109,21 @@ describe('deadlines', () => {
   })
 
   it('match a plain list across cleanups [slow]', () => {
-    const writes = fc.array(fc.tuple(fc.nat(9), fc.nat(1000)), { minLength: 2000, maxLength: 3000 })
+    const deadline = fc.oneof({ arbitrary: fc.nat(1000), weight: 9 }, fc.constant(Infinity))
+    const write = fc.record({ owner: fc.nat(3), key: fc.nat(9), deadlineMs: deadline })
     fc.assert(
-      fc.property(writes, fc.nat(1000), (all, nowMs) => {
-        const deadlines = new ExpiryDeadlines()
-        const map = deadlines.newMap('p')
-        all.forEach(([key, deadlineMs], i) => {
-          const written = entry(i + 1, `k${key}`, deadlineMs)
-          map.put(written)
-        })
-        const due = [...map].filter((held) => held.deadlineMs <= nowMs).map(({ version }) => version)
-        expect(dueAt(deadlines, nowMs).sort((a, b) => a - b)).toEqual(due)
+      fc.property(fc.array(write, { minLength: 2000, maxLength: 3000 }), fc.nat(1000), (writes, nowMs) => {
+        const deadlines = new ExpiryDeadlines((owner) => owner === '0')
+        const maps = ['0', '1', '2', '3'].map((owner) => deadlines.newMap(owner))
+        writes.forEach(({ owner, key, deadlineMs }, i) => maps[owner]!.put(entry(i + 1, `k${key}`, deadlineMs)))
+        const ending = maps.map((map) => [...map].filter((held) => held.deadlineMs <= nowMs))
+        const owners = ending.flatMap(({ length }, owner) => (length > 0 ? String(owner) : []))
+        expect([...deadlines.ownersEndingBy(nowMs)].sort()).toEqual(owners)
+        const due = ending
+          .slice(1)
+          .flat()
+          .sort((a, b) => a.deadlineMs - b.deadlineMs || a.version - b.version)
+        expect(dueAt(deadlines, nowMs)).toEqual(due.map(({ version }) => version))
         expect(deadlines.earliestMs).toBeGreaterThan(nowMs)
       }),
       { numRuns: 20 },
