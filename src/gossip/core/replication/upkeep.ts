@@ -36,11 +36,10 @@ const giveUpOnFastWriters = (state: State<'peers' | 'joining'>): void => {
   const { peers, settings, journal } = state
   const awaited = awaitedPeers(state)
   for (const replica of peers.all()) {
-    const { name, address, status, catchUp, wholeVersion, resync, old, backPressure } = replica
-    const isAwaited = awaited.includes(name) || wholeVersion < (catchUp?.version ?? 0) || (resync ?? old) !== undefined
-    if (!isAwaited) continue
-    replica.waited(settings.heartbeatIntervalMs)
-    if (!replica.isOutrun || status !== 'alive' || backPressure !== undefined) continue
+    const { name, address, status, copy, backPressure } = replica
+    if (!replica.needsWholeCopy && !awaited.includes(name)) continue
+    copy.waited(settings.heartbeatIntervalMs)
+    if (!copy.hasStoppedWaiting || status !== 'alive' || backPressure !== undefined) continue
     const message = `this node stops waiting for the values of ${name}, and may lack some of its keys or show deleted ones: that peer writes faster than this node can copy; write less, or check the network and the load of this process`
     journal.report({ kind: 'replication-lag', message, peer: name, address: formatAddress(address) }, `outrun ${name}`)
   }

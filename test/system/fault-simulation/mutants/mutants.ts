@@ -29,9 +29,9 @@ const replication: Mutant[] = [
   },
   {
     name: 'resync-ignores-rewritten-keys',
-    file: 'state/peers/replica.ts',
-    text: 'digestMaxVersion(this) >= this.#sourceVersion',
-    replacement: 'digestMaxVersion(this) >= (this.resync?.goal ?? this.#sourceVersion)',
+    file: 'state/maps/copy.ts',
+    text: 'this.#readVersion < this.#sourceVersion',
+    replacement: 'this.#readVersion < (this.resync?.goal ?? this.#sourceVersion)',
   },
   {
     name: 'resync-ends-repeated-values',
@@ -94,7 +94,7 @@ const expiry: Mutant[] = [
   },
   {
     name: 'overdue-value-ends-as-deleted',
-    file: 'state/peers/replica.ts',
+    file: 'state/maps/copy.ts',
     text: "old.deadlineMs <= this.environment.now.monotonicMs ? 'expired' : 'deleted'",
     replacement: "'deleted'",
   },
@@ -109,7 +109,7 @@ const joining: Mutant[] = [
   },
   {
     name: 'join-gives-up-after-a-few-passes',
-    file: 'state/peers/replica.ts',
+    file: 'state/maps/copy.ts',
     text: 'maxLagRounds * this.environment.settings.roundIntervalMs',
     replacement: '500',
   },

@@ -154,7 +154,7 @@ describe('the end of a resync', () => {
     const deadlines = new ExpiryDeadlines()
     const replica = new MutableReplica(delta(), { settings: testSettings, sizes: jsonSizes, now: at(0) }, deadlines)
     replica.apply(delta({ entries: [expiring(visibleMs), set(4, 'd')] }), 100, 0)
-    if (expiredBefore) replica.expire(replica.entries.get('k')!)
+    if (expiredBefore) replica.copy.expire(replica.entries.get('k')!)
     const whole = delta({ gcVersion: 6, entries: [expiring(stagedMs), set(10, 'e')] })
     return { replica, deadlines, applied: replica.apply(whole, 100, 0) }
   }
@@ -170,7 +170,7 @@ describe('the end of a resync', () => {
       delta({ entries: [expiring(100), deleted(4, 'x')] }),
       delta({ fromVersion: 4, gcVersion: 4 }),
     )
-    replica.expire(replica.entries.get('k')!)
+    replica.copy.expire(replica.entries.get('k')!)
     expect(replica.entries.get('k')).toBeUndefined()
     replica.apply(delta({ gcVersion: 6, entries: [expiring(900), set(10, 'e')] }), 100, 0)
     expect(liveMap(replica.entries)).toEqual({ e: 10 })

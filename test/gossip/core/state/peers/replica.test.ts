@@ -70,7 +70,7 @@ describe('an expiring entry of a replica', () => {
     replica.apply(delta({ fromVersion: 1, entries: [expiring] }), 10, 1000)
     const watched = state.deadlines.takeDue(1500, Infinity).map(({ entry }) => entry)
     expect(watched.map(({ key, deadlineMs }) => [key, deadlineMs])).toEqual([['k', 1500]])
-    expect(replica.expire(watched[0]!)).toMatchObject({ kind: 'expired', version: 2, previous: 'v', value: null })
+    expect(replica.copy.expire(watched[0]!)).toMatchObject({ kind: 'expired', version: 2, previous: 'v', value: null })
     expect(replica.entries.get('k')).toMatchObject({ kind: 'expired', version: 2 })
     expect(replica.maxVersion).toBe(2)
   })
@@ -78,14 +78,14 @@ describe('an expiring entry of a replica', () => {
   it('leaves a tombstone that takes no more room than one of a deletion', () => {
     const large = 'x'.repeat(8000)
     const replica = replicaOf(delta({ entries: [set(1, 'a', large, 100), deleted(2, 'b')] }))
-    replica.expire(replica.entries.get('a')!)
+    replica.copy.expire(replica.entries.get('a')!)
     expect(replica.entries.get('a')?.bytes).toBe(deleted(2, 'b').bytes)
     expect(replica.entries.bytes).toBe(2 * deleted(2, 'b').bytes)
   })
 
   it('leaves no tombstone if the gc version covers it', () => {
     const replica = replicaOf(delta({ entries: [expiring, set(3, 'b')] }), delta({ fromVersion: 3, gcVersion: 3 }))
-    expect(replica.expire(replica.entries.get('k')!)).toMatchObject({ kind: 'expired', version: 2 })
+    expect(replica.copy.expire(replica.entries.get('k')!)).toMatchObject({ kind: 'expired', version: 2 })
     expect(replica.entries.get('k')).toBeUndefined()
   })
 })

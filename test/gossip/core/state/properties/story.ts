@@ -103,7 +103,7 @@ export class Story {
     const due = ({ entries }: OwnPeer | Replica) => [...entries].filter(({ deadlineMs }) => deadlineMs <= nowMs)
     for (const entry of due(this.owner)) this.owner.expire(entry, nowMs)
     for (const { replica, changes } of this.copies.values())
-      changes.push(...due(replica).flatMap((entry) => replica.expire(entry) ?? []))
+      changes.push(...due(replica).flatMap((entry) => replica.copy.expire(entry) ?? []))
   }
 
   /** The delta that one node sends for the digest row of another. */

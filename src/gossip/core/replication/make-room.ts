@@ -1,0 +1,61 @@
+import type { Room } from '../state/maps/copy.js'
+import type { Delta } from '../state/messages/message.js'
+import type { State } from '../state/node-state.js'
+import { maxEntriesPerPeer } from '../state/own/own-peer.js'
+import type { Replica } from '../state/peers/replica.js'
+import { emitUpdates, evictGone } from '../state/peers/status-changes.js'
+
+/**
+ * Makes room for a delta, and returns how many bytes are still missing. Collected tombstones go first, then peers that have left, then the
+ * old tombstones and unconfirmed values of a resync, and last the failed peers, which may only be cut off. Only a live peer displaces others.
+ */
+export const makeRoom = (state: State<'peers'>, replica: Replica, delta: Delta): { readonly missingBytes: number } => {
+  const { peers, settings } = state
+  const { entries, copy } = replica
+  const maxEntries = maxEntriesPerPeer(settings)
+  const isNearLimit =
+    entries.size + delta.entries.length > maxEntries ||
+    delta.entries.reduce((sum, { bytes }) => sum + bytes, peers.bytes) > settings.maxStateBytes
+  if (!isNearLimit) return { missingBytes: 0 }
+  // If the delta starts a resync, the old entries that it does not repeat can make room for it.
+  copy.prepareFor(delta)
+  const addsNothing = !copy.isContinuedBy(delta)
+  if (addsNothing) return { missingBytes: 0 }
+  const added = delta.entries.filter(({ version }) => version > replica.maxVersion)
+  const fresh = added.filter(({ key }) => entries.get(key) === undefined)
+  peers.trackChange(replica, () => copy.collect(delta))
+  const missingBytes = (): number => peers.bytes + growthBytes(replica, added, maxEntries) - settings.maxStateBytes
+  const mayDisplace = (): boolean => replica.status === 'alive' && replica.announced && missingBytes() > 0
+  if (mayDisplace()) evictGone(state, missingBytes(), peers.left)
+  evictOld(state, replica, { bytes: missingBytes(), count: entries.size + fresh.length - maxEntries, added })
+  // The deleted values of a copy that never becomes whole pile up. Any other resync still needs its room for the rewritten values.
+  for (const other of peers.live.filter((peer) => peer.copy.hasStoppedWaiting)) {
+    if (mayDisplace()) evictOld(state, other, { bytes: missingBytes(), count: 0, added: [] })
+  }
+  if (mayDisplace()) evictGone(state, missingBytes(), [...peers.left, ...peers.failed])
+  return { missingBytes: Math.max(0, missingBytes()) }
+}
+
+/** The peer may only have rewritten a value that ends early, so the node reports each such end, and not only one in a minute. */
+const evictOld = (state: State<'peers'>, replica: Replica, room: Room): void => {
+  const changes = state.peers.trackChange(replica, () => replica.copy.evictOld(room))
+  if (changes.length === 0) return
+  const { name: peer } = replica
+  const message = `this node ends ${changes.length} of the values of ${peer} early, although they may still exist: it copies that peer again, and has no room for both the old and the new values; raise maxStateBytes or maxKeysPerPeer`
+  state.journal.emit({
+    kind: 'diagnostic',
+    diagnostic: { kind: 'limit-exceeded', message, peer, count: changes.length },
+  })
+  emitUpdates(state, replica, changes)
+}
+
+/** How many bytes a copy grows by some entries. If the limit of keys may cut them, this is the most that any part of them needs. */
+const growthBytes = ({ entries }: Replica, added: Delta['entries'], maxEntries: number): number => {
+  let bytes = 0
+  let maxBytes = 0
+  for (const entry of added) {
+    bytes += entry.bytes - (entries.get(entry.key)?.bytes ?? 0)
+    maxBytes = Math.max(maxBytes, bytes)
+  }
+  return entries.size + added.length > maxEntries ? maxBytes : bytes
+}
