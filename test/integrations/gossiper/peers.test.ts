@@ -1,0 +1,66 @@
+import { SimulatedCluster } from 'grapevine-rx/testing'
+import { timer } from 'rxjs'
+import { Peers } from '../../../src/integrations/gossiper/peers.js'
+
+/** A gateway that follows a worker with a lease and a lasting value. `expired` has the arguments of each event `expire`. */
+const start = (ttlMs: number) => {
+  const cluster = new SimulatedCluster({ options: { tuning: { failedGraceMs: 10_000 } } })
+  const [, worker, gateway] = cluster.startMany(['seed', 'worker', 'gateway'])
+  const expired: unknown[][] = []
+  const peers = new Peers([], (event, ...args) => event === 'expire' && expired.push(args))
+  const following = peers.follow(gateway)
+  cluster.advanceBy(3000)
+  const expiresAt = cluster.now() + ttlMs
+  worker.set('lease', 'job-1', expiresAt)
+  worker.set('lasting', 1)
+  cluster.advanceBy(500)
+  const restartGateway = (stoppedMs: number): void => {
+    following.unsubscribe()
+    cluster.leave('gateway')
+    cluster.advanceBy(stoppedMs)
+    peers.restart()
+    cluster.network.setLink('seed', 'gateway', { latencyMs: 300 })
+    cluster.network.setLink('worker', 'gateway', { latencyMs: 300 })
+    peers.follow(cluster.start('gateway'))
+  }
+  return { cluster, worker, peers, expired, expiresAt, restartGateway }
+}
+
+type Setup = ReturnType<typeof start>
+
+test.each<[string, (setup: Setup) => unknown]>([
+  ['its peer restarts', ({ cluster }) => cluster.restart('worker')],
+  ['its peer is forgotten', ({ cluster }) => cluster.leave('worker')],
+  [
+    'its peer leaves while this process is stopped',
+    ({ cluster, restartGateway }) => {
+      cluster.leave('worker')
+      restartGateway(1000)
+    },
+  ],
+])('a lease gets one expire at its expiry if %s', (_, lose) => {
+  const setup = start(15_000)
+  const { cluster, worker, peers, expired, expiresAt } = setup
+  lose(setup)
+  cluster.advanceBy(expiresAt - cluster.now() - 10)
+  expect([peers.keys(worker.name), expired]).toEqual([[], []])
+  cluster.advanceBy(300)
+  expect(expired).toEqual([[worker.name, 'lease', 'job-1', expect.closeTo(expiresAt, -1)]])
+  cluster.advanceBy(1000)
+  expect(expired).toHaveLength(1)
+})
+
+test('a lease that the restarted peer sets again gets no expire at its old expiry', () => {
+  const { cluster, worker, peers, expired } = start(5000)
+  cluster.restart('worker').set('lease', 'job-2', { ttlMs: 60_000 })
+  cluster.advanceBy(6000)
+  expect([peers.value(worker.name, 'lease'), expired]).toEqual(['job-2', []])
+})
+
+test('a lease that was renewed while this process was stopped gets no expire', () => {
+  const { cluster, worker, peers, expired, restartGateway } = start(2000)
+  timer(0, 300, cluster.time('worker')).subscribe(() => worker.set('lease', 'job-1', { ttlMs: 2000 }))
+  restartGateway(3000)
+  cluster.advanceBy(5000)
+  expect([peers.value(worker.name, 'lease'), expired]).toEqual(['job-1', []])
+})
