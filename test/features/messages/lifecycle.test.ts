@@ -6,6 +6,24 @@ import { interval, isEmpty, map, NEVER, type Observable, of, throwError, timer }
 import { advanceAsync, attach, outcomeOf, startThree } from './simulated.js'
 
 describe('a node that has just started', () => {
+  test('keeps the order of the messages, requests and streams that wait for its join', () => {
+    const cluster = new SimulatedCluster()
+    const { name } = cluster.start('server')
+    const server = attach(cluster, 'server')
+    server.answer('call', (value) => server.received.push(value))
+    server.answerStream('ticks', (value) => of(server.received.push(value)))
+    cluster.advanceBy(5000)
+    const client = createMessages(cluster.start('client'))
+    client.request(name, 'call', 1).subscribe()
+    client.send(name, 'x', 2)
+    client.stream(name, 'ticks', 3).subscribe()
+    const cancelled = client.request(name, 'call', 'cancelled').subscribe()
+    client.broadcast('x', 4)
+    cancelled.unsubscribe()
+    cluster.advanceBy(1000)
+    expect(server.received).toEqual([1, 2, 3, 4])
+  })
+
   test.each(['start', 'restart'] as const)('gets replies before gossip has spread its endpoint: %s', async (how) => {
     const { cluster, a } = startThree()
     a.answer('ping', () => of('pong'))

@@ -1,4 +1,4 @@
-import { filter, firstValueFrom, type Observable, startWith, Subject, type Subscription, switchMap, take } from 'rxjs'
+import { filter, firstValueFrom, type Observable, startWith, Subject, Subscription, switchMap, take } from 'rxjs'
 import { type PeerName, ValueError } from '../../../gossip/index.js'
 import { show } from '../../../lib/show.js'
 import type { MessagesContext } from '../context.js'
@@ -35,8 +35,8 @@ const minBurstSends = 4
 export class SendQueues {
   readonly #senders: SenderContext
   readonly #unflushed = new Set<PeerSender>()
-  /** The messages that wait until the node has joined. */
-  readonly #early: PendingMessage[] = []
+  /** The messages and calls that wait until the node has joined. They share one line, so that they keep their order. */
+  readonly #early = new Set<() => void>()
   #earlyBytes = 0
   #hasDiscarded = false
   #lastQueueId = 0
@@ -57,12 +57,18 @@ export class SendQueues {
     this.#senders = { connector, byPeer: new Map(), bytes: 0, shrunk: new Subject(), events: new Subject() }
     this.events$ = this.#senders.events.asObservable()
     context.directory.changes$.subscribe((peer) => this.#follow(peer))
-    context.phase.subscribe((phase) => {
-      for (const pending of this.#early.splice(0)) {
-        if (phase === 'closed') this.#lose(pending, causes.closed)
-        else this.#queue(pending)
+    context.phase.subscribe(() => {
+      for (const resume of this.#early) {
+        this.#early.delete(resume)
+        resume()
       }
     })
+  }
+
+  /** Calls `resume` when the phase `waiting` ends, after all that has waited longer. */
+  afterWaiting(resume: () => void): Subscription {
+    this.#early.add(resume)
+    return new Subscription(() => this.#early.delete(resume))
   }
 
   /** Emits once, when the live peers have acknowledged all that is queued now. In a steady flow, the queues never become empty. */
@@ -107,7 +113,7 @@ export class SendQueues {
     if (phase.value === 'closed') return this.#discard(topic)
     if (!isPaced && this.#earlyBytes >= maxUnackedBytes) return this.#lose(pending, causes.full)
     this.#earlyBytes += outgoing.encoded.bytes
-    this.#early.push(pending)
+    this.afterWaiting(() => (phase.value === 'closed' ? this.#lose(pending, causes.closed) : this.#queue(pending)))
   }
 
   async postPaced(target: Target, topic: string, value: unknown, options: BroadcastOptions): Promise<void> {
