@@ -90,6 +90,12 @@ const decodeStep = (json: unknown, index: number): Step => {
   throw damaged(index, `has an invalid field ${show(step.left[0]?.context[1]?.key)}`)
 }
 
+/** An observer begins to list a peer without a membership event, if that peer had failed or left before the observer saw it. */
+export const mayAppearSilently = (
+  { name, status }: Pick<Step['peers'][number], 'name' | 'status'>,
+  events: readonly { readonly peer: string }[],
+): boolean => status !== 'alive' && events.every((event) => event.peer !== name || 'key' in event)
+
 /** Finds lines that were moved, repeated or removed, where they would corrupt the copy of a peer. */
 const checkOrder = (stepsByLine: ReadonlyMap<number, Step>): void => {
   const lastVersions = new Map(stepsByLine.get(0)?.peers.map(({ name }) => [name, 0]))
@@ -100,6 +106,9 @@ const checkOrder = (stepsByLine: ReadonlyMap<number, Step>): void => {
     }
     if (ms < lastMs) throw damaged(index, 'is older than the line before it')
     lastMs = ms
+    for (const peer of peers) {
+      if (!lastVersions.has(peer.name) && mayAppearSilently(peer, events)) lastVersions.set(peer.name, 0)
+    }
     for (const event of events) {
       const { kind, peer } = event
       if (kind === 'joined' || kind === 'restarted') lastVersions.set(peer, 0)

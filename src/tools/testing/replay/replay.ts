@@ -85,7 +85,8 @@ export function marblesOf(
   const gossip = replay(cluster, recording)
   const startMs = cluster.now()
   const emptyRow = (): string[] => Array<string>(length).fill('-')
-  const rows = new Map([...gossip.peers.keys()].map((peer) => [peer, emptyRow()]))
+  const peerNames = new Set(steps.flatMap(({ peers }) => peers.map(({ name }) => name)))
+  const rows = new Map(Array.from(peerNames, (name) => [name, emptyRow()]))
   const draw = ({ peer, key, kind }: { peer: string; key?: string; kind: keyof typeof letters }, ms: number): void => {
     if (key !== undefined && !keys.some((name) => matchesKey(name, key))) return
     const label = key === undefined ? peer : `${peer} ${key}`
