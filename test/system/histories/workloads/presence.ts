@@ -1,5 +1,5 @@
 import { createPresence, type Presence, type PresenceChange, type Tracked } from 'grapevine-rx/presence'
-import { filter, take, takeUntil } from 'rxjs'
+import { filter, take, takeUntil, timer } from 'rxjs'
 import { isDisturbed, transitMs } from '../disturbance.js'
 import type { History, Process } from '../history.js'
 import { seconds } from '../report.js'
@@ -26,6 +26,8 @@ interface Connection {
   readonly tracked: Tracked<Meta>
   meta: Meta
   closedMs: number
+  /** When a timer of its server has measured `graceMs` since then. A server that is paused cannot withdraw an entry. */
+  graceOverMs: number
 }
 
 /** The users of a history, and the servers that they connect to. */
@@ -82,7 +84,7 @@ const start = (room: Room, server: Process): Application => {
       return connection.tracked.update(connection.meta)
     }
     room.gone.add(connection.user)
-    close(history, connection)
+    close(room, connection)
   }
   return { ready: presence.ready(), act }
 }
@@ -91,20 +93,23 @@ const connect = ({ history, servers, connections }: Room, server: Process, user:
   history.trace(server, `tracks ${user}`)
   const meta = { connection: connections.length, revision: 0 }
   // The entry is announced during the call of `track`, and must be known by then.
-  const connection = { user, server, meta, closedMs: Infinity }
+  const connection = { user, server, meta, closedMs: Infinity, graceOverMs: Infinity }
   connections.push(connection as Connection)
   Object.assign(connection, { tracked: servers.get(server)!.track(topic, user, meta) })
 }
 
-const close = (history: History, connection: Connection): void => {
+const close = ({ history, graceMs }: Room, connection: Connection): void => {
   history.trace(connection.server, `untracks ${connection.user}`)
   connection.closedMs = history.nowMs
   connection.tracked.unsubscribe()
+  timer(graceMs, connection.server.time).subscribe(() => {
+    connection.graceOverMs = history.nowMs
+  })
 }
 
 const reconnect = async (room: Room, connection: Connection): Promise<void> => {
   const { history } = room
-  close(history, connection)
+  close(room, connection)
   await history.sleep(history.dice.between(0, 1000))
   const serving = history.running.filter(
     ({ readyMs, leaveMs, time }) => readyMs < Infinity && leaveMs === Infinity && !time.paused,
@@ -143,14 +148,19 @@ const checkTruth = (
   change: PresenceChange<Meta>,
 ): void => {
   const { nowMs } = history
-  const { user, server, closedMs } = connections[change.meta.connection]!
-  const goneMs = Math.min(closedMs, server.endMs + (server.wasKilled ? detectionMs : 0))
+  const { user, server, closedMs, graceOverMs } = connections[change.meta.connection]!
+  const serverGoneMs = server.endMs + (server.wasKilled ? detectionMs : 0)
+  const goneMs = Math.min(closedMs, serverGoneMs)
+  const withdrawnMs = Math.min(graceOverMs, serverGoneMs + graceMs)
   const detail = `${observer.id} sees ${user} ${change.kind} on ${server.id} at ${seconds(nowMs)}; closed at ${seconds(goneMs)}`
-  if (change.kind === 'joined' && nowMs > goneMs + graceMs + spreadMs + transitMs(history))
+  if (change.kind === 'joined' && nowMs > withdrawnMs + spreadMs + transitMs(history))
     history.violate('nobody is announced who has gone', detail)
   if (change.kind !== 'left' || observer.gossip.status === 'stopped') return
-  const servers = connections.filter((other) => other.user === user).map((other) => other.server)
-  if (servers.some((other) => other.wasKilled || isDisturbed(history, [observer, other], 0, nowMs))) return
+  // No protocol can tell a server that it cannot reach from one that has crashed. Such a fault removes a user `graceMs` later.
+  const isCutOff = (other: Process): boolean =>
+    other.wasKilled || isDisturbed(history, [observer, other], nowMs - graceMs, nowMs)
+  const sinceThisEntry = connections.slice(change.meta.connection).filter((other) => other.user === user)
+  if (sinceThisEntry.some((other) => isCutOff(other.server))) return
   if (goneMs > nowMs) history.violate('only a fault removes a connected user', detail)
   else if (graceMs > 0 && change.isLast && !gone.has(user))
     history.violate('with graceMs, a user who reconnects never leaves the list', detail)
