@@ -66,7 +66,7 @@ export class PeerSessions {
     const updates$ = liveUpdatesOf$(namespace).pipe(tap(({ peer, key }) => this.#applyUpdate(peer, key)))
     const newcomers$ = namespace.membership$.pipe(
       filter(({ kind }) => kind === 'joined' || kind === 'recovered' || kind === 'restarted'),
-      mergeMap(({ peer }) => this.#follow$(peer, atOnce$)),
+      mergeMap(({ peer, kind }) => this.#follow$(peer, atOnce$, kind === 'recovered')),
     )
     const present$ = this.#followPresent$()
     return merge(merge(updates$, newcomers$).pipe(ignoreElements()), present$)
@@ -93,9 +93,10 @@ export class PeerSessions {
    * Begins a session that lasts until the peer's next membership event, and lists its entries after `start$`. Emits whenever the lists
    * no longer need to wait for this peer.
    */
-  #follow$(peer: PeerName, start$: Observable<unknown>): Observable<unknown> {
+  #follow$(peer: PeerName, start$: Observable<unknown>, hasRecovered = false): Observable<unknown> {
     const { namespace } = this.context
-    const session = new MemberSession(this.context, peer, { isCurrent: false, previous: this.#sessions.get(peer) })
+    const previous = this.#sessions.get(peer)
+    const session = new MemberSession(this.context, peer, { isCurrent: false, previous, hasRecovered })
     this.#sessions.set(peer, session)
     const setIsCurrent = (isCurrent: boolean): void => {
       session.isCurrent = isCurrent

@@ -15,8 +15,21 @@ export interface PresenceContext {
 
 interface SessionEntry extends IndexedEntry {
   readonly json: Json
-  /** The latest session that has found the entry. */
-  member: MemberSession
+  /** The latest process in whose state this node has found the entry. */
+  member: MemberProcess
+}
+
+/** One process of a member. It has a further session after each recovery, and only the end of the latest one removes its entries. */
+interface MemberProcess {
+  readonly peer: PeerName
+  latestSession: MemberSession
+}
+
+interface SessionStart {
+  readonly isCurrent: boolean
+  readonly previous?: MemberSession | undefined
+  /** Whether the process of the previous session has recovered. */
+  readonly hasRecovered?: boolean
 }
 
 /** Turns the keys of a live member into entries of the topics, from one of its membership events to the next. */
@@ -25,29 +38,32 @@ export class MemberSession {
   isCurrent: boolean
   /** The entries by key. All sessions of a peer share them, so an entry in its grace period stays listed if a later session finds it. */
   readonly entries: Map<string, SessionEntry>
+  readonly #process: MemberProcess
   #hasReportedInvalidEntry = false
   #hasReportedVersion = false
 
   constructor(
     private readonly context: PresenceContext,
     readonly peer: PeerName,
-    { isCurrent, previous }: { readonly isCurrent: boolean; readonly previous?: MemberSession | undefined },
+    { isCurrent, previous, hasRecovered = false }: SessionStart,
   ) {
     this.isCurrent = isCurrent
     this.entries = previous?.entries ?? new Map<string, SessionEntry>()
+    this.#process = hasRecovered && previous !== undefined ? previous.#process : { peer, latestSession: this }
+    this.#process.latestSession = this
   }
 
   /** Applies the new value of a key, or its deletion. An invalid entry is hidden. The caller must then call `topics.emit`. */
   write(key: string, json: Json | undefined): void {
     const before = this.entries.get(key)
     if (before === undefined && !this.isCurrent) return
-    if (before !== undefined && this.isCurrent) before.member = this
+    if (before !== undefined && this.isCurrent) before.member = this.#process
     if (json === undefined) return this.#remove(key)
     if (before !== undefined && jsonEqual(before.json, json)) return
     const version = versionOfKey(key)
     if (!Number.isNaN(version) && version !== presenceFormat.version) return this.#reportUnreadable(version)
     try {
-      const entry = { key, meta: this.context.codec.decode(json), member: before?.member ?? this, json }
+      const entry = { key, meta: this.context.codec.decode(json), member: before?.member ?? this.#process, json }
       this.context.topics.put(entry)
       this.entries.set(key, entry)
     } catch (cause) {
@@ -56,10 +72,10 @@ export class MemberSession {
     }
   }
 
-  /** Removes the entries that no later session has found. Emits at the end. */
+  /** Removes the entries of the process, unless it has recovered or a later process has them, too. Emits at the end. */
   removeAll$(): Observable<unknown> {
     return inSlices$(this.context, this.entries.values(), ({ key, member }) => {
-      if (member === this) this.#remove(key)
+      if (member.latestSession === this) this.#remove(key)
     })
   }
 

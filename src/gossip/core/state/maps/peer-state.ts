@@ -30,6 +30,10 @@ export const ageMs = (peer: Pick<PeerState, 'status' | 'statusSinceMs'>, nowMs: 
 /** The max version in a digest. During a resync it says how far the node has read, so that other nodes continue there. */
 export const digestMaxVersion = ({ resync, maxVersion }: PeerState): number => resync?.maxVersion ?? maxVersion
 
+/** Whether a resync has read past an old entry without finding it again, so that the peer has deleted or replaced it. */
+export const isPassedOver = (peer: PeerState, entry: Entry): boolean =>
+  peer.old?.isUnconfirmed(entry) === true && entry.version <= digestMaxVersion(peer)
+
 /** The gc version in a digest. During a resync it is the goal. */
 export const digestGcVersion = ({ resync, gcVersion }: PeerState): number => resync?.goal ?? gcVersion
 
