@@ -23,7 +23,7 @@ import {
 import { hostFor } from '../../gossip/for-features.js'
 import { exhaustMapBy, filterMap, perform } from '../../lib/pure/operators.js'
 import type { PeerName } from '../../gossip/index.js'
-import { PauseDetector } from '../common/pause-detector.js'
+import type { Pauses } from './pauses.js'
 import type { MapRpc } from './rpc.js'
 import type { RemoteReplica, MapReplicaSet } from './replica-set.js'
 import type { MapStoreContext } from './store-sync.js'
@@ -45,17 +45,16 @@ export class CatchUp {
   /** Emits the value of `isCurrent`, and then each change. */
   readonly isCurrent$: Observable<boolean>
   readonly #hasCaughtUp = new BehaviorSubject(false)
-  readonly #pauseDetector: PauseDetector
 
   /** @param loaded$ Completes when durable storage no longer delays the first comparison. */
   constructor(
     private readonly context: MapStoreContext,
     private readonly replicaSet: MapReplicaSet,
     private readonly rpc: MapRpc,
+    private readonly pauses: Pauses,
     loaded$: Observable<unknown>,
   ) {
     const { namespace, storeSync, closed$ } = context
-    this.#pauseDetector = new PauseDetector(hostFor(context.gossip), namespace.clock)
     this.isCurrent$ = merge(this.#hasCaughtUp, storeSync?.loaded$ ?? EMPTY).pipe(
       map(() => this.isCurrent()),
       distinctUntilChanged(),
@@ -71,7 +70,7 @@ export class CatchUp {
 
   /** Checks for a pause first, because after a pause a timer of the application may run before the next tick. */
   isCurrent(): boolean {
-    this.#pauseDetector.check()
+    this.pauses.check()
     return this.#hasCaughtUp.value && this.context.storeSync?.isLoaded !== false
   }
 
@@ -97,7 +96,7 @@ export class CatchUp {
         startWith('now'),
         exhaustMap(() => this.#catchUp$(answered)),
       )
-    return this.#pauseDetector.pauses$.pipe(
+    return this.pauses.pauses$.pipe(
       startWith('now'),
       switchMap(() => whileAwake$(new Set())),
     )
@@ -108,12 +107,15 @@ export class CatchUp {
    * paused or replaced. This node then looks for replicas that it does not know yet.
    */
   #catchUp$(answered: Set<RemoteReplica>): Observable<unknown> {
-    const { replicaSet, rpc } = this
-    const compareAll$ = replicaSet.askAll$((replica) => rpc.compare$(replica, { registers: true }), answered)
+    const { replicaSet, rpc, pauses } = this
+    const compare$ = (replica: RemoteReplica) =>
+      rpc.compare$(replica, { registers: true }).pipe(tap(() => pauses.noteAnswer(replica.name)))
+    const compareAll$ = replicaSet.askAll$(compare$, answered)
     const search$ = concat(this.#discoverReplicas$(new Set()), compareAll$)
     const begin = (): void => this.#hasCaughtUp.next(false)
     const end = (): void => {
       rpc.hasFullCopy = true
+      pauses.noteCaughtUp()
       this.#hasCaughtUp.next(true)
     }
     return compareAll$.pipe(

@@ -42,6 +42,7 @@ import { MapRpc } from './rpc.js'
 import { type RemoteReplica, MapReplicaSet } from './replica-set.js'
 import { MapFile } from './map-file.js'
 import { OwnWrites } from './own-writes.js'
+import { Pauses } from './pauses.js'
 import { serveReaders$ } from './readers.js'
 import { type EntryOrder, EntryTable, type MapEntryChange } from './entry-table.js'
 import { StoreGuard } from './store-guard.js'
@@ -111,9 +112,11 @@ export class MapReplica implements MapContext {
     this.storeSync = storeClient !== undefined && syncsWithStore ? new StoreSync(this, storeClient) : undefined
     this.storage = file === undefined ? this.storeSync : new MapFile(file, this)
     this.replicaSet = new MapReplicaSet(this)
-    this.#rpc = new MapRpc(this, this.replicaSet)
+    const pauses = new Pauses(this)
+    this.#rpc = new MapRpc(this, this.replicaSet, pauses)
     this.ownWrites = new OwnWrites(this, this.replicaSet, this.#rpc)
-    this.#catchUp = new CatchUp(this, this.replicaSet, this.#rpc, this.storage?.load$() ?? this.storeGuard.checked$)
+    const loaded$ = this.storage?.load$() ?? this.storeGuard.checked$
+    this.#catchUp = new CatchUp(this, this.replicaSet, this.#rpc, pauses, loaded$)
     this.isCurrent$ = this.#catchUp.isCurrent$
     const refusal$ = defer(() => (this.refusal === undefined ? EMPTY : throwError(() => this.refusal)))
     this.ready$ = concat(this.isCurrent$.pipe(filter(Boolean)), refusal$).pipe(take(1))

@@ -1,0 +1,59 @@
+import { contentOf, MapDeployment } from './support.js'
+
+describe('a value that is set while a process is paused', () => {
+  const setDuringPause = (ttlMs: number, clockOffsetMs = 0) => {
+    const deployment = new MapDeployment()
+    const { cluster } = deployment
+    const writer = deployment.join('writer', {}, { clockOffsetMs })
+    const paused = deployment.join('paused')
+    writer.set('policy', 'strict')
+    cluster.advanceBy(1000)
+    cluster.pause('paused')
+    writer.set('grant', 'admin', { ttlMs })
+    cluster.advanceBy(10_000)
+    cluster.resume('paused')
+    return { deployment, cluster, paused }
+  }
+
+  it('shows neither there nor in a new process if it has expired meanwhile', async () => {
+    const { deployment, cluster, paused } = setDuringPause(9000)
+    const changes: unknown[] = []
+    paused.changes$.subscribe((change) => changes.push(change))
+    cluster.advanceBy(1000)
+    await deployment.leave('writer')
+    expect([changes, contentOf(deployment.join('new'))]).toEqual([[], { policy: 'strict' }])
+  })
+
+  it('ends there at the same time as on its writer', () => {
+    const { cluster, paused } = setDuringPause(12_000)
+    cluster.advanceBy(1900)
+    expect(paused.get('grant')).toBe('admin')
+    cluster.advanceBy(200)
+    expect(paused.get('grant')).toBeUndefined()
+  })
+
+  it('ends there at most a second early, although the clock of its writer is far behind', () => {
+    const { cluster, paused } = setDuringPause(13_000, -600_000)
+    cluster.advanceBy(1900)
+    expect(paused.get('grant')).toBe('admin')
+    cluster.advanceBy(1200)
+    expect(paused.get('grant')).toBeUndefined()
+  })
+})
+
+it('keeps the whole duration of a later value from a slow clock, while the catch-up waits for a third process', () => {
+  const deployment = new MapDeployment({ options: { pauseToleranceMs: 30_000 } })
+  const { cluster } = deployment
+  const writer = deployment.join('writer', {}, { clockOffsetMs: -30_000 })
+  const [reader] = deployment.joinAll('reader', 'third')
+  cluster.pause('reader')
+  cluster.advanceBy(3000)
+  cluster.pause('third')
+  cluster.resume('reader')
+  cluster.advanceBy(2000)
+  writer.set('session', 'ada', { ttlMs: 3000 })
+  cluster.advanceBy(2900)
+  expect(reader.get('session')).toBe('ada')
+  cluster.advanceBy(200)
+  expect(reader.get('session')).toBeUndefined()
+})
