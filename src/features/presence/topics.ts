@@ -1,11 +1,9 @@
-import { concatMap, defer, filter, merge, mergeAll, type Observable, type SchedulerLike, Subject } from 'rxjs'
-import { KeyedSubject } from '../../lib/pure/keyed-subject.js'
+import { concatMap, identity, mergeAll, type Observable, type SchedulerLike } from 'rxjs'
 import { filterMap } from '../../lib/pure/operators.js'
 import type { PeerName } from '../../gossip/index.js'
-import { inEmptyContext } from '../../lib/async-context.js'
-import { inOrder } from '../../lib/in-order.js'
 import { List, type PresenceList } from '../../lib/presence-list.js'
 import { slices$ } from '../common/slices.js'
+import { Timeline } from '../common/timeline.js'
 import { SortedMap } from '../../lib/sorted-map.js'
 import { parseKey } from './keys.js'
 import type { PresenceChange, PresenceEntry } from './types.js'
@@ -34,8 +32,6 @@ type TopicEntries = SortedMap<EntriesOfId>
 
 /** Changes of one topic that happened together, and the entries after them. */
 interface TopicBatch {
-  readonly topic: string
-  readonly sequence: number
   readonly entries: TopicEntries
   readonly changes: readonly AnyPresenceChange[]
   /** Whether `list$` may show the entries. */
@@ -45,21 +41,13 @@ interface TopicBatch {
 /** The index of all entries by topic, and its streams. `put` and `remove` change the index at once, and `emit` tells subscribers. */
 export class TopicIndex {
   readonly #entries = new Map<string, TopicEntries>()
-  /** The changes since the last `emit`, for the topics that have a subscriber. */
+  /** The changes that are not yet in a batch, for the topics that have a subscriber. */
   readonly #pending = new Map<string, AnyPresenceChange[]>()
-  readonly #batches = new Subject<readonly TopicBatch[]>()
-  readonly #subscribers = new KeyedSubject<TopicBatch>()
-  #sequence = 0
+  readonly #timeline = new Timeline<TopicBatch>()
   /** The topics whose `list$` has skipped a batch, and the number of `pauseLists` calls that are still in effect. */
   readonly #paused = { topics: new Set<string>(), reasons: 0 }
 
-  constructor(private readonly scheduler: SchedulerLike) {
-    // eslint-disable-next-line rxjs-x/no-ignored-error -- the subject never errors
-    this.#batches.pipe(inOrder()).subscribe({
-      next: (batches) => batches.forEach((batch) => this.#subscribers.next(batch.topic, batch)),
-      complete: () => this.#subscribers.complete(),
-    })
-  }
+  constructor(private readonly scheduler: SchedulerLike) {}
 
   list(topic: string): PresenceList<unknown> {
     return new List(this.#entriesOf(topic), metasOf)
@@ -108,11 +96,8 @@ export class TopicIndex {
   }
 
   emit(): void {
-    if (this.#pending.size === 0) return
-    this.#sequence += 1
-    const batches = [...this.#pending].map(([topic, changes]) => this.#batchOf(topic, changes))
-    this.#pending.clear()
-    inEmptyContext(() => this.#batches.next(batches))
+    this.#recordPending()
+    this.#timeline.deliver()
   }
 
   /** Keeps `list$` from emitting until `resumeLists`, because the lists are incomplete or in the middle of a large change. */
@@ -130,24 +115,30 @@ export class TopicIndex {
   }
 
   complete(): void {
-    this.#batches.complete()
+    this.#timeline.complete()
   }
 
   /** The current entries as a batch without changes, then all later batches. */
   #batches$(topic: string): Observable<TopicBatch> {
-    return defer(() => {
-      const current = this.#batchOf(topic, [])
-      // Earlier batches may still wait for their delivery. The current entries contain them already.
-      const later$ = this.#subscribers.of$(topic).pipe(filter(({ sequence }) => sequence > current.sequence))
-      return merge(later$, [current]).pipe(inOrder())
-    })
+    const current = (): TopicBatch => {
+      // A validator may subscribe between two changes of a batch. The current entries contain the earlier ones already.
+      this.#recordPending()
+      return this.#batchOf(topic, [])
+    }
+    return this.#timeline.state$({ key: topic, current, after: identity })
+  }
+
+  #recordPending(): void {
+    if (this.#pending.size === 0) return
+    for (const [topic, changes] of this.#pending) this.#timeline.record(topic, this.#batchOf(topic, changes))
+    this.#pending.clear()
   }
 
   /** Also notes a topic whose `list$` must skip this batch. */
   #batchOf(topic: string, changes: readonly AnyPresenceChange[]): TopicBatch {
     const isComplete = this.#paused.reasons === 0
     if (!isComplete) this.#paused.topics.add(topic)
-    return { topic, sequence: this.#sequence, entries: this.#entriesOf(topic), changes, isComplete }
+    return { entries: this.#entriesOf(topic), changes, isComplete }
   }
 
   #entriesOf(topic: string): TopicEntries {
@@ -156,7 +147,7 @@ export class TopicIndex {
 
   /** Includes the topic in the next `emit`, and returns its list of changes. A topic without a subscriber needs neither. */
   #markChanged(topic: string): AnyPresenceChange[] | undefined {
-    if (this.#subscribers.isObserved(topic) && !this.#pending.has(topic)) this.#pending.set(topic, [])
+    if (this.#timeline.isObserved(topic) && !this.#pending.has(topic)) this.#pending.set(topic, [])
     return this.#pending.get(topic)
   }
 }

@@ -1,193 +1,184 @@
 import {
-  combineLatest,
+  auditTime,
   distinctUntilChanged,
   filter,
-  map,
   merge,
   type Observable,
-  of,
   repeat,
-  share,
   shareReplay,
-  startWith,
   Subject,
   switchMap,
   take,
-  takeLast,
   takeUntil,
-  tap,
 } from 'rxjs'
-import { jsonEqual } from '../../lib/pure/json.js'
-import { KeyedSubject } from '../../lib/pure/keyed-subject.js'
-import { type Json, UnknownKeyError } from '../../gossip/index.js'
-import { inEmptyContext } from '../../lib/async-context.js'
-import { inOrder } from '../../lib/in-order.js'
-import { messageOf, show } from '../../lib/show.js'
+import type { Json } from '../../gossip/index.js'
 import { entriesPerTurn } from '../../gossip/for-features.js'
-import { slices$ } from '../common/slices.js'
-import { comparable, SortedMap } from '../../lib/sorted-map.js'
+import { Timeline } from '../common/timeline.js'
+import { comparable, type SortedMap } from '../../lib/sorted-map.js'
 import { Alarms } from './alarms.js'
 import type { Codecs } from './codecs.js'
+import { DecodedValues } from './decoded-values.js'
 import type { MapEntry } from './entries.js'
 import type { MapReplica } from './replica.js'
 import type { MapEntryChange } from './entry-table.js'
+import { type KeyValue, Snapshot } from './snapshot.js'
 import type { SharedMapChange } from './types.js'
 
-/** A key with the value that the application sees. `undefined` means that it sees none. */
-interface KeyValue<V = Json | undefined> {
-  readonly key: string
-  readonly value: V
+interface Step {
+  readonly change: SharedMapChange
+  /** The snapshot after the change. */
+  readonly all: SortedMap<Json>
 }
 
 /**
  * The application's view of the entries: the values that pass validation and have not expired, and their changes. It only reads the
  * table. `SharedMap` documents the public members.
+ *
+ * No code of the application runs in the middle of a change. The schema runs before the table stores an entry. Subscribers and
+ * diagnostics follow when the change is recorded.
  */
 export class Values {
   isReady = false
   readonly changes$: Observable<SharedMapChange>
   readonly entries$: Observable<ReadonlyMap<string, Json>>
-  /** The values that differ from their JSON: the schema has transformed them, or they fail validation and are `undefined`. */
-  readonly #decoded = new WeakMap<MapEntry, Json | undefined>()
-  /** The values whose `expired` event is still to be emitted, by key. Each has an alarm. */
-  readonly #expiring = new Map<string, Json>()
+  readonly #decoded: DecodedValues
+  /** The valid entries with an expiry that is not yet recorded, by key. Each has an alarm. */
+  readonly #expiring = new Map<string, MapEntry>()
   readonly #alarms: Alarms
-  readonly #changes = new Subject<SharedMapChange>()
-  readonly #changesByKey = new KeyedSubject<Json | undefined>()
+  readonly #timeline = new Timeline<Step>()
+  /** Asks for a delivery in a later turn. A read must not run subscribers, so it only records the expiries that it finds. */
+  readonly #deliverLater = new Subject<void>()
+  readonly #snapshot = new Snapshot()
   readonly #ready$: Observable<unknown>
 
   constructor(
     private readonly replica: MapReplica,
     private readonly codecs: Codecs,
   ) {
-    this.#alarms = new Alarms(replica.namespace)
+    const { namespace, table, closed$ } = replica
+    this.#decoded = new DecodedValues(replica, codecs)
+    this.#alarms = new Alarms(namespace)
     this.#ready$ = replica.isCurrent$.pipe(filter(Boolean), take(1), shareReplay({ bufferSize: 1, refCount: false }))
-    this.changes$ = this.#changes.pipe(inOrder(), share())
-    this.entries$ = this.#ready$.pipe(
-      switchMap(() => this.#snapshots$()),
-      inOrder(),
-      shareReplay({ bufferSize: 1, refCount: true }),
-    )
-
-    this.changes$.subscribe({
-      next: ({ key, value }) => this.#changesByKey.next(key, value),
-      complete: () => this.#changesByKey.complete(),
+    this.changes$ = this.#timeline.changes$(({ change }) => change)
+    this.entries$ = this.#timeline.state$({
+      start$: this.#ready$.pipe(
+        switchMap(() => this.#snapshot.keep$(() => this.visible(), namespace.scheduler, closed$)),
+        shareReplay({ bufferSize: 1, refCount: true }),
+      ),
+      current: () => this.#currentSnapshot(),
+      after: ({ all }) => comparable(all),
     })
-    replica.changes$.subscribe({ next: (change) => this.#apply(change), complete: () => this.#changes.complete() })
+
+    // These two outlast the replica, because a subscriber may stop the node while the table takes a batch of entries.
+    table.arrivals$.subscribe(({ entry, previous }) => this.#decoded.add(entry, this.#shownEntry(entry.key, previous)))
+    table.changes$.subscribe((change) => this.#apply(change))
+    closed$.subscribe(() => this.#timeline.complete())
     this.#ready$.subscribe(() => {
       this.isReady = true
     })
-    const due$ = this.#alarms.next$().pipe(repeat())
-    due$.pipe(takeUntil(replica.closed$)).subscribe(() => this.#emitExpiries())
+    merge(this.#alarms.next$().pipe(repeat()), this.#deliverLater.pipe(auditTime(0, namespace.scheduler)))
+      .pipe(takeUntil(closed$))
+      .subscribe(() => this.#deliverExpiries())
   }
 
   get(key: string): Json | undefined {
     this.codecs.checkKey(key)
-    const entry = this.replica.table.get(key)
-    return this.codecs.orDefault(key, entry === undefined ? undefined : this.#visibleValueOf(entry))
+    return this.codecs.orDefault(key, this.#read(key, this.replica.table.get(key)))
   }
 
   /** The keys that have a value, read on demand. */
   *visible(): Generator<KeyValue<Json>> {
     for (const entry of this.replica.table.entries()) {
-      const value = this.#visibleValueOf(entry)
+      const value = this.#read(entry.key, entry)
       if (value !== undefined) yield { key: entry.key, value }
     }
   }
 
   value$(key: string): Observable<Json | undefined> {
     this.codecs.checkKey(key)
-    return this.#ready$.pipe(
-      switchMap(() => merge(this.#changesByKey.of$(key), of(this.get(key)))),
-      map((value) => this.codecs.orDefault(key, value)),
-      inOrder(),
-      distinctUntilChanged(),
-    )
+    const after = ({ change }: Step) => this.codecs.orDefault(key, change.value)
+    return this.#timeline
+      .state$({ key, start$: this.#ready$, current: () => this.get(key), after })
+      .pipe(distinctUntilChanged())
   }
 
-  /** Decodes the new entry of a key, follows its expiry, and tells the subscribers if they now see something else. */
+  /** The entry that the recorded changes have left under a key, given its entry in the table. */
+  #shownEntry(key: string, stored: MapEntry | undefined): MapEntry | undefined {
+    return stored !== undefined && stored.visibleUntil === undefined ? stored : this.#expiring.get(key)
+  }
+
+  /** A value ends exactly at its expiry, and its alarm comes a little later. So the first read that misses it records the expiry. */
+  #read(key: string, stored: MapEntry | undefined): Json | undefined {
+    const entry = this.#shownEntry(key, stored)
+    if (entry === undefined) return undefined
+    if (!this.#hasExpired(entry)) return this.#decoded.of(entry)
+    this.#expire(key)
+    this.#requestDelivery()
+    return undefined
+  }
+
+  #currentSnapshot(): ReadonlyMap<string, Json> {
+    this.#expireDue(Infinity)
+    this.#requestDelivery()
+    return comparable(this.#snapshot.all)
+  }
+
+  /** Follows the expiry of a new entry, and tells the subscribers if they now see something else. */
   #apply({ entry, previous: replaced }: MapEntryChange): void {
-    const { key } = entry
-    // Subscribers see a value until its `expired` event, which comes shortly after the expiry.
-    const previous = replaced?.visibleUntil === undefined ? replaced && this.#valueOf(replaced) : this.#endExpiry(key)
-    // An equal value keeps its identity, and the schema does not run again.
-    const isEqual = previous !== undefined && haveEqualJson(entry, replaced)
-    const value = isEqual ? previous : this.#decode(entry)
-    if (value !== entry.value) this.#decoded.set(entry, value)
-
+    const { key, visibleUntil } = entry
+    const shown = this.#shownEntry(key, replaced)
+    const previous = shown && this.#decoded.of(shown)
     const arrivesExpired = this.#hasExpired(entry)
-    if (value !== undefined && !arrivesExpired) {
-      if (entry.visibleUntil !== undefined) {
-        this.#expiring.set(key, value)
-        this.#alarms.set(key, entry.visibleUntil)
-      }
-      if (!isEqual) this.#emit({ kind: 'set', key, value, previous })
-    } else if (previous !== undefined) {
-      this.#emit({ kind: arrivesExpired ? 'expired' : 'deleted', key, value: undefined, previous })
+    const value = arrivesExpired ? undefined : this.#decoded.of(entry)
+    if (value !== undefined && visibleUntil !== undefined) {
+      this.#expiring.set(key, entry)
+      this.#alarms.set(key, visibleUntil)
+    } else {
+      this.#cancelExpiry(key)
     }
+    if (!Object.is(value, previous)) {
+      if (value !== undefined) this.#record({ kind: 'set', key, value, previous })
+      else this.#record({ kind: arrivesExpired ? 'expired' : 'deleted', key, value, previous })
+      this.#timeline.deliver()
+    }
+    this.#decoded.reportRefusal(entry)
   }
 
-  #emitExpiries(): void {
-    for (let count = 0; count < entriesPerTurn; count++) {
+  #deliverExpiries(): void {
+    this.#expireDue(entriesPerTurn)
+    this.#timeline.deliver(entriesPerTurn)
+    this.#requestDelivery()
+  }
+
+  #requestDelivery(): void {
+    if (this.#timeline.hasUndelivered) this.#deliverLater.next()
+  }
+
+  #expireDue(maxCount: number): void {
+    for (let count = 0; count < maxCount; count++) {
       const key = this.#alarms.takeDue()
       if (key === undefined) return
-      this.#emit({ kind: 'expired', key, value: undefined, previous: this.#endExpiry(key) })
+      this.#expire(key)
     }
   }
 
-  /** Returns the value that was still to expire, if there was one. */
-  #endExpiry(key: string): Json | undefined {
-    const value = this.#expiring.get(key)
-    this.#expiring.delete(key)
-    this.#alarms.set(key, Infinity)
-    return value
+  #expire(key: string): void {
+    const entry = this.#expiring.get(key)
+    this.#cancelExpiry(key)
+    this.#record({ kind: 'expired', key, value: undefined, previous: entry && this.#decoded.of(entry) })
   }
 
-  #emit(change: SharedMapChange): void {
-    if (this.isReady) inEmptyContext(() => this.#changes.next(change))
+  #cancelExpiry(key: string): void {
+    if (this.#expiring.delete(key)) this.#alarms.set(key, Infinity)
   }
 
-  /** `undefined` for a deletion, and for a value that fails validation, which it reports. */
-  #decode({ key, value: json }: MapEntry): Json | undefined {
-    if (json === undefined) return undefined
-    try {
-      return this.codecs.decode(key, json)
-    } catch (cause) {
-      const { name, namespace } = this.replica
-      const message = `this node hides ${show(key)} of the shared map "${name}", and keeps it for other nodes: ${messageOf(cause)}`
-      namespace.report({ kind: cause instanceof UnknownKeyError ? 'unknown-key' : 'value-refused', message, key })
-      return undefined
-    }
-  }
-
-  /** The decoded value, also if it has expired. */
-  #valueOf(entry: MapEntry): Json | undefined {
-    return this.#decoded.has(entry) ? this.#decoded.get(entry) : entry.value
-  }
-
-  /** The value for a read, which ends exactly at its expiry. */
-  #visibleValueOf(entry: MapEntry): Json | undefined {
-    return this.#hasExpired(entry) ? undefined : this.#valueOf(entry)
+  #record(change: SharedMapChange): void {
+    if (!this.isReady) return
+    this.#snapshot.update(change)
+    this.#timeline.record(change.key, { change, all: this.#snapshot.all })
   }
 
   #hasExpired({ visibleUntil }: MapEntry): boolean {
     return visibleUntil !== undefined && visibleUntil <= this.replica.namespace.clock().wallMs
   }
-
-  /** Builds the first snapshot in slices, and also applies the changes that happen meanwhile. Subscribe once. */
-  #snapshots$(): Observable<SortedMap<Json>> {
-    let all = SortedMap.empty<Json>()
-    const apply = ({ key, value }: KeyValue): void => {
-      all = value === undefined ? all.without(key) : all.with(key, value)
-    }
-    const changed$ = this.changes$.pipe(tap(apply), startWith('now'))
-    const built$ = slices$(this.visible(), this.replica.namespace.scheduler).pipe(
-      tap((slice) => slice.forEach(apply)),
-      takeLast(1),
-    )
-    return combineLatest([changed$, built$]).pipe(map(() => comparable(all)))
-  }
 }
-
-const haveEqualJson = (a: MapEntry, b: MapEntry | undefined): boolean =>
-  a.value !== undefined && b?.value !== undefined && jsonEqual(a.value, b.value)
