@@ -1,6 +1,6 @@
 import { finalize, type Observable, takeLast, tap } from 'rxjs'
 import type { ValueCodec } from '../../gossip/for-features.js'
-import { jsonEqual } from '../../lib/pure/json.js'
+import { freezeDecoded, jsonEqual } from '../../lib/pure/json.js'
 import type { Json, Namespace, PeerName } from '../../gossip/index.js'
 import { reasonOf, show } from '../../lib/show.js'
 import { slices$ } from '../common/slices.js'
@@ -63,7 +63,8 @@ export class MemberSession {
     const version = versionOfKey(key)
     if (!Number.isNaN(version) && version !== presenceFormat.version) return this.#reportUnreadable(version)
     try {
-      const entry = { key, meta: this.context.codec.decode(json), member: before?.member ?? this.#process, json }
+      const meta = freezeDecoded(this.context.codec.decode(json), json)
+      const entry = { key, meta, member: before?.member ?? this.#process, json }
       this.context.topics.put(entry)
       this.entries.set(key, entry)
     } catch (cause) {

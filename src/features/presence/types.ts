@@ -69,6 +69,8 @@ export interface Tracked<M> extends Unsubscribable {
  *
  * The streams never error, and complete on `close` and when the node stops. A subscriber may call any method: it gets the resulting change after
  * all subscribers have received the current one.
+ *
+ * The metadata is frozen, including the arrays and plain objects that the schema returns.
  */
 export interface Presence<M = Json, W = M> extends AsyncDisposable {
   /**

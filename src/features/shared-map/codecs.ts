@@ -1,5 +1,5 @@
 import { anyValue, isCodec, KeyCodecs, type ValueCodec, valueCodecOf } from '../../gossip/for-features.js'
-import { copyJson } from '../../lib/pure/json.js'
+import { copyJson, freezeDecoded } from '../../lib/pure/json.js'
 import { type Json, type Schema, UnknownKeyError, ValueError } from '../../gossip/index.js'
 import { reasonOf, show } from '../../lib/show.js'
 import { maxDepth } from './entries.js'
@@ -40,9 +40,9 @@ export class Codecs {
     }
   }
 
-  /** Throws if the JSON fails validation. */
+  /** The JSON must be frozen, and so is the result. Throws if the JSON fails validation. */
   decode(key: string, json: Json): Json {
-    return this.#codecOf(key).decode(json) as Json
+    return freezeDecoded(this.#codecOf(key).decode(json) as Json, json)
   }
 
   /** The value, or for an absent one the default of the key's validator, if it has one. */

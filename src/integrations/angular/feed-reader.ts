@@ -1,5 +1,6 @@
 import { BehaviorSubject } from 'rxjs'
 import type { ClusterFeedMessage } from '../../gossip/feed/message.js'
+import { deepFreeze, type Json } from '../../lib/pure/json.js'
 import { applyMessage, type Decode, emptyState, type FeedState } from './feed-state.js'
 
 /** Turns the messages of a feed into the states that a page shows. It expires nothing: only the server knows whether a renewal has come. */
@@ -11,7 +12,9 @@ export class FeedReader {
 
   constructor(private readonly decode?: Decode) {}
 
+  /** Freezes the message, because all components of the page share its values, members and events. */
   receive(message: ClusterFeedMessage, nowMs: number): void {
+    deepFreeze(message as unknown as Json)
     const unfinished = message.kind === 'all' ? undefined : this.#unfinished
     const state = applyMessage(this.#shown.value, message, nowMs, unfinished, this.decode)
     this.#unfinished = message.hasMore === true ? state : undefined

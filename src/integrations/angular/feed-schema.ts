@@ -1,5 +1,5 @@
 // The values of a feed as a page gets them, with and without a schema.
-import type { Json } from '../../lib/pure/json.js'
+import { freezeDecoded, type Json } from '../../lib/pure/json.js'
 import type { KeysOf } from '../../lib/key-family.js'
 import { type GossipSchema, isStandardSchema, type StandardSchema, type TypeOf, validatorOf } from '../../lib/schema.js'
 import type { Decode } from './feed-state.js'
@@ -44,7 +44,7 @@ export const decoderOf = (schema: GossipSchema, report: (error: Error) => void):
     if (isStandardSchema(validator)) return json
     try {
       const decoded = validator?.decode(json)
-      if (decoded?._tag === 'Right') return decoded.right
+      if (decoded?._tag === 'Right') return freezeDecoded(decoded.right, json)
       throw new Error(validator === undefined ? 'the key is unknown' : `the value is not ${validator.name}`)
     } catch (cause) {
       const message = `the schema of this page hides a value of "${key}"; give provideGossip the schema of the server, or reload the page`

@@ -114,6 +114,23 @@ export const deepFreeze = <T extends Json>(json: T): T => {
   return Object.freeze(json)
 }
 
+/**
+ * Freezes the arrays and plain objects that a schema returns. Unlike JSON, they may have cycles, or be frozen only at the top. An
+ * instance stays as it is, because its methods may need to change its fields.
+ *
+ * @param frozenInput A schema that only checks returns its input, which then needs no second visit.
+ */
+export const freezeDecoded = <T>(decoded: T, frozenInput?: Json): T => {
+  if (typeof decoded !== 'object' || decoded === frozenInput) return decoded
+  const parts = new Set<object | null>([decoded])
+  for (const part of parts) {
+    if (part === null || !(Array.isArray(part) || isPlain(part))) continue
+    const children: unknown[] = Object.values(Object.freeze(part))
+    for (const child of children) if (typeof child === 'object') parts.add(child)
+  }
+  return decoded
+}
+
 /** Whether a parsed JSON value nests at most `maxDepth` levels deep. */
 export const isWithinDepth = (value: unknown, maxDepth: number): boolean => {
   if (typeof value !== 'object' || value === null) return true

@@ -1,8 +1,11 @@
-import { clusterFeed, type Schema, type ValuesOptions } from 'grapevine-rx'
+import { clusterFeed, type ClusterFeedMessage, type Schema, type ValuesOptions } from 'grapevine-rx'
+import { createPresence } from 'grapevine-rx/presence'
+import { createSharedMap } from 'grapevine-rx/shared-map'
 import { SimulatedCluster } from 'grapevine-rx/testing'
 import * as t from 'io-ts'
 import { distinctUntilChanged, map, Subject } from 'rxjs'
 import { z } from 'zod'
+import { FeedReader } from '../../../src/integrations/angular/feed-reader.js'
 import { decoderOf } from '../../../src/integrations/angular/feed-schema.js'
 import { valuesSelector } from '../../../src/integrations/angular/feed-values.js'
 import { record } from '../../support/virtual-cluster.js'
@@ -86,4 +89,32 @@ test.each<[string, ValuesOptions]>([
     expect(ofPage).toEqual(ofServer)
   }
   expect(ofPage.length).toBeGreaterThan(2)
+})
+
+test.each([
+  ['without a schema', undefined],
+  ['with a codec that copies', decoderOf({ doc: t.strict({ list: t.array(date) }) }, () => undefined)],
+])('%s, a page freezes all that its components share', (_, decode) => {
+  const cluster = new SimulatedCluster()
+  const server = cluster.start('server', { options: { roles: ['api'] } })
+  const game = createSharedMap(server, 'game')
+  const presence = createPresence(server)
+  server.set('doc', { list: [2, 1] })
+  game.set('ranking', ['zoe', 'ada'])
+  presence.track('room', 'ada', { tags: ['new'] })
+  cluster.advanceBy(1000)
+  const reader = new FeedReader(decode)
+  clusterFeed(server, {
+    keys: 'all',
+    maps: { game: { from: game, keys: 'all' } },
+    presence: { from: presence, url: '/?topic=room', allow: () => true, select: 'all' },
+  }).subscribe((message) => reader.receive(JSON.parse(JSON.stringify(message)) as ClusterFeedMessage, 0))
+  cluster.advanceBy(1000)
+
+  const state = record(reader.state$)[0]!
+  const doc = state.values.get(server.name)?.get('doc') as { list: unknown }
+  const metas = state.presence.get('room')?.get('ada') as [{ tags: unknown }]
+  const ranking = state.maps.get('game')?.get('ranking')
+  const arrays = [doc.list, ranking, metas, metas[0].tags, state.members.get(server.name)?.roles]
+  expect(arrays.map((array) => Array.isArray(array) && Object.isFrozen(array))).toEqual(Array(5).fill(true))
 })

@@ -1,4 +1,5 @@
 import * as t from 'io-ts'
+import { z } from 'zod'
 import { record, VirtualCluster } from '../../support/virtual-cluster.js'
 
 type Doc = { list: number[]; at: { n: number } }
@@ -166,9 +167,13 @@ describe('reading', () => {
     expect([a.entries('nobody').size, b.value('b', 'load')]).toEqual([0, 1]) // this node is a member, too
   })
 
-  test.each([
+  test.each<[string, object]>([
     ['without a schema', {}],
     ['with a schema', { schema: { doc: t.type({ list: t.array(t.number), at: t.type({ n: t.number }) }) } }],
+    [
+      'with a schema that copies',
+      { schema: { doc: z.object({ list: z.array(z.number()), at: z.object({ n: z.number() }) }) } },
+    ],
   ])('%s, returned values are frozen', async (_, options) => {
     const a = await cluster.start('a', options)
     const b = await cluster.start('b', { ...options, seeds: ['a:9000'] })

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual, types } from 'node:util'
 import { isLeft } from 'fp-ts/lib/Either.js'
 import type * as t from 'io-ts'
-import { copyJson, isOrdinary, type Json } from '../../../lib/pure/json.js'
+import { copyJson, freezeDecoded, isOrdinary, type Json } from '../../../lib/pure/json.js'
 import { hasMethod } from '../../../lib/arguments.js'
 import { ConfigError } from '../../../lib/errors.js'
 import { isFamily, matchesKey } from '../../../lib/key-family.js'
@@ -15,7 +15,7 @@ export const isCodec = (input: unknown): boolean =>
 export interface ValueCodec {
   readonly encode: (value: unknown) => unknown
   readonly decode: (json: Json) => unknown
-  /** The default of the schema, if it has one. Always the same value. */
+  /** The default of the schema, if it has one. Always the same frozen value. */
   readonly fallback?: () => unknown
 }
 
@@ -25,7 +25,7 @@ export const valueCodecOf = (entry: Schema[string]): ValueCodec => {
   const codec = isStandardSchema(entry) ? ofStandardSchema(entry) : ofIoTs(entry)
   let absent: { readonly value: unknown } | undefined
   const fallback = (): unknown => {
-    absent ??= { value: defaultOf(codec) }
+    absent ??= { value: freezeDecoded(defaultOf(codec)) }
     return absent.value
   }
   return { ...codec, fallback }

@@ -1,4 +1,4 @@
-import { copyJson, deepFreeze, type Json } from '../../../lib/pure/json.js'
+import { copyJson, deepFreeze, freezeDecoded, type Json } from '../../../lib/pure/json.js'
 import type { JsonUpdate as CoreUpdate } from '../../core/state/events.js'
 import type { PeerName } from '../../core/state/messages/message.js'
 import { UnknownKeyError, ValueError } from '../../../lib/errors.js'
@@ -57,7 +57,7 @@ export class TypedValues {
     throw new ValueError(message, { limit: { name: 'maxKeyBytes', max } })
   }
 
-  /** Decodes a published value. The result is frozen, because it is the value that this node passes on to others. */
+  /** Decodes a published value. The result is frozen, because this node passes the JSON on to others, and subscribers share the result. */
   read(peer: PeerName, key: string, held: Json | undefined): ValidatedValue {
     if (held === undefined) return {}
     const json = deepFreeze(held)
@@ -68,7 +68,7 @@ export class TypedValues {
       return { refused: { kind: 'unknown-key', message, peer, key } }
     }
     try {
-      return { value: codec.decode(json) }
+      return { value: freezeDecoded(codec.decode(json), json) }
     } catch (cause) {
       const message = `${peer} publishes under ${show(key)} a value that fails validation (${reasonOf(cause)}): the value is hidden; use compatible schemas on all nodes`
       return { refused: { kind: 'value-refused', message, peer, key } }
