@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import type { Message } from '../../../src/gossip/core/state/messages/message.js'
-import { pushCheckMs } from '../../../src/gossip/core/state/tuning.js'
+import { pushCheckMs } from '../../../src/gossip/core/failure-detection/probes.js'
 import { seededRandom } from '../../../src/lib/random.js'
 import type { LinkRule } from '../../../src/tools/testing/link.js'
 import { NodeTime, SimulatedCore } from '../../../src/tools/testing/node-time.js'

@@ -4,7 +4,10 @@ import type { Arrival } from '../replication/incoming-deltas.js'
 import { entryBytesOf } from '../state/maps/entry.js'
 import type { Delta, DeltaEntry, PeerName } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
-import { maxHoldMs, maxPostponedBytes } from '../state/tuning.js'
+import { maxHoldMs, maxWindowBytes } from '../state/tuning.js'
+
+/** The writes that may wait for a goodbye: a full window, and as much for the last pushes of a peer. */
+const maxPostponedBytes = 2 * maxWindowBytes
 
 type LeaseState = State<'health' | 'peers' | 'deadlines'>
 

@@ -4,17 +4,18 @@ import type { State } from '../state/node-state.js'
 import { isSilent, phiOf } from '../state/peers/phi-of-peer.js'
 import type { Replica } from '../state/peers/replica.js'
 import { declareFailed } from '../state/peers/status-changes.js'
-import {
-  declarationQuorum,
-  maxReporters,
-  minProbingMs,
-  recentRefutationRounds,
-  refutationMargin,
-  timeToRefute,
-  unconfirmedFactor,
-} from '../state/tuning.js'
+import { maxReporters, minProbingMs, refutationMargin, timeToRefute } from '../state/tuning.js'
 import type { Evaluation } from './phi-evaluations.js'
 import { isOutageTolerated } from './probes.js'
+
+/** A node follows so many others that have declared a confirmed suspect failed. A single one may be the faulty node. */
+const declarationQuorum = 2
+
+/** For this many rounds after a refutation by an unreachable peer, a suspected crash gets the longer timeout. */
+const recentRefutationRounds = 5
+
+/** A suspicion without a confirmation lasts twice as long, because the reporter may be the faulty node. */
+const unconfirmedFactor = 2
 
 /** Declares a suspect failed when its time to refute is over, and emits it. Each report and evaluation recomputes that time. */
 export const failures = (

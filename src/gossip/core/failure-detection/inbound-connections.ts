@@ -1,7 +1,11 @@
 import { BoundedMap } from '../../../lib/pure/bounded-map.js'
 import type { PeerName } from '../state/messages/message.js'
 import { type Incoming, keptOrigin, type Origin } from '../state/routing.js'
-import { maxOrigins, maxOriginsPerPeer } from '../state/tuning.js'
+
+/** The most peers whose inbound connections are remembered for suspects and for call backs. Only a few dial each node regularly. */
+const maxOrigins = 16
+/** A peer has one connection that lasts, and for a moment a few that serve one exchange each. */
+const maxOriginsPerPeer = 4
 
 /**
  * The connections that peers have opened to this node. Behind a firewall or a dead proxy, they are the only way to reach a peer.

@@ -5,11 +5,17 @@ import type { Delta } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
 import type { Replica } from '../state/peers/replica.js'
 import { type Outgoing, rumorWith, sendTo } from '../state/routing.js'
-import { forwardPauses, packetBytes, repairDelayPauses, repairPauses } from '../state/tuning.js'
+import { packetBytes, repairPauses } from '../state/tuning.js'
 import { forwardedDelta, type ForwardQueue, newsIn, spendCredit, takeDeltas } from './forwarding.js'
 import type { Merged } from './incoming-deltas.js'
 import type { PeerChange } from './merge.js'
 import { reachesAllPeers } from './rumors.js'
+
+/** After a node has forwarded news, it collects further news for this multiple of `rumorDelayMs`. */
+const forwardPauses = 2
+
+/** The announcements to a node's successors on the ring wait for this multiple of `rumorDelayMs`. By then, news has usually passed the whole tree. */
+const repairDelayPauses = 5
 
 type BroadcastState = State<'own' | 'peers' | 'joining' | 'roundTrips'>
 

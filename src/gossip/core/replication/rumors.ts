@@ -8,21 +8,39 @@ import type { State } from '../state/node-state.js'
 import { PeerSample } from '../state/peers/peer-sample.js'
 import type { Replica } from '../state/peers/replica.js'
 import { envelopeOf, type Outgoing, sendTo } from '../state/routing.js'
-import {
-  bridgeRounds,
-  maxDirectPeers,
-  maxStatusPauses,
-  minFanout,
-  newPeerPauses,
-  pausesPerRumor,
-  pushesWithoutRepetition,
-  repeatedLastWrites,
-  roundsPerTarget,
-  repairPauses,
-  restingDigestBytes,
-} from '../state/tuning.js'
+import { repairPauses, restingDigestBytes } from '../state/tuning.js'
 import type { Merged } from './incoming-deltas.js'
 import type { PeerChange } from './merge.js'
+
+/** A writer with at most this many peers pushes each write to all of them. */
+export const maxDirectPeers = 32
+
+/**
+ * How many pushes in a row go to different peers. In a cluster of n nodes about n * e^(-targets) nodes are a target of nobody:
+ * with the default fan-out of 3 (12 targets) fewer than one in 100,000.
+ */
+const pushesWithoutRepetition = 4
+
+/** After this many rounds another peer replaces one target of rumors. */
+const roundsPerTarget = 8
+
+/** The fan-out of suspicions and refutations where `rumorFanout` is 0: the failure detector relies on them. */
+const minFanout = 3
+
+/** Status changes are collected for up to this multiple of `rumorDelayMs`. They have seconds to spread. */
+const maxStatusPauses = 10
+
+/** A helper announces writes across a broken link for this many rounds. By then a link that is still broken has usually caused further probes. */
+const bridgeRounds = 256
+
+/** A peer counts as new for this multiple of `rumorDelayMs`. By then, the rumor of its join has reached all nodes. */
+const newPeerPauses = 12
+
+/** A rumor about a peer that left repeats this many of its last writes. */
+const repeatedLastWrites = 16
+
+/** Each waiting rumor extends the collection time by this multiple of `rumorDelayMs`. */
+const pausesPerRumor = 4
 
 /** A peer, or this node, about which other nodes should hear. */
 export interface Rumor {

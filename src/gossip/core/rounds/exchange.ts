@@ -22,7 +22,11 @@ import type { DigestMessage, RefusalMessage, ReplyMessage, Sender } from '../sta
 import type { State } from '../state/node-state.js'
 import type { Replica } from '../state/peers/replica.js'
 import { type Admitted, envelopeOf, type Incoming, type Origin, replyTo } from '../state/routing.js'
-import { maxExchangesInFlight, maxPendingExchanges } from '../state/tuning.js'
+
+export const maxPendingExchanges = 1024
+
+/** An exchange for a feature waits while this many are in flight. It is well below the unknown addresses that TCP dials at once. */
+const maxExchangesInFlight = 32
 
 /** An exchange that this node starts. */
 export interface Request {

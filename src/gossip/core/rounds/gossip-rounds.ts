@@ -8,15 +8,21 @@ import { hasLostSeeds, mayBootstrap } from '../state/join-progress.js'
 import type { PeerName } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
 import type { Replica } from '../state/peers/replica.js'
-import {
-  contactsPerReplacement,
-  longFailedContacts,
-  lostSeedContacts,
-  maxLagRounds,
-  roundsUntilRest,
-} from '../state/tuning.js'
+import { maxLagRounds } from '../state/tuning.js'
 import { PeerSample } from '../state/peers/peer-sample.js'
 import type { Exchange, Outcome, Request } from './exchange.js'
+
+/** A partner of the active view is replaced once in this many contacts. Less often saves little: probes open connections too. */
+const contactsPerReplacement = 32
+
+/** The peers that failed too long ago to be gossiped get, all together, this many contacts a round from the whole cluster. */
+const longFailedContacts = 0.25
+
+/** How many contacts a round the seeds get from the whole cluster while none of them runs. So one that returns hardly waits two rounds. */
+const lostSeedContacts = 8
+
+/** A cluster is at rest after this many rounds without a change. By then the rounds have repaired the losses of the last push. */
+const roundsUntilRest = 16
 
 type RoundState = DigestState & State<'seeds' | 'joining' | 'roundTrips'>
 

@@ -8,7 +8,7 @@ import {
   type SendFailure,
 } from '../../../../src/gossip/core/rounds/exchange.js'
 import type { Admitted } from '../../../../src/gossip/core/state/routing.js'
-import { maxPendingExchanges } from '../../../../src/gossip/core/state/tuning.js'
+import { maxPendingExchanges } from '../../../../src/gossip/core/rounds/exchange.js'
 import { inVirtualTime, type VirtualTime } from '../../../support/virtual-time.js'
 import { digest, refusal, reply } from '../support/scene.js'
 import { addressOf } from '../support/make.js'

@@ -1,5 +1,5 @@
 import type { Settings } from '../../../../src/gossip/core/state/settings.js'
-import { maxDirectPeers } from '../../../../src/gossip/core/state/tuning.js'
+import { maxDirectPeers } from '../../../../src/gossip/core/replication/rumors.js'
 import { configOn } from './mixed.js'
 import { hostsOf, type FaultSimulation } from './simulation.js'
 

@@ -1,6 +1,6 @@
 import type { Generation } from '../../../../src/gossip/core/state/generation.js'
 import type { Resync } from '../../../../src/gossip/core/state/maps/resync.js'
-import { maxDirectPeers } from '../../../../src/gossip/core/state/tuning.js'
+import { maxDirectPeers } from '../../../../src/gossip/core/replication/rumors.js'
 import { PerPeer, type Step } from '../checkers/step.js'
 import type { NetworkTraffic } from '../../../../src/tools/testing/link.js'
 import { mixedOptions } from './mixed.js'

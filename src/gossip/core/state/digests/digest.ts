@@ -4,7 +4,10 @@ import type { DigestMessage, DigestRow, PeerName } from '../messages/message.js'
 import { RowList } from '../messages/codec.js'
 import type { State } from '../node-state.js'
 import type { Replica } from '../peers/replica.js'
-import { recentRounds, restingDigestBytes } from '../tuning.js'
+import { restingDigestBytes } from '../tuning.js'
+
+/** Dissemination delivers changes within this many rounds. A partial digest lists peers that changed since then first. */
+const recentRounds = 8
 
 /** What a node tells another about its state, so that both find the differences (Scuttlebutt, van Renesse et al. 2008, section 3.2). */
 export type Digest = Pick<DigestMessage, 'complete' | 'rangeRows' | 'rows' | 'declined' | 'from'>

@@ -4,8 +4,13 @@ import { deltaEntryOf, type Entry, isCut } from '../maps/entry.js'
 import { announcementOf, type PeerState } from '../maps/peer-state.js'
 import type { Delta, DeltaEntry } from '../messages/message.js'
 import type { Sizes } from '../messages/codec.js'
-import { maxExchangedBytes, randomOrderOneIn } from '../tuning.js'
 import type { MissingDelta } from './comparison.js'
+
+/** If not everything fits into a message, one message in this many is packed in random order. */
+const randomOrderOneIn = 16
+
+/** The most bytes of one peer's writes in a message of an exchange, unless a single entry is larger. */
+const maxExchangedBytes = 4096
 
 type DeltaPacking = Pick<Environment, 'sizes' | 'random' | 'now' | 'settings'>
 

@@ -1,6 +1,9 @@
 import type { NodeInstant } from '../../../../lib/pure/clock.js'
 import type { PeerName, SuspicionReport } from '../messages/message.js'
-import { maxReporters, unreachableQuorum } from '../tuning.js'
+import { maxReporters } from '../tuning.js'
+
+/** Two nodes that cannot connect to a peer rule out a mere pause. */
+const unreachableQuorum = 2
 
 /** The reports of the nodes that cannot reach a peer, as in SWIM. The peer fails unless it refutes them in time. */
 export class Suspicion {

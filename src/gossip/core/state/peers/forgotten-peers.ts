@@ -1,7 +1,12 @@
 import type { PeerState } from '../maps/peer-state.js'
 import type { PeerName } from '../messages/message.js'
 import type { Settings } from '../settings.js'
-import { goneGossipRounds, minForgottenPeers } from '../tuning.js'
+
+/** A peer that failed or left is gossiped for this many rounds. The rounds reach all nodes of the largest cluster in half of that. */
+const goneGossipRounds = 30
+
+/** So many records of forgotten peers never expire. They take 50 kB, and refuse the old gossip of a machine that was suspended for days. */
+const minForgottenPeers = 256
 
 /**
  * For how long nodes gossip a peer that failed or left. It is short, so that digests do not grow with each deploy. It is at most half of

@@ -4,7 +4,11 @@ import { HeartbeatIntervals } from '../evidence/phi.js'
 import { FailedProbes } from '../evidence/probe-loss.js'
 import { Suspicion } from '../evidence/suspicion.js'
 import type { SuspicionReport } from '../messages/message.js'
-import { defaultPauseToleranceMs, maxBackoffRounds, minBackoffRounds, refutationMargin } from '../tuning.js'
+import { defaultPauseToleranceMs, refutationMargin } from '../tuning.js'
+
+/** The first and the longest backoff after a false alarm. */
+const minBackoffRounds = 8
+const maxBackoffRounds = 64
 
 /** The evidence of whether one peer is alive. All times are in awake time. */
 export class Liveness {

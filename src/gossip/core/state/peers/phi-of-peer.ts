@@ -2,8 +2,13 @@ import { type IntervalEstimate, maxPhi, phi } from '../evidence/phi.js'
 import { type FailedProbes, unansweredPhi } from '../evidence/probe-loss.js'
 import type { PeerName } from '../messages/message.js'
 import type { State } from '../node-state.js'
-import { heartbeatsPerRestingRound, unreachablePhi } from '../tuning.js'
 import type { Replica } from './replica.js'
+
+/** Phi of a refused or timed-out connection. It assumes that 1 in 1,000 attempts to connect to a live process fails. */
+const unreachablePhi = 3
+
+/** With digests of `restingDigestBytes`, a node learns a newer heartbeat of about this many peers in each round. */
+const heartbeatsPerRestingRound = 64
 
 /**
  * The intervals at which the heartbeats of a peer arrive. Those of a large cluster get longer as soon as it comes to rest, because each

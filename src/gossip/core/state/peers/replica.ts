@@ -8,8 +8,11 @@ import type { Environment } from '../environment.js'
 import type { PeerState } from '../maps/peer-state.js'
 import type { ExpiryDeadlines } from '../maps/deadlines.js'
 import type { VersionedMap } from '../maps/versioned-map.js'
-import { maxDeclinedRounds, renewalMarginMs } from '../tuning.js'
+import { renewalMarginMs } from '../tuning.js'
 import { PeerRecord } from './peer-record.js'
+
+/** A peer whose state found no capacity is declined for one round, then for two, and so on up to this many. */
+const maxDeclinedRounds = 16
 
 /** Other files change a peer only through its methods. */
 export type Replica = Readonly<MutableReplica>

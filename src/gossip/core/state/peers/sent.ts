@@ -4,7 +4,9 @@ import { entryBytesOf, isCut } from '../maps/entry.js'
 import type { Delta } from '../messages/message.js'
 import type { OwnPeer } from '../own/own-peer.js'
 import type { Settings } from '../settings.js'
-import { congestionRounds } from '../tuning.js'
+
+/** A peer is congested if it has not caught up after this many rounds of pulls. */
+const congestionRounds = 1
 
 /** What this node has sent to one peer, and how much more it may send. */
 export class Sent {
