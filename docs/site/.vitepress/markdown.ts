@@ -10,15 +10,15 @@ const slugify = (heading: string): string =>
     .replace(/[^\p{L}\p{N} _-]/gu, '')
     .replaceAll(' ', '-')
 
-/** The parts of the README from its beginning to the picture of the playground. */
+/** The parts of the README from its beginning to its row of links. */
 const firstParts =
-  /^(?<summary>[^]*?)<!-- demo -->(?<demo>[^]*?)<!-- end -->(?<links>[^]*?)(?<program>## [^]*?)(?<picture><!-- playground -->[^]*?<!-- end -->)/
+  /^(?<summary>[^]*?)(?<program>```js[^]*?)(?<pictureAndDemo><!-- playground -->[^]*?)<!-- links -->(?<links>[^]*?)<!-- end -->/
 
-/** A visitor of the site has no clone yet, so the first program and the playground come before the demo. */
+/** The summary and the links stand beside the first program, so that the playground fits on the first screen, too. */
 const arrangeFirstScreen = (md: MarkdownRenderer): void =>
   md.core.ruler.before('block', 'first-screen', (state) => {
     const columns = '<div class="first-screen"><div>\n\n$<summary>$<links></div><div>\n\n$<program></div></div>'
-    state.src = state.src.replace(firstParts, `${columns}\n\n$<picture>$<demo>`)
+    state.src = state.src.replace(firstParts, `${columns}\n\n$<pictureAndDemo>`)
   })
 
 const replacePictureWithPlayground = (md: MarkdownRenderer): void =>
