@@ -86,7 +86,6 @@ try {
   const restarted = await start()
   await ada.goto(`${restarted.get('web-1').url}/?user=ada`)
   await bob.goto(`${restarted.get('web-2').url}/?user=bob`)
-  await bob.getByRole('checkbox', { checked: true }).waitFor()
   await bob.getByRole('button', { name: 'Like (2)' }).waitFor()
   await Promise.all([ada.getByText('Connected to').waitFor(), online(ada, 'bob').waitFor()])
   await say('back again', 'back again')

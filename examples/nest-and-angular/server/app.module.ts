@@ -22,7 +22,7 @@ const { ROLE = 'web', NODE_NAME, LISTEN_HOST, GOSSIP_PORT = 7820, GOSSIP_SEEDS, 
       presence: { graceMs: 5000 }, // a user who reconnects to another server stays in the list
       shutdown: { delayMs: 2000 }, // longer than your load balancer needs to notice that /ready fails
     }),
-    SharedMapModule.forRoot('flags', { store, schema: z.boolean() }),
+    SharedMapModule.forRoot('flags', { schema: z.boolean() }), // only in memory, so it lasts while one process runs
     SharedMapModule.forRoot('statistics'),
     SharedMapModule.forRoot('likes', { store }),
     JobsModule.forRoot(), // the web servers remember the runs while no worker is up

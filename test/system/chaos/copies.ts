@@ -1,17 +1,16 @@
 /** Reads the state of the chat, from a web process as a browser does, and from the database. */
 import type { ClusterFeedMessage } from '../../../src/gossip/index.js'
-import type { Copy, Likes } from './damage.js'
+import type { Copy, Likes, WebCopy } from './damage.js'
 import type { Pod } from './deployment.js'
 import { storedMap } from './stored-map.js'
 import { rooms } from './users.js'
 
 export const copyInStore = async (databaseUrl: string): Promise<Copy> => ({
   holder: 'the store',
-  flags: await storedMap(databaseUrl, 'chat', 'flags'),
   likes: await storedMap(databaseUrl, 'chat', 'likes'),
 })
 
-export const copyOn = async ({ name, url }: Pod): Promise<Copy> => {
+export const copyOn = async ({ name, url }: Pod): Promise<WebCopy> => {
   const query = rooms.map((room) => `topic=${room}`).join('&')
   const messages = await snapshotOf(`${url}/feed?${query}`)
   const entriesOf = (list: 'maps' | 'presence', mapName: string) =>

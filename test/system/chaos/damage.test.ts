@@ -10,7 +10,7 @@ const damageOfLikes = (replies: readonly string[], after: Record<string, number>
   const likesOf = (counts: Record<string, number>) =>
     new Map(Object.entries(counts).map(([worker, lobby]) => [worker, { lobby }]))
   const evidence = { likes, likesBefore: likesOf({ ada: 5 }) } as unknown as Evidence
-  return wrongLikes(evidence, [{ holder: 'web', flags: new Map(), likes: likesOf(after) }]).others
+  return wrongLikes(evidence, [{ holder: 'web', likes: likesOf(after) }]).others
 }
 
 test('the chaos test notices a lost or doubled like, and lets a failed one count or not', () => {
@@ -23,14 +23,14 @@ test('the chaos test notices a lost or doubled like, and lets a failed one count
   expect(damageOfLikes(['ada 6', 'ada 8'], { ada: 8 })).toEqual(['web counts a like of lobby twice'])
 })
 
-test('the chaos test notices a confirmed flag that only the store lacks', () => {
+test('the chaos test notices a confirmed flag that one web process lacks', () => {
   const written = new Map(Object.entries({ confirmed: true, failed: undefined }))
   const copies = [
-    { holder: 'the store', flags: new Map(), likes: new Map() },
-    { holder: 'web', flags: new Map([['confirmed', true]]), likes: new Map(), presence: new Map() },
+    { holder: 'web-1', flags: new Map(), likes: new Map(), presence: new Map() },
+    { holder: 'web-2', flags: new Map([['confirmed', true]]), likes: new Map(), presence: new Map() },
   ]
   expect(wrongState(copies, { flags: written, residents: [] }).others).toEqual([
-    'the store does not have confirmed as true',
+    'web-1 does not have confirmed as true',
   ])
 })
 

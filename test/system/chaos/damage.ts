@@ -8,10 +8,14 @@ export type Likes = ReadonlyMap<string, Readonly<Record<string, number>>>
 /** What a web process shows, or what the store has. */
 export interface Copy {
   readonly holder: string
-  readonly flags: ReadonlyMap<string, unknown>
   readonly likes: Likes
-  /** The entries of each user, by the room. The store has none. */
-  readonly presence?: ReadonlyMap<string, ReadonlyMap<string, readonly unknown[]>>
+}
+
+/** What a web process shows. The flags have no store, because its polls would repair a write that gossip has lost. */
+export interface WebCopy extends Copy {
+  readonly flags: ReadonlyMap<string, unknown>
+  /** The entries of each user, by the room. */
+  readonly presence: ReadonlyMap<string, ReadonlyMap<string, readonly unknown[]>>
 }
 
 /** A process that was paused or killed. */
@@ -134,7 +138,7 @@ export const wrongLikes = ({ likes, likesBefore }: Evidence, copies: readonly Co
 
 /** Compares each copy with the flags that were written and the users who are there. */
 export const wrongState = (
-  copies: readonly Copy[],
+  copies: readonly WebCopy[],
   { flags, residents }: Pick<Users, 'flags' | 'residents'>,
 ): Count => {
   const others: string[] = []
@@ -144,7 +148,6 @@ export const wrongState = (
     for (const [name, on] of flags) {
       if (on !== undefined && held.get(name) !== on) others.push(`${holder} does not have ${name} as ${on}`)
     }
-    if (presence === undefined) continue
     total += residents.length
     for (const [room, shown] of presence) {
       const there = residents.filter((resident) => resident.room === room).map(({ name }) => name)

@@ -50,15 +50,15 @@ export const observe = async (
     fault,
     likesBefore,
   }
-  // The store gets no time to catch up, because each confirmed write has waited for its commit.
+  // The store gets no time to catch up, because each confirmed like has waited for its commit.
   const stored = await copyInStore(deployment.databaseUrl)
   const count = async (): Promise<Count[]> => {
-    const copies = [stored, ...(await Promise.all(deployment.of('web').map(copyOn)))]
+    const copies = await Promise.all(deployment.of('web').map(copyOn))
     return [
       failedRequests(evidence),
       wrongDeliveries(evidence),
       wrongRuns(evidence),
-      wrongLikes(evidence, copies),
+      wrongLikes(evidence, [stored, ...copies]),
       wrongState(copies, users),
     ]
   }

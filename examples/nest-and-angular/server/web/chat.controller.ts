@@ -27,6 +27,6 @@ export class ChatController {
   @Put('flags/:name')
   async setFlag(@User() _user: string, @Param('name') name: string, @Body('on', ParseBoolPipe) on: boolean) {
     this.flags.set(name, on)
-    await this.flags.replicated({ peers: 1 }) // the store and another process now have the flag
+    await this.flags.replicated({ peers: 1 }) // the flag now survives a crash of this process
   }
 }
