@@ -9,6 +9,7 @@ import { createSharedMap } from 'grapevine-rx/shared-map'
 import { postgresStore } from 'grapevine-rx/storage'
 import pg from 'pg'
 import { firstValueFrom } from 'rxjs'
+import type { Host } from '../../../src/gossip/for-features.js'
 
 // A slow start, as when an image is pulled or much code is loaded. The server has neither a node nor a signal handler yet.
 await delay(Number(process.env['START_MS'] ?? 0))
@@ -23,6 +24,17 @@ const pool = new pg.Pool({
 })
 const store = postgresStore(pool)
 
+/**
+ * The log of a node omits the repeats of a warning for a minute, but the chaos test needs the time of each. A subscription to
+ * `diagnostics$` would switch that log off, so this reads the stream that the metrics use.
+ */
+const printEachLocalCount = (gossip: Gossip): void => {
+  const { featureHost } = gossip as Gossip & { readonly featureHost: Host }
+  featureHost.monitoredDiagnostics$.subscribe(({ kind }) => {
+    if (kind === 'rate-limit-local') console.log(kind)
+  })
+}
+
 /** Serves `/ROUTE/KEY`. The response is JSON, or status 500 with the error. */
 export const createHandler = (gossip: Gossip): RequestListener => {
   const messages = createMessages(gossip)
@@ -32,7 +44,9 @@ export const createHandler = (gossip: Gossip): RequestListener => {
   const invoices = createSharedMap(gossip, 'invoices', { store })
   const limit = createRateLimitStore(gossip, 'api')
   limit.init({ windowMs: 60_000 })
-  const jobs = createJobs(gossip, { store })
+  printEachLocalCount(gossip)
+  // A node has only one set of jobs, so the events about machines run the job with the store, and all others without it.
+  const jobs = createJobs(gossip, { store: process.env['JOB_STORE'] === undefined ? undefined : store })
   // Scheduled earlier, the job would make up for each second of the first start, and rightly report those runs as late.
   void gossip.joined().then(
     () =>

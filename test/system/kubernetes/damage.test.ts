@@ -1,5 +1,5 @@
 // The Kubernetes chaos test has no control run, so these tests show that its checks can fail.
-import { isRepeatOfLostRun, missingKeys } from './damage.js'
+import { exceededLimits, isNearWarning, isRepeatOfLostRun, missingKeys } from './damage.js'
 import type { Request } from './users.js'
 
 test('the Kubernetes chaos test notices a confirmed save that one copy lacks, and lets a failed one be missing', () => {
@@ -21,4 +21,28 @@ test.each([
 ])('the Kubernetes chaos test %s %s', (result, _title, attempts) => {
   const starts = Object.entries<number>(attempts).map(([pod, attempt]) => ({ pod, attempt }))
   expect(isRepeatOfLostRun({ second: 0, starts }, ['lost'])).toBe(result === 'excuses')
+})
+
+/** Hits of one key that take 50 ms each. All have passed, because each got the count 1. */
+const passedHits = (count: number, startMs: number): Request[] =>
+  Array.from(
+    { length: count },
+    () => ({ route: 'hit', key: 'ada', body: '1', startMs, endMs: startMs + 50 }) as Request,
+  )
+
+test.each([
+  ['refuses', 'more than a second before a warning', 58_949],
+  ['excuses', 'a second before a warning', 58_950],
+  ['excuses', '10 s after a warning', 70_000],
+  ['refuses', 'more than 10 s after a warning', 70_001],
+  ['excuses', 'near a later warning', 90_000],
+])('the Kubernetes chaos test %s a hit beyond the limit %s', (result, _title, startMs) => {
+  const hits = [...passedHits(10, 50_000), ...passedHits(1, startMs)]
+  const problems = exceededLimits(hits.filter((hit) => !isNearWarning(hit, [{ atMs: 60_000 }, { atMs: 90_000 }])))
+  expect(problems).toEqual(result === 'excuses' ? [] : ['11 hits of ada have passed the limit'])
+})
+
+test('the Kubernetes chaos test counts neither a refused hit nor a failed one against the limit', () => {
+  const [hit] = passedHits(1, 0) as [Request]
+  expect(exceededLimits([...passedHits(10, 0), { ...hit, body: '11' }, { ...hit, error: 'status 500' }])).toEqual([])
 })

@@ -22,9 +22,12 @@ const cuttingMs = 500
 
 const slowStartMs = 25_000
 
-/** The Deployment of the guide. Each call gives a new release, whose pods Kubernetes spreads evenly. */
+/**
+ * The Deployment of the guide. Each call gives a new release, whose pods Kubernetes spreads evenly. Its job has the store, because
+ * otherwise each side of a partition would run it.
+ */
 const deployment = (replicas: number, startMs = 0): string => {
-  const variables = { RELEASE: Date.now(), START_MS: startMs }
+  const variables = { RELEASE: Date.now(), START_MS: startMs, JOB_STORE: true }
   const entries = Object.entries(variables).map(([name, value]) => `$1  - { name: ${name}, value: '${value}' }\n`)
   const manifest = replace(fromGuide('kind: Deployment'), 'replicas: 3', `replicas: ${replicas}`)
   return replace(manifest, /^( +)env:\n/m, `$&${entries.join('')}`)
@@ -32,6 +35,8 @@ const deployment = (replicas: number, startMs = 0): string => {
 
 const deployEvenly = async (replicas: number): Promise<void> => {
   await shell('kubectl delete statefulset/orders deploy/orders-green --ignore-not-found --cascade=foreground')
+  // Pods whose job has no store must not run beside pods whose job has one.
+  if (!(await shell('kubectl get deployments --output=json')).includes('JOB_STORE')) await deleteWorkload()
   if ((await listPods()).length === 0) await emptyDatabase()
   await apply(deployment(replicas))
   await rolledOut()

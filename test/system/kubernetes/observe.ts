@@ -5,7 +5,15 @@ import { from } from 'rxjs'
 import { seconds } from '../../../bench/lib/report.js'
 import { within } from '../chaos/deployment.js'
 import { storedMap } from '../chaos/stored-map.js'
-import { type Copies, hasSucceeded, isRepeatOfLostRun, missingKeys, type Run } from './damage.js'
+import {
+  type Copies,
+  exceededLimits,
+  hasSucceeded,
+  isNearWarning,
+  isRepeatOfLostRun,
+  missingKeys,
+  type Run,
+} from './damage.js'
 import type { KubernetesEvent } from './event.js'
 import { listPods } from './kubectl.js'
 import type { Line, Logs } from './logs.js'
@@ -46,9 +54,6 @@ const marginMs = 3000
 
 /** A save waits for the store alone. The other pods get it from its writer, or within two of their polls of the store. */
 const spreadMs = 10_000
-
-/** The hits of one key that a rate limiter would let through. */
-const rateLimit = 10
 
 export const observe = async (event: KubernetesEvent, logs: Logs): Promise<Outcome> => {
   const { title, isFault = false, lostPods, excuses = {}, maxRequestMs = Infinity, expectedWarnings = [] } = event
@@ -99,9 +104,9 @@ export const observe = async (event: KubernetesEvent, logs: Logs): Promise<Outco
   )
   if (!isFault) {
     const warnings = warningsSince(logs(), startMs)
-    const hasCountedAlone = warnings.some((warning) => warning.includes('the rate limit'))
+    const localCounts = logs().filter(({ text }) => text === 'rate-limit-local')
     problems.push(
-      ...(hasCountedAlone ? [] : exceeded),
+      ...exceededLimits(requests.filter((request) => !isNearWarning(request, localCounts))),
       ...warnings.filter((warning) => !expectedWarnings.some((pattern) => pattern.test(warning))),
       ...(await alertsSince(startMs)).map((alert) => `${alert} has fired`),
     )
@@ -145,17 +150,6 @@ const missingSaves = async (requests: readonly Request[]): Promise<string[]> => 
     return missing.length === 0
   })
   return missing
-}
-
-/** The keys of the rate limit for which too many requests would have passed. */
-const exceededLimits = (requests: readonly Request[]): string[] => {
-  const passed = new Map<string, number>()
-  for (const { route, key, body } of requests.filter(hasSucceeded)) {
-    if (route === 'hit' && Number(body) <= rateLimit) passed.set(key, (passed.get(key) ?? 0) + 1)
-  }
-  return [...passed].flatMap(([key, count]) =>
-    count > rateLimit ? `${count} hits of ${key} have passed the limit` : [],
-  )
 }
 
 /** Late runs follow in order, so the last one shows that none is still to come. */
