@@ -92,7 +92,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.instance }} cannot connect to {{ $value }} of its live peers'
-          description: Its messages take a longer way. The diagnostic relayed in its log names the peers. Check the firewalls.
+          description: Its messages take a longer way. The diagnostic relayed in its log names the peers. Check the firewalls, and whether the processes lack CPU.
 
       # Many errors happen at the start, before the first scrape. increase() does not see those.
       - alert: GrapevineErrors

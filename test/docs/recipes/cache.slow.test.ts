@@ -96,3 +96,11 @@ test('a copy is at most a minute old if its change is never announced', async ()
   expect(await pricesAfter(50_000)).toEqual([1, 1, 1])
   expect(await pricesAfter(5000)).toEqual([2, 2, 2])
 })
+
+test('a process whose node has stopped serves no old copy', async () => {
+  const { replicas, cluster, raisePriceOn, pricesAfter } = await start()
+  await pricesAfter(0)
+  await cluster.settle(cluster.gossip('c').stop())
+  raisePriceOn('a')
+  expect(await cluster.settle(replicas.on('c').get('tea'))).toBe(2)
+})

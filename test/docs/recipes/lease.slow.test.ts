@@ -4,7 +4,7 @@ import { blockWith } from '../support.js'
 import { pause, recipe, startReplicas } from './replicas.js'
 
 interface Recipe {
-  readonly runWithLease: (gossip: Gossip, job: string, percent$: Observable<number>) => void
+  readonly runWithLease: (gossip: Gossip, job: string, percent$: Observable<number>) => Promise<string>
   readonly lostJobs$: (gossip: Gossip) => Observable<string>
 }
 
@@ -16,22 +16,27 @@ const start = async () => {
   /** The node of each report of a lost job. */
   const reporters: string[] = []
   const ends: ('completed' | 'stopped')[] = []
+  /** What the callers of `runWithLease` have got. */
+  const results: string[] = []
   const replicas = await startReplicas(code, ({ runWithLease, lostJobs$ }: Recipe, gossip, time) => {
     lostJobs$(gossip).subscribe(() => reporters.push(gossip.name))
     return (steps: number, stepMs: number, after$: Observable<never> | [] = []) => {
       const percent$ = interval(stepMs, time).pipe(take(steps), concatWith(after$))
       const observer = { complete: () => ends.push('completed'), unsubscribe: () => ends.push('stopped') }
-      runWithLease(gossip, `job of ${gossip.name}`, percent$.pipe(tap(observer)))
+      void runWithLease(gossip, `job of ${gossip.name}`, percent$.pipe(tap(observer)))
+        .catch(String)
+        .then((result) => results.push(result))
     }
   })
-  return { replicas, cluster: replicas.cluster, ends, reporters: () => reporters.toSorted() }
+  return { replicas, cluster: replicas.cluster, ends, results, reporters: () => reporters.toSorted() }
 }
 
 test('in a deploy, each replica finishes its job before it leaves, and no job is lost', async () => {
-  const { replicas, cluster, ends, reporters } = await start()
+  const { replicas, cluster, ends, results, reporters } = await start()
   await replicas.deploy('new', undefined, () => replicas.on(cluster.names[0]!)(3, 8000))
   await cluster.advanceByAsync(15_000)
   expect([ends, reporters()]).toEqual([['completed', 'completed', 'completed'], []])
+  expect(results).toEqual(['done', 'done', 'done'])
 })
 
 test('both other replicas report the job of a crashed worker 10 s after its last progress', async () => {
@@ -46,16 +51,19 @@ test('both other replicas report the job of a crashed worker 10 s after its last
 })
 
 test.each([
-  ['is stuck', NEVER, ['stopped']],
-  ['fails', throwError(() => new Error('no paper')), []],
-])('the lease of work that %s expires, and does not delay the end of its worker', async (_, after$, expectedEnds) => {
-  const { replicas, cluster, ends, reporters } = await start()
-  replicas.on('a')(1, 1000, after$)
-  await cluster.advanceByAsync(11_100)
-  expect([ends, reporters()]).toEqual([expectedEnds, ['b:7000', 'c:7000']])
-  await replicas.leave('a')
-  expect(replicas.diagnosticsOf('leave-timeout')).toEqual([])
-})
+  ['is stuck', NEVER, ['stopped'], 'abandoned'],
+  ['fails', throwError(() => new Error('no paper')), [], 'Error: no paper'],
+])(
+  'the lease of work that %s expires, and does not delay the end of its worker',
+  async (_, after$, expectedEnds, result) => {
+    const { replicas, cluster, ends, results, reporters } = await start()
+    replicas.on('a')(1, 1000, after$)
+    await cluster.advanceByAsync(11_100)
+    expect([ends, results, reporters()]).toEqual([expectedEnds, [result], ['b:7000', 'c:7000']])
+    await replicas.leave('a')
+    expect(replicas.diagnosticsOf('leave-timeout')).toEqual([])
+  },
+)
 
 test('a job survives a pause of 7 s', async () => {
   const { replicas, cluster, ends, reporters } = await start()
@@ -67,12 +75,12 @@ test('a job survives a pause of 7 s', async () => {
 })
 
 test('after a pause beyond its lease, the worker stops, and each peer reports the job at most twice', async () => {
-  const { replicas, cluster, ends, reporters } = await start()
+  const { replicas, cluster, ends, results, reporters } = await start()
   replicas.on('a')(100, 1000)
   await cluster.advanceByAsync(1500)
   await pause(replicas, 'a', 12_000)
   await cluster.advanceByAsync(100)
-  expect([ends, reporters()]).toEqual([['stopped'], ['b:7000', 'c:7000']])
+  expect([ends, results, reporters()]).toEqual([['stopped'], ['abandoned'], ['b:7000', 'c:7000']])
   await cluster.advanceByAsync(30_000)
   expect(reporters().join()).toMatch(/^(b:7000,?){1,2}(c:7000,?){1,2}$/)
 })

@@ -9,8 +9,12 @@ interface Recipe {
 /** Each replica begins with a load of 10. */
 const start = async () => {
   const replicas = await startReplicas(recipe('load.mts'), ({ shareLoad }: Recipe, gossip) => {
-    const app = { load: 10, sum$: new BehaviorSubject(0) }
-    shareLoad(gossip, () => app.load).subscribe(app.sum$)
+    const app = { load: 10, isBroken: false, sum$: new BehaviorSubject(0) }
+    const readLoad = () => {
+      if (app.isBroken) throw new Error('no load')
+      return app.load
+    }
+    shareLoad(gossip, readLoad).subscribe(app.sum$)
     return app
   })
   return { replicas, cluster: replicas.cluster, sums: () => appsOf(replicas).map(({ sum$ }) => sum$.value) }
@@ -47,4 +51,12 @@ test('a replica that hangs counts until it is reported as failed, and again when
   cluster.resume('a')
   cluster.advanceBy(2000)
   expect(sums()).toEqual([30, 30, 30])
+})
+
+test('after an error of readLoad, the node reports it, and its last load leaves the sum within 10 s', async () => {
+  const { replicas, cluster, sums } = await start()
+  replicas.on('b').isBroken = true
+  cluster.advanceBy(10_100)
+  expect(sums()).toEqual([20, 20, 20])
+  expect(replicas.diagnostics.filter(({ message }) => message.includes('no load'))).toMatchObject([{ host: 'b' }])
 })

@@ -34,6 +34,8 @@ export const startReplicas = async <App>(
           ...rxjs,
           interval: (periodMs: number) => rxjs.interval(periodMs, time),
           timer: (dueMs: number, periodMs: number) => rxjs.timer(dueMs, periodMs, time),
+          retry: ({ count, delay }: { count: number; delay: number }) =>
+            rxjs.retry({ count, delay: () => rxjs.timer(delay, time) }),
         },
       }
       class ProcessDate extends Date {

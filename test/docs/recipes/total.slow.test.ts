@@ -1,8 +1,15 @@
 import type { Gossip } from 'grapevine-rx'
+import { firstValueFrom, interval, timer } from 'rxjs'
 import { appsOf, pause, recipe, startReplicas } from './replicas.js'
 
+interface Total {
+  add(amount: number): void
+  read(day?: string): number
+}
+
 interface Recipe {
-  readonly createTotal: (gossip: Gossip, name: string) => { add(amount: number): void; read(day?: string): number }
+  readonly createTotal: (gossip: Gossip, name: string) => Total
+  readonly countOrders: (gossip: Gossip, consume: (onOrder: () => void) => { close(): Promise<void> }) => Total
 }
 
 const start = async (code = recipe('total.mts')) => {
@@ -19,6 +26,35 @@ test('two deploys lose no addition, although each replica adds just before it le
   const { replicas, addOnAll, totalsAfter } = await start()
   for (const prefix of ['second', 'third']) await replicas.deploy(prefix, undefined, addOnAll)
   expect(await totalsAfter(100)).toEqual([24, 24, 24])
+})
+
+test('a deploy loses no order of a consumer that goes on for a second while it closes', async () => {
+  const code = recipe('total.mts') + recipe('count-orders.mts').replace(/^import \{ createTotal .*/m, '')
+  const consumers: { close(): Promise<void> }[] = []
+  let orders = 0
+  const replicas = await startReplicas(code, ({ countOrders }: Recipe, gossip, time) =>
+    countOrders(gossip, (onOrder) => {
+      const consuming = interval(20, time).subscribe(() => {
+        orders += 1
+        onOrder()
+      })
+      consumers.push({ close: () => firstValueFrom(timer(1000, time)).then(() => consuming.unsubscribe()) })
+      return consumers.at(-1)!
+    }),
+  )
+  await replicas.deploy('new')
+  await replicas.cluster.settle(Promise.all(consumers.slice(3).map((consumer) => consumer.close())))
+  await replicas.cluster.advanceByAsync(1000)
+  expect(orders).toBeGreaterThan(1000)
+  expect(appsOf(replicas).map((total) => total.read())).toEqual([orders, orders, orders])
+})
+
+test('a process that leaves while all its peers hang reports that it has not handed over its additions', async () => {
+  const { replicas, cluster } = await start()
+  for (const host of ['b', 'c']) cluster.pause(host)
+  replicas.on('a').add(1)
+  await replicas.leave('a')
+  expect(replicas.diagnosticsOf('not-handed-over')).toMatchObject([{ host: 'a' }])
 })
 
 test('a crash keeps the additions that have reached a peer, also if the same name counts again at once', async () => {

@@ -257,7 +257,7 @@ export class Routes {
     const way = via === peer ? 'over connections that the peer opens' : `through ${via}`
     const message =
       `${peer} is alive, but this node cannot connect to it at ${address} (${reasonOf(cause)}), so messages travel ${way}: ` +
-      'check the firewalls and network policies between the two'
+      'check the firewalls and network policies between the two, and whether they lack CPU'
     this.context.report({ kind: 'relayed', message, peer, address })
   }
 

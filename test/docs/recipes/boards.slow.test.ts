@@ -1,0 +1,112 @@
+// Runs the sharded boards of the ownership guide.
+import type { Gossip } from 'grapevine-rx'
+import { interval, type Observable } from 'rxjs'
+import { blockWith } from '../support.js'
+import { pause, startReplicas } from './replicas.js'
+
+interface Recipe {
+  readonly createBoards: (gossip: Gossip) => {
+    add$(board: string, strokes: string[]): Observable<void>
+    read$(board: string): Observable<string[]>
+  }
+}
+
+const recipe = blockWith('docs/guides/ownership.md', '// boards.mts')
+const boards = Array.from({ length: 12 }, (_, i) => `board-${i}`)
+
+/** Users draw 200 strokes a second, through each process that is ready and does not hang. */
+const start = async (code = recipe) => {
+  const replicas = await startReplicas(code, ({ createBoards }: Recipe, gossip) => createBoards(gossip))
+  const { cluster } = replicas
+  const pick = <T>(items: readonly T[]): T => items[Math.floor(cluster.random() * items.length)]!
+  const confirmed: { readonly board: string; readonly stroke: string }[] = []
+  const errors: unknown[] = []
+  const hanging = new Set<string>()
+  const draw = (count: number) => {
+    const host = pick(cluster.names.filter((name) => cluster.gossip(name).status === 'ready' && !hanging.has(name)))
+    const board = pick(boards)
+    const stroke = `stroke-${count}`
+    const observer = { next: () => confirmed.push({ board, stroke }), error: (error: unknown) => errors.push(error) }
+    replicas.on(host).add$(board, [stroke]).subscribe(observer)
+  }
+  const drawing = interval(5, cluster.scheduler).subscribe(draw)
+  await cluster.advanceByAsync(1000)
+
+  /** Ends the drawing, and gives the confirmed strokes that the owners of their boards lack. */
+  const lostStrokes = async () => {
+    drawing.unsubscribe()
+    await cluster.advanceByAsync(5000)
+    const held = new Set<string>()
+    for (const board of boards)
+      for (const stroke of await cluster.settle(replicas.latest.read$(board))) held.add(stroke)
+    return confirmed.filter(({ stroke }) => !held.has(stroke))
+  }
+  const boardsOf = (host: string) => boards.filter((board) => cluster.gossip(host).owner(board) === `${host}:7000`)
+  return { replicas, cluster, confirmed, errors, hanging, lostStrokes, boardsOf }
+}
+
+/** A leaving node gets strokes for a while, because the news that it drains is slow. */
+const deployTwice = async (code: string) => {
+  const run = await start(code)
+  run.cluster.network.setLinks({ latencyMs: 20, jitterMs: 30 })
+  for (const prefix of ['second', 'third']) await run.replicas.deploy(prefix)
+  return run
+}
+
+test('two deploys lose no stroke, and fail no request', async () => {
+  const { replicas, confirmed, errors, lostStrokes } = await deployTwice(recipe)
+  expect([await lostStrokes(), errors]).toEqual([[], []])
+  expect(confirmed.length).toBeGreaterThan(1000)
+  expect(replicas.diagnostics.filter(({ severity }) => severity !== 'info')).toEqual([])
+})
+
+test('without the handover, the same deploys lose strokes', async () => {
+  const { lostStrokes } = await deployTwice(recipe.replace(/gossip\.delayLeave.*/, ''))
+  expect(await lostStrokes()).not.toEqual([])
+})
+
+test('a crash loses the boards of that process, and no other stroke', async () => {
+  const { replicas, cluster, confirmed, lostStrokes, boardsOf } = await start()
+  const owned = boardsOf('a')
+  const before = confirmed.filter(({ board }) => owned.includes(board))
+  replicas.crash('a')
+  // The last responses of the crashed process are still on their way.
+  await cluster.advanceByAsync(10)
+  const onCrashed = confirmed.filter(({ board }) => owned.includes(board))
+  await cluster.advanceByAsync(3000)
+  expect(before.length).toBeGreaterThan(10)
+  expect(await lostStrokes()).toEqual(onCrashed)
+  expect(confirmed.filter(({ board }) => owned.includes(board)).length).toBeGreaterThan(onCrashed.length + 10)
+})
+
+test('a pause in which the peers take the boards over loses no stroke', async () => {
+  const { replicas, cluster, hanging, lostStrokes, boardsOf } = await start()
+  const owned = boardsOf('a')
+  hanging.add('a')
+  await pause(replicas, 'a', 8000)
+  expect([...boardsOf('b'), ...boardsOf('c')].toSorted()).toEqual(boards.toSorted())
+  hanging.clear()
+  await cluster.advanceByAsync(2000)
+  expect(await lostStrokes()).toEqual([])
+  expect(boardsOf('a')).toEqual(owned)
+})
+
+test('the strokes from both sides of a partition merge', async () => {
+  const { cluster, lostStrokes, boardsOf } = await start()
+  cluster.network.partition(['a'])
+  await cluster.advanceByAsync(12_000)
+  expect(boardsOf('a')).toEqual(boards)
+  cluster.network.heal()
+  await cluster.advanceByAsync(3000)
+  expect(await lostStrokes()).toEqual([])
+})
+
+test('a node that leaves while a new owner hangs hands its boards to the next one', async () => {
+  const { replicas, cluster, hanging, lostStrokes } = await start()
+  hanging.add('b')
+  cluster.pause('b')
+  await replicas.leave('a')
+  cluster.resume('b')
+  await cluster.advanceByAsync(2000)
+  expect(await lostStrokes()).toEqual([])
+})
