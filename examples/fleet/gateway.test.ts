@@ -6,7 +6,7 @@ import { lostJobs$ } from './gateway.js'
 import { schema } from './schema.js'
 
 await test('the gateway requeues the jobs of a killed worker when it restarts, and no finished job', () => {
-  const cluster = new SimulatedCluster<typeof schema>({ options: { schema } })
+  const cluster = new SimulatedCluster({ options: { schema } })
   const gateway = replay(cluster, readFileSync(new URL('incident.jsonl', import.meta.url), 'utf8'))
 
   withCluster({ cluster, columnMs: 1000 }, ({ expectStream }) => {

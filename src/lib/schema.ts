@@ -21,21 +21,23 @@ export const isStandardSchema = (entry: unknown): entry is StandardSchema => {
   return typeof standard === 'object' && standard !== null && 'validate' in standard
 }
 
+/** Whether the input is one validator: an io-ts codec or a Standard Schema validator. */
+export const isCodec = (input: unknown): boolean =>
+  isStandardSchema(input) ||
+  ['is', 'encode', 'decode'].every((method) => typeof Reflect.get(Object(input) as object, method) === 'function')
+
+/** The error for one validator in the place of a {@link Schema}. A validator always describes one value, and never the keys. */
+export const bareValidatorMessage =
+  'option "schema" needs a plain object with a validator for each key, like { load: t.number }; of a t.type, pass its .props, and of a z.object, its .shape'
+
 /** An io-ts codec or a Standard Schema validator for each key. `'lease:*'` stands for all keys that begin with `lease:`. */
 // eslint-disable-next-line @typescript-eslint/no-explicit-any -- any codec will do: the value's type is inferred from it
 export type Schema = { readonly [key: string]: t.Type<any, any> | StandardSchema }
 
-/** The option `schema` of a node: a {@link Schema}, or an io-ts `t.type` or `t.partial` whose properties are the keys. */
-export type GossipSchema = Schema | { readonly _tag: 'InterfaceType' | 'PartialType'; readonly props: Schema }
-
-export const schemaByKey = (schema: GossipSchema): Schema =>
-  schema._tag === 'InterfaceType' || schema._tag === 'PartialType' ? (schema.props as Schema) : (schema as Schema)
-
 /** The validator of a key: its own, or that of its family. */
-export const validatorOf = (schema: GossipSchema, key: string): t.Type<unknown> | StandardSchema | undefined => {
-  const byKey = schemaByKey(schema)
-  const name = Object.hasOwn(byKey, key) ? key : Object.keys(byKey).find((family) => matchesKey(family, key))
-  return name === undefined ? undefined : byKey[name]
+export const validatorOf = (schema: Schema, key: string): t.Type<unknown> | StandardSchema | undefined => {
+  const name = Object.hasOwn(schema, key) ? key : Object.keys(schema).find((family) => matchesKey(family, key))
+  return name === undefined ? undefined : schema[name]
 }
 
 /** What one validator takes from a writer (`input`), or gives to a reader (`output`). An io-ts codec encodes what it has decoded. */
@@ -45,17 +47,12 @@ export type TypeOf<E, Side extends 'input' | 'output'> = E extends StandardSchem
     ? t.TypeOf<E>
     : never
 
-export type TypesOf<S, Side extends 'input' | 'output'> = S extends {
-  readonly _tag: string
-  readonly props: infer Props
-}
-  ? TypesOf<Props, Side>
-  : string extends keyof S
-    ? { readonly [key: string]: Json }
-    : { readonly [K in keyof S as KeysOf<K>]: TypeOf<S[K], Side> }
+export type TypesOf<S, Side extends 'input' | 'output'> = string extends keyof S
+  ? { readonly [key: string]: Json }
+  : { readonly [K in keyof S as KeysOf<K>]: TypeOf<S[K], Side> }
 
 /** The values that readers get, by key. Without a schema: any JSON under any key. */
-export type ValuesOf<S extends GossipSchema> = TypesOf<S, 'output'>
+export type ValuesOf<S extends Schema> = TypesOf<S, 'output'>
 
 /** The values that writers pass, by key. They differ from {@link ValuesOf} where the schema has a transform or a default. */
-export type InputsOf<S extends GossipSchema> = TypesOf<S, 'input'>
+export type InputsOf<S extends Schema> = TypesOf<S, 'input'>

@@ -22,7 +22,7 @@ test('the gateway of the fleet requeues the jobs of a killed worker, in a real r
   expect(requeued?.toSorted()).toEqual(['report', 'video'])
   expect(stdout.match(/(?<=has finished )\w+/g)?.toSorted()).toEqual(['backup', 'invoice', 'report', 'video'])
 
-  const cluster = new SimulatedCluster<typeof schema>({ options: { schema } })
+  const cluster = new SimulatedCluster({ options: { schema } })
   const replayed: string[] = []
   lostJobs$(replay(cluster, readFileSync(recordingPath, 'utf8'))).subscribe((job) => replayed.push(job))
   cluster.advanceBy(150_000)
@@ -30,7 +30,7 @@ test('the gateway of the fleet requeues the jobs of a killed worker, in a real r
 }, 180_000)
 
 test('a gateway that starts finds the job of a worker that has crashed before, and no running job', async () => {
-  const cluster = new SimulatedCluster<typeof schema>({ options: { schema }, link: { latencyMs: 20 } })
+  const cluster = new SimulatedCluster({ options: { schema }, link: { latencyMs: 20 } })
   const [ada, bob] = cluster.startMany(['ada', 'bob'])
   ada.set('lease:invoice', 'invoice', { ttlMs: 60_000 })
   bob.set('lease:video', 'video', { ttlMs: 60_000 })
@@ -45,7 +45,7 @@ test('a gateway that starts finds the job of a worker that has crashed before, a
 })
 
 test('a job is lost only when the last worker that holds its lease has crashed', () => {
-  const cluster = new SimulatedCluster<typeof schema>({ options: { schema }, link: { latencyMs: 20 } })
+  const cluster = new SimulatedCluster({ options: { schema }, link: { latencyMs: 20 } })
   const [gateway, ada, bob] = cluster.startMany(['gateway', 'ada', 'bob'])
   const lost: string[] = []
   lostJobs$(gateway).subscribe((job) => lost.push(job))

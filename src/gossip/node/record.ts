@@ -11,7 +11,6 @@ import { Format } from './contract/format.js'
 import { matchesKey } from '../../lib/key-family.js'
 import { show } from '../../lib/show.js'
 import { internalsOf, type NodeInternals } from './internals.js'
-import { schemaByKey } from '../../lib/schema.js'
 import { isReserved } from './runtime/typed-values.js'
 import type { Gossip, Peer } from './contract/types.js'
 import { currentUpdates, snapshotsOf } from './values/updates.js'
@@ -84,7 +83,7 @@ export function record(gossip: Gossip, options: RecordOptions): Observable<strin
 /** A misspelled key would otherwise show only after an incident, as a recording without values. */
 const checkKeys = (keys: RecordOptions['keys'], { schema }: NodeInternals['config']): void => {
   if (keys === 'all' || schema === undefined) return
-  const names = Object.keys(schemaByKey(schema))
+  const names = Object.keys(schema)
   const unknown = keys.find((key) => !names.some((name) => matchesKey(name, key) || matchesKey(key, name)))
   if (unknown === undefined) return
   const known = names.map(show).join(', ')

@@ -1,7 +1,7 @@
 // The values of a feed as a page gets them, with and without a schema.
 import { freezeDecoded, type Json } from '../../lib/pure/json.js'
 import type { KeysOf } from '../../lib/key-family.js'
-import { type GossipSchema, isStandardSchema, type StandardSchema, type TypeOf, validatorOf } from '../../lib/schema.js'
+import { isStandardSchema, type Schema, type StandardSchema, type TypeOf, validatorOf } from '../../lib/schema.js'
 import type { Decode } from './feed-state.js'
 
 /** The output of a one-way validator in a feed: a `Date` or a bigint is a string, and a `Set` or `Map` an array. */
@@ -27,16 +27,14 @@ export type JsonParts<T> = {
 }
 
 /** The values that a page with this schema gets, by key. */
-export type FeedValuesOf<S> = S extends { readonly _tag: string; readonly props: infer Props }
-  ? FeedValuesOf<Props>
-  : {
-      readonly [K in keyof S as KeysOf<K>]: S[K] extends StandardSchema
-        ? AsJson<TypeOf<S[K], 'output'>>
-        : TypeOf<S[K], 'output'>
-    }
+export type FeedValuesOf<S> = {
+  readonly [K in keyof S as KeysOf<K>]: S[K] extends StandardSchema
+    ? AsJson<TypeOf<S[K], 'output'>>
+    : TypeOf<S[K], 'output'>
+}
 
 /** Hides what the schema refuses, as a node does. Each renewal would fail again, so it reports only the first error of a codec. */
-export const decoderOf = (schema: GossipSchema, report: (error: Error) => void): Decode => {
+export const decoderOf = (schema: Schema, report: (error: Error) => void): Decode => {
   const reported = new Set<unknown>()
   return (key, json) => {
     const validator = validatorOf(schema, key)

@@ -1,7 +1,7 @@
 /** The objects of this library as injection tokens. Each name is also the type of what it injects. */
-import type { AnyValues, Gossip, GossipSchema, InputsOf, Json, ValuesOf } from '../../gossip/index.js'
+import type { AnyValues, Gossip, Json } from '../../gossip/index.js'
 import type { Jobs } from '../../features/jobs/index.js'
-import type { Messages, MessageSchema, TopicsOf, TypedMessages } from '../../features/messages/index.js'
+import type { Messages, TypedMessages } from '../../features/messages/index.js'
 import type { Presence } from '../../features/presence/index.js'
 
 /** A class, because Nest finds the token of a parameter by its type. */
@@ -13,28 +13,22 @@ const tokenFor = (name: string, module = 'GossipModule'): abstract new () => nev
 }
 
 /**
- * This process's node of the cluster: the object that `createGossip` returns. The type argument has the types of the values, or is the
- * type of the option `schema`.
+ * This process's node of the cluster: the object that `createGossip` returns. The type arguments are those of `Gossip`. With a schema,
+ * they are `ValuesOf<typeof schema>` and, if a validator transforms its input, `InputsOf<typeof schema>`.
  *
  * @example constructor(private readonly gossip: GossipService<{ load: number }>) {}
  */
-export type GossipService<T extends object = AnyValues> = T extends GossipSchema
-  ? Gossip<ValuesOf<T>, InputsOf<T>>
-  : Gossip<T>
+export type GossipService<V extends object = AnyValues, W extends object = V> = Gossip<V, W>
 /** The injection token of the node. */
 export const GossipService: abstract new () => GossipService = tokenFor('GossipService')
 
 /**
- * The messages of the node: the object that `createMessages` returns. The type argument has the types of the topics, as for
- * `createMessages`, or is the type of the schema in the option `messages`.
+ * The messages of the node: the object that `createMessages` returns. The type arguments are those of `TypedMessages`. With a schema,
+ * they are `TopicsOf<typeof schema>` and, if a validator transforms its input, `TopicsOf<typeof schema, 'input'>`.
  *
  * @example constructor(private readonly messages: MessagesService<{ chat: string }>) {}
  */
-export type MessagesService<T extends object | undefined = undefined> = T extends undefined
-  ? Messages
-  : T extends MessageSchema
-    ? TypedMessages<TopicsOf<T>, TopicsOf<T, 'input'>>
-    : TypedMessages<T>
+export type MessagesService<T extends object | undefined = undefined, W = T> = T extends undefined ? Messages : TypedMessages<T, W>
 /** The injection token of the messages. */
 export const MessagesService: abstract new () => Messages = tokenFor('MessagesService')
 

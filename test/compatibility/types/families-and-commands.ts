@@ -55,7 +55,7 @@ gossip.updates$.subscribe(gossip.sink())
 jobs$.subscribe(gossip.sink('lease:main', { ttlMs: 5000 }))
 jobs$.pipe(map((key) => ({ key, value: 1, expiresAt: new Date() }))).subscribe(createGossip({ cluster: 'any' }).sink())
 
-const schema = t.type({ load: t.number, 'lease:*': t.string, 'slot:*': t.boolean })
+const schema = t.type({ load: t.number, 'lease:*': t.string, 'slot:*': t.boolean }).props
 export const ofType = createGossip({ cluster: 'fleet', schema })
 export const simulated = new SimulatedCluster({ options: { schema } }).start('a')
 type LeaseUpdate = WithKey<Update<ValuesOf<typeof schema>>, 'lease:*'>

@@ -8,13 +8,13 @@ import type { ObservedValueOf } from 'rxjs'
 import { z } from 'zod'
 import type { Equal, Expect } from './expect.js'
 
-const schema = t.type({ load: t.number, 'lease:*': t.string })
+const schema = { load: t.number, 'lease:*': t.string }
 type Values = ValuesOf<typeof schema>
 const cluster = new SimulatedCluster({ options: { schema } })
 
 // A simulated or replayed node needs no cast in either framework.
-export const simulated: GossipService<typeof schema> = cluster.start('a')
-export const replayed: GossipService<typeof schema.props> = replay(cluster, '')
+export const simulated: GossipService<Values> = cluster.start('a')
+export const replayed: GossipService<Values> = replay(cluster, '')
 provideGossip({ feed$: clusterFeed(replayed, { keys: ['load', 'lease:*'] }) })
 // @ts-expect-error -- the schema wants a number
 simulated.set('load', 'high')

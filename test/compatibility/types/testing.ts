@@ -39,7 +39,7 @@ withCluster<Values>({ columnMs: 1000 }, ({ cluster }) => {
 })
 
 const typed = new SimulatedCluster({ options: { schema } })
-const next = { options: { schema: t.type({ load: t.string }) } }
+const next = { options: { schema: { load: t.string } } }
 export const canaries = [typed.start('a', next), typed.prepare('b', next), ...typed.startMany(['c'], next)]
 export const worker = typed.start('d', { options: { roles: ['worker'] } })
 export type OwnSchema = [

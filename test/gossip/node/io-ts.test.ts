@@ -1,20 +1,25 @@
 import * as t from 'io-ts'
 import { z } from 'zod'
 import { valueCodecOf } from '../../../src/gossip/node/contract/schema.js'
-import { createGossip } from '../../../src/gossip/index.js'
+import { ConfigError, createGossip } from '../../../src/gossip/index.js'
 
-test('the properties of a t.type or a t.partial are the keys of a node', () => {
-  for (const schema of [t.type({ load: t.number }), t.partial({ load: t.number })]) {
+test.each<[string, object]>([
+  ['t.type', t.type({ load: t.number })],
+  ['t.partial', t.partial({ load: t.number })],
+  ['t.number', t.number],
+  ['z.object', z.object({ load: z.number() })],
+])('a node refuses a %s as its whole schema, and says what it needs', (_, validator) => {
+  const create = () => createGossip({ cluster: 'test', schema: validator as never })
+  expect(create).toThrow(ConfigError)
+  expect(create).toThrow(/a validator for each key.* pass its \.props/)
+})
+
+test('the props of a t.type and the shape of a z.object name the keys of a node', () => {
+  for (const schema of [t.type({ load: t.number }).props, z.object({ load: z.number() }).shape]) {
     const gossip = createGossip({ cluster: 'test', schema })
     gossip.set('load', 1)
     expect(gossip.get('load')).toBe(1)
     expect(() => gossip.get('name' as never)).toThrow('(it has "load")')
-  }
-})
-
-test('a node refuses any other single validator as its schema, and says what it needs', () => {
-  for (const schema of [t.number, z.object({ load: z.number() })] as never[]) {
-    expect(() => createGossip({ cluster: 'test', schema })).toThrow('needs a codec for each key')
   }
 })
 

@@ -125,8 +125,8 @@ test.each([
 })
 
 test('record refuses a name that matches no key of the schema', () => {
-  const schema = t.type({ load: t.number, 'lease:*': t.string })
-  const ada = new SimulatedCluster<typeof schema>({ options: { schema } }).start('ada')
+  const schema = { load: t.number, 'lease:*': t.string }
+  const ada = new SimulatedCluster({ options: { schema } }).start('ada')
   expect(() => record(ada, { keys: ['load', 'lo*', 'lease:*', 'lease:1', '*'] })).not.toThrow()
   expect(() => record(ada, { keys: ['load', 'lease'] })).toThrow('"lease" matches no key of the schema')
 })

@@ -2,14 +2,10 @@ import { isDeepStrictEqual, types } from 'node:util'
 import { isLeft } from 'fp-ts/lib/Either.js'
 import type * as t from 'io-ts'
 import { copyJson, freezeDecoded, isOrdinary, type Json } from '../../../lib/pure/json.js'
-import { hasMethod } from '../../../lib/arguments.js'
 import { ConfigError } from '../../../lib/errors.js'
 import { isFamily, matchesKey } from '../../../lib/key-family.js'
 import { isStandardSchema, type Schema, type StandardSchema } from '../../../lib/schema.js'
 import { messageOf, show } from '../../../lib/show.js'
-
-export const isCodec = (input: unknown): boolean =>
-  isStandardSchema(input) || ['is', 'encode', 'decode'].every((method) => hasMethod(input, method))
 
 /** Converts the values of one key to and from JSON. Both methods throw if the value is invalid. */
 export interface ValueCodec {

@@ -8,7 +8,6 @@ import { fitsBytes } from '../../network/wire/bytes.js'
 import { entryBytes } from '../../network/wire/peer-state.js'
 import type { Report } from '../contract/diagnostic.js'
 import type { Config } from '../options/config.js'
-import { schemaByKey } from '../../../lib/schema.js'
 import { KeyCodecs } from '../contract/schema.js'
 import type { UnknownValues, Update } from '../contract/types.js'
 
@@ -24,7 +23,7 @@ export class TypedValues {
   readonly #codecs: KeyCodecs | undefined
 
   constructor(private readonly config: Config) {
-    this.#codecs = config.schema && new KeyCodecs(schemaByKey(config.schema))
+    this.#codecs = config.schema && new KeyCodecs(config.schema)
   }
 
   /** The JSON of a value to be published, and the size of its entry. Throws typed errors that say what to change. */

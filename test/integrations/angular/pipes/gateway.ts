@@ -7,13 +7,13 @@ import { NestFactory } from '@nestjs/core'
 import { clusterFeed, type HttpResponse, record, sendEvents } from 'grapevine-rx'
 import { injectCluster, provideGossip } from 'grapevine-rx/angular'
 import { GossipModule, GossipService } from 'grapevine-rx/nestjs'
-import { results$, schema } from './pipes.js'
+import { results$, schema, type Values } from './pipes.js'
 
 const seen = { service: [] as string[], double: [] as string[], recording: [] as string[] }
 
 @Injectable()
 class PipesService {
-  constructor(@Inject(GossipService) gossip: GossipService<typeof schema>) {
+  constructor(@Inject(GossipService) gossip: GossipService<Values>) {
     results$(gossip).subscribe((result) => seen.service.push(result))
     record(gossip, { keys: 'all' }).subscribe((line) => seen.recording.push(line))
   }
@@ -21,7 +21,7 @@ class PipesService {
 
 @Controller()
 class GatewayController {
-  constructor(@Inject(GossipService) private readonly gossip: GossipService<typeof schema>) {}
+  constructor(@Inject(GossipService) private readonly gossip: GossipService<Values>) {}
 
   @Get()
   page(): string {

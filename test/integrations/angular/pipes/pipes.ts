@@ -6,7 +6,7 @@ import { map, merge, switchMap } from 'rxjs'
 const isDate = (value: unknown): value is Date => value instanceof Date
 const date = new t.Type('Date', isDate, (ms) => t.success(new Date(ms as number)), Number)
 
-export const schema = t.type({ 'lease:*': t.type({ since: date }), 'open:*': t.boolean })
+export const schema = { 'lease:*': t.type({ since: date }), 'open:*': t.boolean }
 export type Values = ValuesOf<typeof schema>
 
 export const results$ = (cluster: ClusterStreams<Values>) =>

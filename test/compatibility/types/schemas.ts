@@ -1,0 +1,51 @@
+// Compiled by `npm run typecheck`, never run: a validator describes one value, and a type argument describes values.
+import { createGossip, type InputsOf, type ValuesOf } from 'grapevine-rx'
+import { injectCluster, provideGossip } from 'grapevine-rx/angular'
+import { createMessages, type TopicsOf } from 'grapevine-rx/messages'
+import { GossipModule, type GossipService, type MessagesService, type PresenceService } from 'grapevine-rx/nestjs'
+import { createPresence } from 'grapevine-rx/presence'
+import { createSharedMap, type SharedMap } from 'grapevine-rx/shared-map'
+import { SimulatedCluster } from 'grapevine-rx/testing'
+import * as t from 'io-ts'
+import { z } from 'zod'
+import type { Equal, Expect } from './expect.js'
+
+const cluster = 'shop'
+const codec = t.type({ laser: t.boolean })
+const validator = z.object({ size: z.string().transform((text) => text.length) })
+const schema = validator.shape
+
+export const gossip = createGossip({ cluster, schema })
+// @ts-expect-error -- a node needs a validator for each key
+createGossip({ cluster, schema: codec })
+// @ts-expect-error -- the same for Zod
+createGossip({ cluster, schema: validator })
+// @ts-expect-error -- the same in NestJS
+GossipModule.forRoot({ cluster, schema: codec })
+// @ts-expect-error -- the same in a simulation
+export const simulated = new SimulatedCluster({ options: { schema: codec } })
+// @ts-expect-error -- the same for a page
+provideGossip({ url: '/feed', schema: codec })
+// @ts-expect-error -- the same for its signals
+injectCluster(codec)
+// @ts-expect-error -- messages need a validator for each topic
+createMessages(gossip, { schema: codec })
+
+export const messages = createMessages(gossip, { schema })
+export const presence = createPresence(gossip, { schema: validator })
+export const byKey = createSharedMap(gossip, 'by-key', { schema })
+export const anyKey = createSharedMap(gossip, 'any-key', { schema: codec })
+
+type Schema = typeof schema
+export type Checks = [
+  Expect<Equal<typeof gossip, GossipService<ValuesOf<Schema>, InputsOf<Schema>>>>,
+  Expect<Equal<typeof messages, MessagesService<TopicsOf<Schema>, TopicsOf<Schema, 'input'>>>>,
+  Expect<Equal<typeof presence, PresenceService<z.output<typeof validator>, z.input<typeof validator>>>>,
+  Expect<Equal<typeof byKey, SharedMap<ValuesOf<Schema>, InputsOf<Schema>>>>,
+  Expect<Equal<typeof anyKey, SharedMap<Record<string, { laser: boolean }>>>>,
+]
+
+// @ts-expect-error -- the type of a schema does not stand for its values
+export const gossipBySchema: GossipService<Schema> = gossip
+// @ts-expect-error -- the same for messages
+export const messagesBySchema: MessagesService<Schema> = messages
