@@ -28,7 +28,9 @@ export const GossipService: abstract new () => GossipService = tokenFor('GossipS
  *
  * @example constructor(private readonly messages: MessagesService<{ chat: string }>) {}
  */
-export type MessagesService<T extends object | undefined = undefined, W = T> = T extends undefined ? Messages : TypedMessages<T, W>
+export type MessagesService<T extends object | undefined = undefined, W = T> = T extends undefined
+  ? Messages
+  : TypedMessages<T, W>
 /** The injection token of the messages. */
 export const MessagesService: abstract new () => Messages = tokenFor('MessagesService')
 

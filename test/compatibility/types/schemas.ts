@@ -45,7 +45,9 @@ export type Checks = [
   Expect<Equal<typeof anyKey, SharedMap<Record<string, { laser: boolean }>>>>,
 ]
 
+declare const gossipBySchema: GossipService<Schema>
+declare const messagesBySchema: MessagesService<Schema>
 // @ts-expect-error -- the type of a schema does not stand for its values
-export const gossipBySchema: GossipService<Schema> = gossip
+gossipBySchema.set('size', 'large')
 // @ts-expect-error -- the same for messages
-export const messagesBySchema: MessagesService<Schema> = messages
+messagesBySchema.broadcast('size', 'large')
