@@ -1,4 +1,5 @@
 import fc from 'fast-check'
+import { EmptyError, TimeoutError } from 'rxjs'
 import { List } from '../../../../src/lib/presence-list.js'
 import { SortedMap } from '../../../../src/lib/sorted-map.js'
 import { compare } from '../../../../src/tools/testing/marbles/compare.js'
@@ -140,10 +141,17 @@ describe('expected values', () => {
     ['a further property in a list', [{}], [{ a: 1 }]],
     ['a further property in a map', new Map([['a', {}]]), SortedMap.empty().with('a', { b: 1 })],
     ['a map in place of an object', {}, new Map([['a', 1]])],
+    ['an error with another code', Object.assign(new Error(), { code: 1 }), Object.assign(new Error(), { code: 2 })],
     ['an error of another class', new Error('broken'), new TypeError('broken')],
   ])('only a partial comparison accepts %s', (_, expected, received) => {
     expect(matches(expected, received, 'partial')).toBe(true)
     expect(matches(expected, received, 'exact')).toBe(false)
+  })
+
+  test.each(['exact', 'partial'] as const)('an error of RxJS matches only an equal one: %s', (mode) => {
+    expect(matches(new EmptyError(), new EmptyError(), mode)).toBe(true)
+    expect(matches(new TimeoutError(), new EmptyError(), mode)).toBe(false)
+    expect(matches(new EmptyError(), { ...new EmptyError() }, mode)).toBe(false)
   })
 
   test('a letter without a value stands for itself', () => {
