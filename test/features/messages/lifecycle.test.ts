@@ -3,6 +3,7 @@ import { createMessages } from 'grapevine-rx/messages'
 import { SimulatedCluster } from 'grapevine-rx/testing'
 import * as t from 'io-ts'
 import { interval, isEmpty, map, NEVER, type Observable, of, throwError, timer } from 'rxjs'
+import { endpointKey } from '../../../src/features/messages/delivery/registration.js'
 import { advanceAsync, attach, outcomeOf, startThree } from './simulated.js'
 
 describe('a node that has just started', () => {
@@ -31,12 +32,17 @@ describe('a node that has just started', () => {
     const host = how === 'start' ? 'd' : 'c'
     const gossip = cluster[how](host)
     cluster.runUntil(() => gossip.status === 'ready', 5000, 1)
-    jest.spyOn(gossip, 'set').mockReturnValue() // the endpoint stays unpublished
+    // The endpoint stays unpublished, because the namespace of the messages drops all writes.
+    const set = jest.fn()
+    const namespace = { ...gossip.namespace('messages'), set }
+    jest.spyOn(gossip, 'namespace').mockReturnValue(namespace)
     const newcomer = attach(cluster, host)
     const outcome = outcomeOf(newcomer.request(a.name, 'ping', null))
     newcomer.send(a.name, 'hello', null)
     cluster.advanceBy(20)
     expect([outcome, newcomer.received]).toEqual([['pong'], ['welcome']])
+    expect(set).toHaveBeenCalledWith(endpointKey, expect.anything())
+    expect(cluster.gossip('a').namespace('messages').value(gossip.name, endpointKey)).toBeUndefined()
   })
 
   test('reports no gap for earlier broadcasts if it gets hardly any CPU time', () => {
