@@ -1,9 +1,24 @@
+import { ConfigError } from './errors.js'
+
 /** A name that ends with `*` stands for all keys that begin with the rest: `lease:*` for `lease:42`. */
 export const isFamily = (name: string): boolean => name.endsWith('*')
 
 /** Whether a name is this key, or its family. */
 export const matchesKey = (name: string, key: string): boolean =>
   isFamily(name) ? key.startsWith(name.slice(0, -1)) : key === name
+
+/** Throws a `ConfigError` unless each name is a key or a family. Any other pattern would match nothing, and nobody would notice. */
+export const checkKeysOrFamilies = (subject: string, names: readonly unknown[]): void => {
+  for (const name of names) {
+    if (typeof name !== 'string')
+      throw new ConfigError(`${subject} takes keys and families as strings, like "room:*", not ${typeof name}`)
+    const star = name.indexOf('*')
+    if (star >= 0 && star < name.length - 1) {
+      const advice = `use ${JSON.stringify(name.slice(0, star + 1))}, or move the variable part of your keys to their end`
+      throw new ConfigError(`${subject} allows a * only at the end, not as in ${JSON.stringify(name)}; ${advice}`)
+    }
+  }
+}
 
 /** The keys for which a name stands. */
 export type KeysOf<Name> = Name extends `${infer Prefix}*` ? `${Prefix}${string}` : Name

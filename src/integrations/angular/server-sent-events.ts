@@ -19,7 +19,7 @@ import { DeniedError, type EventRequestOptions, eventText$, LastingError } from 
 /**
  * - `connecting`: no message has arrived since the user has opened the page, or has returned to it.
  * - `open`: the data is live.
- * - `lost`: the data is the last known.
+ * - `lost`: the data is the last known. There is none if the credentials have changed since it arrived.
  * - `denied`: the server answers with status 401 or 403. There is no data.
  */
 export type ConnectionState = 'connecting' | 'open' | 'lost' | 'denied'
