@@ -9,7 +9,7 @@ export abstract class GossipError extends Error {
 }
 
 /**
- * An option is missing, is out of range, or contradicts another. Thrown by `createGossip`, `start` and transport factories, and by
+ * An option is missing, is out of range, or contradicts another, or an argument such as a pattern of keys is invalid. Also thrown by
  * the import of an entry point that needs a package which is missing or too old.
  */
 export class ConfigError extends GossipError {

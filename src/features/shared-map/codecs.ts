@@ -1,6 +1,7 @@
 import { anyValue, isCodec, KeyCodecs, type ValueCodec, valueCodecOf } from '../../gossip/for-features.js'
 import { copyJson, freezeDecoded } from '../../lib/pure/json.js'
 import { type Json, type Schema, UnknownKeyError, ValueError } from '../../gossip/index.js'
+import { isFamily } from '../../lib/key-family.js'
 import { reasonOf, show } from '../../lib/show.js'
 import { maxDepth } from './entries.js'
 import type { SharedMapOptions } from './types.js'
@@ -53,6 +54,8 @@ export class Codecs {
   #codecOf(key: string): ValueCodec {
     if (typeof key !== 'string') throw new UnknownKeyError(`a key must be a string, not ${show(key)}`)
     if (!(this.#codecs instanceof KeyCodecs)) return this.#codecs
+    if (isFamily(key) && this.#codecs.names.includes(key))
+      throw new UnknownKeyError(`${show(key)} is a family of keys; name one of them, or filter changes$ with ofKey`)
     const codec = this.#codecs.get(key)
     if (codec !== undefined) return codec
     const known = this.#codecs.names.map(show).join(', ')

@@ -15,7 +15,7 @@ import { internalsOf } from '../node/internals.js'
 import type { Gossip } from '../node/contract/types.js'
 import { aFunction, anObject, anything, checkOptions, checkValue, where } from '../../lib/arguments.js'
 import { inContextOfSubscriber } from '../../lib/async-context.js'
-import { isFamily } from '../../lib/key-family.js'
+import { checkKeysOrFamilies, isFamily } from '../../lib/key-family.js'
 import { stackOf } from '../../lib/show.js'
 import { Backlog } from './backlog.js'
 import { allOr, checkMaps, type FilterGuard, followMap$, isSynchronous, type MapFeedOptions } from './maps.js'
@@ -145,7 +145,10 @@ const feedRules = {
 const checkFeed = <V extends object, M>(gossip: Gossip, options: ClusterFeedOptions<V, M>): void => {
   checkOptions('clusterFeed', options, feedRules)
   const { keys, maps, presence } = options
-  if (typeof keys === 'object') for (const name of keys) gossip.get(isFamily(name) ? name.slice(0, -1) : name)
+  if (typeof keys === 'object') {
+    checkKeysOrFamilies('option "keys"', keys)
+    for (const name of keys) gossip.get(isFamily(name) ? name.slice(0, -1) : name)
+  }
   checkMaps(maps)
   if (presence === undefined) return
   checkOptions('option "presence"', presence, { from: anything, url: anything, allow: anything, select: anything })

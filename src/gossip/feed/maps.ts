@@ -2,6 +2,8 @@ import { types } from 'node:util'
 import { catchError, defer, EMPTY, filter, isObservable, map, merge, type Observable, tap } from 'rxjs'
 import { anything, checkOptions, checkValue, type Rule, where } from '../../lib/arguments.js'
 import { inContextOfSubscriber } from '../../lib/async-context.js'
+import { ConfigError } from '../../lib/errors.js'
+import { show } from '../../lib/show.js'
 import type { Backlog, FeedMap } from './backlog.js'
 
 /** A shared map in a feed. */
@@ -75,6 +77,12 @@ export const checkMaps = (maps: Readonly<Record<string, MapFeedOptions>> = {}): 
     checkValue(`option "maps.${name}"`, map, aMap)
     checkOptions(`option "maps.${name}"`, map, { from: anything, keys: anything })
     checkValue(`option "maps.${name}.keys"`, map.keys, mapKeys)
-    if (typeof map.keys === 'object') for (const key of map.keys) map.from.get(key as never)
+    for (const key of typeof map.keys === 'object' ? map.keys : []) {
+      map.from.get(key as never)
+      if (key.includes('*'))
+        throw new ConfigError(
+          `option "maps.${name}.keys" takes no pattern like ${show(key)} in a list; pass a function that tests each key`,
+        )
+    }
   }
 }

@@ -8,7 +8,7 @@ import type { Entry } from '../core/state/maps/entry.js'
 import { aFunction, anything, checkNode, checkOptions, checkValue, numberIn } from '../../lib/arguments.js'
 import { ConfigError } from '../../lib/errors.js'
 import { Format } from './contract/format.js'
-import { matchesKey } from '../../lib/key-family.js'
+import { checkKeysOrFamilies, matchesKey } from '../../lib/key-family.js'
 import { show } from '../../lib/show.js'
 import { internalsOf, type NodeInternals } from './internals.js'
 import { isReserved } from './runtime/typed-values.js'
@@ -82,7 +82,9 @@ export function record(gossip: Gossip, options: RecordOptions): Observable<strin
 
 /** A misspelled key would otherwise show only after an incident, as a recording without values. */
 const checkKeys = (keys: RecordOptions['keys'], { schema }: NodeInternals['config']): void => {
-  if (keys === 'all' || schema === undefined) return
+  if (keys === 'all') return
+  checkKeysOrFamilies('option "keys"', keys)
+  if (schema === undefined) return
   const names = Object.keys(schema)
   const unknown = keys.find((key) => !names.some((name) => matchesKey(name, key) || matchesKey(key, name)))
   if (unknown === undefined) return

@@ -1,7 +1,7 @@
 import * as fc from 'fast-check'
 import * as t from 'io-ts'
-import { of, Subject } from 'rxjs'
-import { ValueError } from '../../../src/lib/errors.js'
+import { firstValueFrom, of, Subject, tap } from 'rxjs'
+import { ConfigError, ValueError } from '../../../src/lib/errors.js'
 import { record, VirtualCluster } from '../../support/virtual-cluster.js'
 
 let cluster: VirtualCluster
@@ -113,6 +113,27 @@ describe('sink', () => {
     sink.next(NaN)
     expect(seen).toEqual(['NaN', 'Infinity'])
   })
+})
+
+describe('a sink without parentheses', () => {
+  test('makes subscribe throw before the first value', async () => {
+    const a = await cluster.start('a')
+    const mood = new Subject<string>()
+    expect(() => mood.subscribe(a.sink)).toThrow(ConfigError)
+    expect(() => mood.subscribe(a.sink)).toThrow('sink needs parentheses')
+  })
+
+  test('fails a stream that has it in tap', async () => {
+    const a = await cluster.start('a')
+    await expect(firstValueFrom(of('happy').pipe(tap(a.sink)))).rejects.toThrow('sink needs parentheses')
+  })
+})
+
+test('sink works apart from its node', async () => {
+  const a = await cluster.start('a')
+  const { sink } = a
+  of('happy').subscribe(sink('mood'))
+  expect(a.get('mood')).toBe('happy')
 })
 
 describe('the command sink', () => {

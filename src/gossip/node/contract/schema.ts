@@ -3,7 +3,7 @@ import { isLeft } from 'fp-ts/lib/Either.js'
 import type * as t from 'io-ts'
 import { copyJson, freezeDecoded, isOrdinary, type Json } from '../../../lib/pure/json.js'
 import { ConfigError } from '../../../lib/errors.js'
-import { isFamily, matchesKey } from '../../../lib/key-family.js'
+import { checkKeysOrFamilies, isFamily, matchesKey } from '../../../lib/key-family.js'
 import { isStandardSchema, type Schema, type StandardSchema } from '../../../lib/schema.js'
 import { messageOf, show } from '../../../lib/show.js'
 
@@ -34,9 +34,10 @@ export class KeyCodecs {
   readonly #families: readonly string[]
   readonly #byName: ReadonlyMap<string, ValueCodec>
 
-  /** Throws a `ConfigError` if a key would have two codecs. */
+  /** Throws a `ConfigError` if a name is an unknown kind of pattern, or a key would have two codecs. */
   constructor(schema: Schema) {
     this.names = Object.keys(schema)
+    checkKeysOrFamilies('option "schema"', this.names)
     this.#families = this.names.filter(isFamily)
     this.#byName = new Map(Object.entries(schema).map(([name, entry]) => [name, valueCodecOf(entry)]))
     for (const family of this.#families) {

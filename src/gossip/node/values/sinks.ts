@@ -1,14 +1,30 @@
 // RxJS ends the process when an observer throws. So a sink reports each refusal, and an error of its stream, as a diagnostic.
-import { GossipError, ValueError } from '../../../lib/errors.js'
+import { ConfigError, GossipError, ValueError } from '../../../lib/errors.js'
 import { printable } from '../../../lib/printable.js'
 import { show, stackOf } from '../../../lib/show.js'
 import type { Driver } from '../runtime/driver.js'
 import type { Command, Expiry, Gossip, Sink, UnknownValues } from '../contract/types.js'
 
-type Writer = Pick<Gossip, 'set' | 'delete'>
+export type Writer = Pick<Gossip, 'set' | 'delete'>
+
+/**
+ * The method `sink`. TypeScript accepts `subscribe(gossip.sink)` without parentheses, and each value would then only create an unused
+ * sink. Two things reveal that mistake: `subscribe` looks for a `next` of its argument, and `tap` calls it as the `next` of an observer.
+ */
+export const sinkMethod = (writer: Writer, driver: Driver, checked: (key: string) => string): Gossip['sink'] => {
+  function sink(this: { readonly next?: unknown } | undefined, key?: string, expiry?: Expiry): Sink<unknown> {
+    if (this?.next === sink) refuseMissingCall()
+    return sinkOf(writer, driver, key === undefined ? key : checked(key), expiry)
+  }
+  return Object.defineProperty(sink, 'next', { get: refuseMissingCall })
+}
+
+const refuseMissingCall = (): never => {
+  throw new ConfigError("sink needs parentheses: pass sink('key') for a stream of values, or sink() for commands")
+}
 
 /** Publishes each value of a stream under the key. Without a key, it carries out each item as a command. */
-export const sinkOf = (writer: Writer, driver: Driver, key: string | undefined, expiry?: Expiry): Sink<unknown> => {
+const sinkOf = (writer: Writer, driver: Driver, key: string | undefined, expiry?: Expiry): Sink<unknown> => {
   const about = key === undefined ? {} : { key }
   const report = (message: string): void => driver.report({ kind: 'handler-failed', message, ...about })
   const streamFailure =

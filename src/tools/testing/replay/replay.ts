@@ -2,7 +2,7 @@ import * as t from 'io-ts'
 import { merge } from 'rxjs'
 import { checkOptions, numberIn, anObject } from '../../../lib/arguments.js'
 import { ConfigError } from '../../../lib/errors.js'
-import { matchesKey } from '../../../lib/key-family.js'
+import { checkKeysOrFamilies, matchesKey } from '../../../lib/key-family.js'
 import type { NodeFor, NodeOptions } from '../simulated-cluster-options.js'
 import { SimulatedCluster } from '../simulated-cluster.js'
 import { readRecording } from './recording.js'
@@ -76,6 +76,7 @@ export function marblesOf(
 ): string {
   checkOptions('marblesOf', options, { columnMs: numberIn(1), keys: t.array(t.string, 'a list of keys') })
   const { columnMs = 1000, keys = ['*'] } = options
+  checkKeysOrFamilies('option "keys"', keys)
   const steps = readRecording(recording)
   const durationMs = steps.at(-1)?.ms ?? 0
   const length = Math.floor(durationMs / columnMs) + 1
