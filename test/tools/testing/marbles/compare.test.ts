@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import { EmptyError, TimeoutError } from 'rxjs'
+import { elementAt, EMPTY, first, last } from 'rxjs'
 import { List } from '../../../../src/lib/presence-list.js'
 import { SortedMap } from '../../../../src/lib/sorted-map.js'
 import { compare } from '../../../../src/tools/testing/marbles/compare.js'
@@ -149,9 +149,12 @@ describe('expected values', () => {
   })
 
   test.each(['exact', 'partial'] as const)('an error of RxJS matches only an equal one: %s', (mode) => {
-    expect(matches(new EmptyError(), new EmptyError(), mode)).toBe(true)
-    expect(matches(new TimeoutError(), new EmptyError(), mode)).toBe(false)
-    expect(matches(new EmptyError(), { ...new EmptyError() }, mode)).toBe(false)
+    const errors: unknown[] = []
+    for (const operator of [first<never>(), last<never>(), elementAt<never>(1)])
+      EMPTY.pipe(operator).subscribe({ error: (error: unknown) => errors.push(error) })
+    const [empty, alsoEmpty, outOfRange] = errors
+    expect(matches(empty, alsoEmpty, mode)).toBe(true)
+    expect(matches(empty, outOfRange, mode)).toBe(false)
   })
 
   test('a letter without a value stands for itself', () => {
