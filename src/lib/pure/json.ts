@@ -125,8 +125,9 @@ export const freezeDecoded = <T>(decoded: T, frozenInput?: Json): T => {
   const parts = new Set<object | null>([decoded])
   for (const part of parts) {
     if (part === null || !(Array.isArray(part) || isPlain(part))) continue
-    const children: unknown[] = Object.values(Object.freeze(part))
+    const children: unknown[] = Array.isArray(part) ? part : Object.values(part)
     for (const child of children) if (typeof child === 'object') parts.add(child)
+    Object.freeze(part)
   }
   return decoded
 }
