@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto'
 import type { Unsubscribable } from 'rxjs'
 import { createJobs, type Jobs } from '../../../../src/features/jobs/index.js'
 import { createMessages, type Messages } from '../../../../src/features/messages/index.js'
@@ -62,4 +63,12 @@ export const watchChanges = ({ name, gossip, map, presence }: Pod, events: Event
   })
   map.changes$.subscribe(({ kind, key }) => events.saw(name, [`entry ${kind}`, key]))
   presence.changes$('lobby', { skipCurrent: true }).subscribe(({ kind, id }) => events.saw(name, [`user ${kind}`, id]))
+}
+
+/** Keeps about 100 bytes for each key of the map that expires: a string with its header, and its place in an array. */
+export const plantLeak = ({ map }: Pod): void => {
+  const leaked: string[] = []
+  map.changes$.subscribe(({ kind }) => {
+    if (kind === 'expired') leaked.push(randomBytes(36).toString('hex'))
+  })
 }

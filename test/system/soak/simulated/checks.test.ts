@@ -1,6 +1,7 @@
 import { SimulatedCluster } from '../../../../src/tools/testing/index.js'
 import { Events } from './events.js'
 import type { Usage } from './meter.js'
+import { smallTables, withSmallTables } from './small-tables.js'
 import { growthOf } from './stationary.js'
 import { Time } from './time.js'
 
@@ -27,11 +28,23 @@ describe('an event that is due on one node after 10 to 20 ms', () => {
   })
 })
 
-test('a measure fails above 1.1 times its early hour, and if it could not be measured', () => {
+test('a transfer fails above 1.1 times its early hour, and if it could not be measured', () => {
   const early: Usage = { traffic: 100, copy: 100, store: 100, feed: 100, heap: 100 }
   const failures = (last: Partial<Usage>) =>
     growthOf([early, early, early, early, { ...early, ...last }]).map(({ title }) => title)
-  expect(failures({ traffic: 109, heap: 109 })).toEqual([])
-  expect(failures({ traffic: 111, heap: 111 })).toEqual(['traffic', 'heap'])
+  expect(failures({ traffic: 109 })).toEqual([])
+  expect(failures({ traffic: 111 })).toEqual(['traffic'])
   expect(failures({ copy: NaN })).toEqual(['copy of a new pod'])
+})
+
+test('the heap fails from the third hour on if it has grown by more than 250 kB, however large it is', () => {
+  const failures = (...heaps: number[]) =>
+    growthOf(heaps.map((heap) => ({ traffic: 1, copy: 1, store: 1, feed: 1, heap }))).map(({ title }) => title)
+  expect(failures(20_000_000, 30_000_000)).toEqual([])
+  expect(failures(20_000_000, 30_000_000, 30_250_000)).toEqual([])
+  expect(failures(20_000_000, 30_000_000, 30_250_001)).toEqual(['heap'])
+})
+
+test.each(smallTables)('the soak can shrink $constant in $path', ({ path, constant, size }) => {
+  expect(withSmallTables(path)).toContain(`const ${constant} = ${size}\n`)
 })

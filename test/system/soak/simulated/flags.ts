@@ -6,6 +6,7 @@ export interface Flags {
   readonly seed: number
   readonly store: boolean
   readonly light: boolean
+  readonly leak: boolean
 }
 
 export const parseFlags = (argv: readonly string[], program = new Command('npm run soak --')): Flags =>
@@ -17,8 +18,9 @@ export const parseFlags = (argv: readonly string[], program = new Command('npm r
     .option('--seed <number>', 'seeds all random numbers, so the same seed repeats a run', positive, 1)
     .option('--store', 'keep the map and the jobs in a store', false)
     .option('--light', 'use a fifth of the load, as CI does', false)
+    .option('--leak', 'let one pod keep 100 bytes for each expired key, so that a run of four hours must fail', false)
     .parse(argv, { from: 'user' })
     .opts<Flags>()
 
-export const commandOf = ({ hours, seed, store, light }: Flags): string =>
-  `npm run soak -- --hours ${hours} --seed ${seed}${store ? ' --store' : ''}${light ? ' --light' : ''}`
+export const commandOf = ({ hours, seed, store, light, leak }: Flags): string =>
+  `npm run soak -- --hours ${hours} --seed ${seed}${store ? ' --store' : ''}${light ? ' --light' : ''}${leak ? ' --leak' : ''}`

@@ -8,16 +8,17 @@ import { type Deployment, leaseMs, maxClockErrorMs, recoveryMs, spreadMs } from 
 import type { Event, Events } from './events.js'
 import type { Flags } from './flags.js'
 import type { Meter } from './meter.js'
+import { keptPerBucket } from './small-tables.js'
 import { hourMs, minuteMs, type Time } from './time.js'
 
 const busyKey = 'counter'
 const smallValue = 'x'.repeat(20)
 /** A map keeps an expired value above 4 KiB only for an hour, so these show at once whether it frees its room. */
 const largeValue = 'x'.repeat(5000)
-/** Each bucket of a map keeps so many old deletions, and as many expired values. */
-const keptPerBucket = 10
+/** About 1,900 keys expire in an hour, so that a small leak for each of them exceeds the noise of the heap. */
+const expiringKeysAtOnce = 10
 const tasksPerVisitor = 5
-/** A node remembers 1,000 senders. */
+/** The quiet sender is silent for hours, and for more senders than a node remembers. */
 const tasksPerQuietBroadcast = 1050
 const requestTimeoutMs = 10_000
 
@@ -36,8 +37,8 @@ export class Load {
   ) {}
 
   /**
-   * Writes the old tombstones that a map keeps by design. The load takes two days to fill their room, so the clock of the writer goes
-   * through the past two days. It is right again afterwards.
+   * Writes the old tombstones that a map keeps by design. The load takes many hours to fill their room, so the clock of the writer goes
+   * through the past hours. It is right again afterwards.
    */
   fillMap(map: SharedMap, clock: NodeTime): void {
     const total = 2 * keptPerBucket * buckets.length
@@ -71,7 +72,9 @@ export class Load {
     const often = (intervalMs: number, work: () => void): void =>
       every(this.flags.light ? 5 * intervalMs : intervalMs, work)
     often(5000, () => this.#setBusyKey())
-    often(20_000, () => this.#setEntry(this.#newId(), smallValue, 'expired'))
+    often(20_000, () => {
+      for (let i = 0; i < expiringKeysAtOnce; i++) this.#setEntry(this.#newId(), smallValue, 'expired')
+    })
     often(20_000, () => this.#setEntry(this.#newId(), smallValue, 'deleted'))
     often(2 * minuteMs, () => this.#setEntry(this.#newIdBesideBusyKey(), smallValue, 'expired'))
     often(minuteMs, () => this.#setValue())
@@ -139,7 +142,8 @@ export class Load {
   #setEntry(key: string, value: string, end: 'expired' | 'deleted'): void {
     const lifeMs = this.time.between(10_000, 2 * minuteMs)
     this.#expectSoon(['entry set', key])
-    this.#anyPod().map.set(key, value, end === 'expired' ? { ttlMs: lifeMs } : undefined)
+    // Each reader has a copy of the value. With one for the writer, too, the heap does not depend on which pod writes.
+    this.#anyPod().map.set(key, structuredClone(value), end === 'expired' ? { ttlMs: lifeMs } : undefined)
     if (end === 'deleted') {
       this.time.after(lifeMs, () => {
         this.#expectSoon(['entry deleted', key])

@@ -1,9 +1,38 @@
 // npm run soak: see docs/internals/soak.md.
+import { resolve } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { build, type Plugin, stop } from 'esbuild'
 import { commandOf, parseFlags } from './flags.js'
-import { Soak } from './soak.js'
+import { smallTables, withSmallTables } from './small-tables.js'
+import type { Soak } from './soak.js'
+
+const bundleSoak = async (): Promise<{ readonly Soak: typeof Soak }> => {
+  const outfile = resolve('node_modules/.cache/soak-with-small-tables.mjs')
+  const shrink: Plugin = {
+    name: 'small tables',
+    setup: (bundler) =>
+      bundler.onLoad({ filter: /\.ts$/ }, ({ path }) => {
+        const table = smallTables.find((each) => resolve(each.path) === path)
+        return table && { contents: withSmallTables(table.path), loader: 'ts' }
+      }),
+  }
+  await build({
+    entryPoints: ['test/system/soak/simulated/soak.ts'],
+    bundle: true,
+    platform: 'node',
+    format: 'esm',
+    packages: 'external',
+    logLevel: 'error',
+    plugins: [shrink],
+    outfile,
+  })
+  await stop()
+  return (await import(pathToFileURL(outfile).href)) as { Soak: typeof Soak }
+}
 
 const flags = parseFlags(process.argv.slice(2))
-const soak = new Soak(flags)
+const bundle = await bundleSoak()
+const soak = new bundle.Soak(flags)
 
 // This also follows an error that nobody has caught.
 process.on('exit', (code) => {

@@ -1,4 +1,3 @@
-import { getHeapCodeStatistics } from 'node:v8'
 import { mean, sum } from '../../../../bench/lib/report.js'
 import type { Store } from '../../../../src/features/storage/index.js'
 import type { Gossip } from '../../../../src/gossip/index.js'
@@ -14,7 +13,7 @@ export interface Usage {
   readonly store: number
   /** What browsers have got. */
   readonly feed: number
-  /** The heap and the buffers of the whole simulation at the end of that time, after a garbage collection and without compiled code. */
+  /** The data of the whole simulation at the end of that time. */
   readonly heap: number
 }
 
@@ -77,8 +76,8 @@ export class Meter {
     this.#startingStoreBytes.delete(gossip)
   }
 
-  /** The usage since the last reading. */
-  read(): Usage {
+  /** The transfers since the last reading. */
+  read(): Omit<Usage, 'heap'> {
     const sentBytes =
       this.cluster.network.traffic.bytes + sum([...this.#nodes].map(({ traffic }) => traffic.sent.bytes))
     const usage = {
@@ -86,7 +85,6 @@ export class Meter {
       copy: mean(this.#copies),
       store: this.#storeBytes,
       feed: this.feedBytes,
-      heap: heapBytes(),
     }
     this.#excludedBytes = sentBytes
     this.#copies = []
@@ -94,14 +92,4 @@ export class Meter {
     this.feedBytes = 0
     return usage
   }
-}
-
-const heapBytes = (): number => {
-  // V8 frees the buffers that one collection has found by the start of the next.
-  globalThis.gc!()
-  globalThis.gc!()
-  const { heapUsed, arrayBuffers } = process.memoryUsage()
-  // V8 goes on compiling for hours, because some code runs only a few times an hour.
-  const code = getHeapCodeStatistics()
-  return heapUsed + arrayBuffers - code.code_and_metadata_size - code.bytecode_and_metadata_size
 }

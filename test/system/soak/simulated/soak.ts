@@ -1,10 +1,11 @@
 import { kilobytes, paragraphs, progress } from '../../../../bench/lib/report.js'
 import { createSharedMap } from '../../../../src/features/shared-map/index.js'
 import { memoryStore, SimulatedCluster } from '../../../../src/tools/testing/index.js'
-import { type Member, wholeCluster } from './application.js'
+import { type Member, plantLeak, wholeCluster } from './application.js'
 import { Deployment, maxClockErrorMs, recoveryMs, roundMs } from './deployment.js'
 import { Events } from './events.js'
 import { commandOf, type Flags } from './flags.js'
+import { bytesKeptBy } from './heap.js'
 import { Load } from './load.js'
 import { Meter, type Usage } from './meter.js'
 import { describeUsage, growthOf, tableOf } from './stationary.js'
@@ -42,11 +43,12 @@ export class Soak {
   async run(): Promise<string> {
     const quietSender = await this.#startCluster()
     const idleBefore = await this.#idleTraffic()
+    if (this.flags.leak) plantLeak(this.#deployment.pods[0]!)
     const load = this.#load.start(quietSender)
     const hours: Usage[] = []
     while (hours.length < this.flags.hours) {
       await this.#time.advanceBy(hourMs)
-      const usage = this.#meter.read()
+      const usage = { ...this.#meter.read(), heap: bytesKeptBy(Soak.name) }
       hours.push(usage)
       progress(`hour ${hours.length} of ${this.flags.hours}: ${describeUsage(usage)}; ${cpuSeconds()} s of CPU so far`)
       for (const { title, problem } of growthOf(hours)) this.#report(title, problem)

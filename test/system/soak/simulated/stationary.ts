@@ -1,18 +1,26 @@
 import { markdown, megabytes } from '../../../../bench/lib/report.js'
 import type { Usage } from './meter.js'
 
-/** The most that a measure may grow after its early hour. */
-const maxGrowth = 1.1
+/** The most that a measure may be after its early hour, given its bytes in that hour. */
+const aTenthMore = (earlyBytes: number): number => 1.1 * earlyBytes
+
+/**
+ * The heap varies by up to half of this, with the large values and the connections that exist at the end of an hour. A leak of
+ * 100 bytes for each expired key adds 190 kB an hour.
+ */
+const maxHeapGrowthBytes = 250_000
 
 /** A map keeps each tombstone for an hour, so the measures that contain its entries rise until the second hour. */
 const measures = [
-  { key: 'traffic', title: 'traffic', earlyHour: 1 },
-  { key: 'copy', title: 'copy of a new pod', earlyHour: 2 },
-  { key: 'store', title: 'store traffic', earlyHour: 2 },
-  { key: 'feed', title: 'feed', earlyHour: 2 },
-  // The load needs 3.5 hours to fill the tables of senders.
-  { key: 'heap', title: 'heap', earlyHour: 4 },
+  { key: 'traffic', title: 'traffic', earlyHour: 1, limitOf: aTenthMore },
+  { key: 'copy', title: 'copy of a new pod', earlyHour: 2, limitOf: aTenthMore },
+  { key: 'store', title: 'store traffic', earlyHour: 2, limitOf: aTenthMore },
+  { key: 'feed', title: 'feed', earlyHour: 2, limitOf: aTenthMore },
+  { key: 'heap', title: 'heap', earlyHour: 2, limitOf: (earlyBytes: number) => earlyBytes + maxHeapGrowthBytes },
 ] as const
+
+const describeGrowth = (earlyBytes: number, bytes: number): string =>
+  `${bytes < earlyBytes ? '' : '+'}${Math.round((bytes - earlyBytes) / 1000)} kB (${(bytes / earlyBytes).toFixed(2)} x)`
 
 const measuresOf = (usage: Usage) => measures.filter(({ key }) => key !== 'store' || usage.store > 0)
 
@@ -24,11 +32,11 @@ export const describeUsage = (usage: Usage): string =>
 /** The measures that are too high in the last of these hours. */
 export const growthOf = (hours: readonly Usage[]): { readonly title: string; readonly problem: string }[] => {
   const last = hours.at(-1)!
-  return measuresOf(last).flatMap(({ key, title, earlyHour }) => {
+  return measuresOf(last).flatMap(({ key, title, earlyHour, limitOf }) => {
     if (hours.length <= earlyHour) return []
-    const growth = last[key] / hours[earlyHour - 1]![key]
-    const problem = `the ${title} of hour ${hours.length} is ${growth.toFixed(2)} times that of hour ${earlyHour}`
-    return growth <= maxGrowth ? [] : { title, problem }
+    const early = hours[earlyHour - 1]![key]
+    const problem = `the ${title} has changed by ${describeGrowth(early, last[key])} from hour ${earlyHour} to hour ${hours.length}`
+    return last[key] <= limitOf(early) ? [] : { title, problem }
   })
 }
 
@@ -38,8 +46,8 @@ export const tableOf = (hours: readonly Usage[]): string => {
     .map(({ key, title, earlyHour }) => {
       const [early, ...later] = hours.slice(earlyHour - 1).map((usage) => usage[key]) as [number, ...number[]]
       const last = later.at(-1)!
-      const ratios = [last, Math.max(...later)].map((bytes) => (bytes / early).toFixed(2))
-      return [title, `${megabytes(early)} in hour ${earlyHour}`, megabytes(last), ...ratios]
+      const growths = [last, Math.max(...later)].map((bytes) => describeGrowth(early, bytes))
+      return [title, `${megabytes(early)} in hour ${earlyHour}`, megabytes(last), ...growths]
     })
-  return markdown(['', 'early hour', `hour ${hours.length}`, 'ratio', 'highest ratio of any hour'], rows)
+  return markdown(['', 'early hour', `hour ${hours.length}`, 'growth', 'highest growth of any hour'], rows)
 }
