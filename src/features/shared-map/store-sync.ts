@@ -9,6 +9,7 @@ import {
   map,
   merge,
   type Observable,
+  of,
   repeat,
   retry,
   Subject,
@@ -51,19 +52,28 @@ interface UncommittedWrites {
   readonly last: number
 }
 
+/** Syncs its buckets, one batch at a time. */
+interface Worker {
+  readonly queue: Set<number>
+  /** Each bucket belongs to one worker at a time, or both would save it. */
+  readonly owns: (bucket: number) => boolean
+  /** Why its last call of the store has failed. */
+  failure?: string | undefined
+}
+
 /**
- * Treats a store as one more replica of the map. Buckets wait in one queue, and each batch of them is loaded, merged and, if necessary,
- * saved. A write of this node queues its bucket. A periodic poll queues all buckets, which is anti-entropy in both directions.
+ * Treats a store as one more replica of the map. Each batch of buckets is loaded, merged and, if necessary, saved. One worker does that
+ * for the writes of this node. Another one periodically polls all other buckets, which is anti-entropy in both directions. So a slow
+ * poll, or a row that fails in it, delays no write.
  *
  * Only a successful save by this node commits its writes. Finding them in a loaded row is not enough, because a failover of the database
  * can lose a row that is already visible.
  */
 export class StoreSync implements DurableStorage {
   readonly #rows: BucketRows
-  readonly #queue = new Set<number>()
   readonly #uncommitted = new Map<number, UncommittedWrites>()
-  /** The uncommitted buckets whose last load or save has failed. They have no priority, because one of them could fail every batch. */
-  readonly #failed = new Set<number>()
+  readonly #writer: Worker = { queue: new Set(), owns: (bucket) => this.#uncommitted.has(bucket) }
+  readonly #poller: Worker = { queue: new Set(), owns: (bucket) => !this.#uncommitted.has(bucket) }
   /** The sequence number of the last write. */
   #lastWrite = 0
   /** All writes up to this sequence number are committed. */
@@ -76,8 +86,6 @@ export class StoreSync implements DurableStorage {
   readonly #isLoaded = new BehaviorSubject(false)
   /** Emits when `isLoaded` becomes true, also to later subscribers. */
   readonly loaded$: Observable<unknown> = this.#isLoaded.pipe(filter(Boolean), take(1))
-  /** Why the last batch or poll has failed. */
-  #failure: string | undefined
 
   constructor(
     private readonly context: Omit<MapStoreContext, 'storeSync'>,
@@ -92,10 +100,7 @@ export class StoreSync implements DurableStorage {
       ownWrites$.pipe(auditTime(saveDelayMs, namespace.scheduler)),
       this.#saveRequests.pipe(auditTime(0, namespace.scheduler)),
     ).pipe(map(() => this.#uncommitted.keys()))
-    const syncs$ = merge(written$, this.#polls$()).pipe(
-      tap((buckets) => this.#enqueue(buckets)),
-      exhaustMap(() => this.#drainQueue$()),
-    )
+    const syncs$ = merge(this.#work$(this.#writer, written$), this.#work$(this.#poller, this.#polls$()))
     concat(storeGuard.accepted$, syncs$).pipe(takeUntil(closed$)).subscribe()
   }
 
@@ -109,7 +114,7 @@ export class StoreSync implements DurableStorage {
   }
 
   get problem(): string {
-    return this.#failure ?? 'the store has not committed them'
+    return this.#writer.failure ?? this.#poller.failure ?? 'the store has not committed them'
   }
 
   markLoaded(): void {
@@ -149,37 +154,42 @@ export class StoreSync implements DurableStorage {
     this.#uncommitted.set(bucket, { first, last: this.#lastWrite })
   }
 
-  #enqueue(buckets: Iterable<number>): void {
-    for (const bucket of buckets) this.#queue.add(bucket)
-  }
-
-  /** Emits all buckets that have a row or need one: now, and then periodically. */
+  /** Emits all buckets that have a row or need one: now, and then periodically. The writer then also repeats the refused rows. */
   #polls$(): Observable<readonly number[]> {
-    return this.#retried$(this.#rows.list$()).pipe(
+    return this.#retried$(this.#poller, this.#rows.list$()).pipe(
       tap((stored) => {
         this.#unloaded ??= new Set(stored)
         this.#recordLoad([])
         this.#rows.markExpiredAsDirty()
+        if (this.#uncommitted.size > 0) this.#saveRequests.next()
       }),
-      map((stored) => [...this.#uncommitted.keys(), ...this.#rows.dirty, ...stored, ...this.#rows.unreadable]),
+      map((stored) => [...this.#rows.dirty, ...stored, ...this.#rows.unreadable]),
       repeat({ delay: () => timer(pollIntervalMs, this.context.namespace.scheduler) }),
     )
   }
 
+  #work$(worker: Worker, buckets$: Observable<Iterable<number>>): Observable<unknown> {
+    return buckets$.pipe(
+      tap((buckets) => enqueue(worker, buckets)),
+      exhaustMap(() => this.#drainQueue$(worker)),
+    )
+  }
+
   /** Works off the queue, one batch at a time, and completes when it is empty. */
-  #drainQueue$(): Observable<unknown> {
-    if (this.#queue.size === 0) return EMPTY
+  #drainQueue$(worker: Worker): Observable<unknown> {
+    if (worker.queue.size === 0) return EMPTY
     const { random, scheduler } = this.context.namespace
     let consecutiveConflicts = 0
     const pause$ = () =>
       timer(consecutiveConflicts === 0 ? 0 : backoffMs(consecutiveConflicts, conflictBackoff, random), scheduler)
-    return this.#retried$(defer(() => this.#syncNextBatch$())).pipe(
+    const batch$ = defer(() => this.#syncNextBatch$(worker))
+    return this.#retried$(worker, batch$).pipe(
       tap((conflicts) => {
-        this.#failure = undefined
-        this.#enqueue(conflicts)
+        worker.failure = undefined
+        enqueue(worker, conflicts)
         consecutiveConflicts = conflicts.length === 0 ? 0 : consecutiveConflicts + 1
       }),
-      map(() => this.#queue.size),
+      map(() => worker.queue.size),
       repeat({ delay: pause$ }),
       takeWhile((queued) => queued > 0),
     )
@@ -189,35 +199,20 @@ export class StoreSync implements DurableStorage {
    * Emits the buckets whose save has had a conflict. It loads even before the first attempt to save: a writer that saved back to back
    * would leave its rivals no time between their load and their save.
    */
-  #syncNextBatch$(): Observable<readonly number[]> {
-    const batch = this.#takeBatch()
-    const requeue = (): void => {
-      this.#enqueue(batch)
-      for (const bucket of batch) if (this.#uncommitted.has(bucket)) this.#failed.add(bucket)
-    }
+  #syncNextBatch$(worker: Worker): Observable<readonly number[]> {
+    const batch = takeBatch(worker, this.#batchSizeOf(worker))
+    if (batch.length === 0) return of([])
     return this.#rows.load$(batch).pipe(
       map(() => batch.filter((bucket) => !this.#rows.unreadable.has(bucket))),
       tap((loaded) => this.#recordLoad(loaded)),
-      switchMap((loaded) => this.#save$(loaded)),
-      tap({ error: requeue }),
+      switchMap((loaded) => this.#save$(loaded.filter(worker.owns))),
+      tap({ error: () => enqueue(worker, batch) }),
     )
   }
 
-  /** Uncommitted buckets overtake a poll, because a caller may wait for them. They leave half of the batch, so that the poll ends. */
-  #takeBatch(): number[] {
-    const isUrgent = (bucket: number): boolean => this.#uncommitted.has(bucket) && !this.#failed.has(bucket)
-    const urgent = [...this.#queue].filter(isUrgent).slice(0, rowsPerBatch / 2)
-    const batch = [...new Set([...urgent, ...this.#queue])].slice(0, this.#batchSize)
-    for (const bucket of batch) {
-      this.#queue.delete(bucket)
-      this.#failed.delete(bucket)
-    }
-    return batch
-  }
-
   /** While all is saved, the rows are about as large as the buckets. The poll of a small map then needs only one load. */
-  get #batchSize(): number {
-    if (!this.isLoaded || !this.isSaved || this.#failure !== undefined) return rowsPerBatch
+  #batchSizeOf({ failure }: Worker): number {
+    if (!this.isLoaded || !this.isSaved || failure !== undefined) return rowsPerBatch
     const rowBytes = this.context.table.sums.allBytes / allBuckets.length
     return Math.max(rowsPerBatch, Math.floor(maxBatchBytes / rowBytes))
   }
@@ -246,17 +241,30 @@ export class StoreSync implements DurableStorage {
     const limits = Array.from(this.#uncommitted.values(), ({ first }) => first - 1)
     this.#committedUpTo.next(Math.min(this.#lastWrite, ...limits))
     for (const outcome of outcomes) {
-      if (outcome.kind !== 'refused' || !this.#uncommitted.has(outcome.bucket)) continue
-      this.#failed.add(outcome.bucket)
-      this.#refusals.next(outcome.reason)
+      if (outcome.kind === 'refused' && this.#uncommitted.has(outcome.bucket)) this.#refusals.next(outcome.reason)
     }
   }
 
   /** Retries for as long as the store fails. `StoreClient` reports the outage. */
-  #retried$<T>(call$: Observable<T>): Observable<T> {
+  #retried$<T>(worker: Worker, call$: Observable<T>): Observable<T> {
     const noteFailure = (cause: unknown): void => {
-      this.#failure = messageOf(cause)
+      worker.failure = messageOf(cause)
     }
     return call$.pipe(tap({ error: noteFailure }), retry(withBackoff(outageBackoff, this.context.namespace)))
   }
+}
+
+const enqueue = ({ queue }: Worker, buckets: Iterable<number>): void => {
+  for (const bucket of buckets) queue.add(bucket)
+}
+
+/** Also removes the buckets that have passed to the other worker while they waited. */
+const takeBatch = ({ queue, owns }: Worker, size: number): number[] => {
+  const batch: number[] = []
+  for (const bucket of queue) {
+    if (batch.length === size) break
+    queue.delete(bucket)
+    if (owns(bucket)) batch.push(bucket)
+  }
+  return batch
 }

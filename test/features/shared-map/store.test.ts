@@ -275,6 +275,38 @@ describe('a shared map with a store', () => {
     expect(Math.min(...(await cluster.settle(Promise.all(commits))))).toBeGreaterThan(10)
   })
 
+  it.each([
+    { problem: 'locked', methods: ['save'], fate: 'hangs' },
+    { problem: 'unreadable', methods: ['load', 'save'], fate: 'refused' },
+  ] as const)('commits writes at once although the row of another key is $problem', async ({ methods, fate }) => {
+    const [a, b] = [join('a'), join('b')]
+    b.set('stuck', 0)
+    await cluster.settle(b.replicated())
+    database.fateOf = ({ method, ids }) =>
+      methods.some((one) => one === method) && ids.includes(String(bucketOf('stuck'))) ? fate : undefined
+    b.set('stuck', 1)
+    cluster.advanceBy(6000)
+    for (let i = 0; i < 5; i++) {
+      a.set(`other-${i}`, i)
+      await cluster.settle(a.replicated(), 100)
+      expect(rowOf(`other-${i}`)?.meta).toContain(`other-${i}`)
+      cluster.advanceBy(1300)
+    }
+  })
+
+  it('saves each row of a burst once although a poll falls into the saves [slow]', async () => {
+    const a = join('a')
+    const saved: string[] = []
+    database.fateOf = ({ writes }) => {
+      saved.push(...writes.map(({ id }) => id))
+      return { requestMs: 1 + 8 * writes.length, replyMs: 1 }
+    }
+    for (let i = 0; i < 3000; i++) a.set(`cart-${i}`, 1)
+    await cluster.settle(a.replicated())
+    cluster.advanceBy(10_000)
+    expect(saved).toHaveLength(new Set([...a.keys()].map(bucketOf)).size)
+  })
+
   describe('whose polls take many batches [slow]', () => {
     const roundTripMs = 100
     const slowCall = { requestMs: roundTripMs / 2, replyMs: roundTripMs / 2 }
@@ -303,8 +335,8 @@ describe('a shared map with a store', () => {
         await cluster.settle(a.replicated())
         waitsMs.push(cluster.scheduler.now() - startMs)
       }
-      // The running batch and each attempt have a load and a save.
-      expect(Math.max(...waitsMs)).toBeLessThan((5 + 2 * conflicts) * roundTripMs)
+      // Each attempt has a load and a save.
+      expect(Math.max(...waitsMs)).toBeLessThan((3 + 2 * conflicts) * roundTripMs)
     })
 
     it.each([15_000, 50])(
