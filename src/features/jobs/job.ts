@@ -42,7 +42,10 @@ export interface JobBackend {
 }
 
 export interface JobContext {
-  readonly gossip: Pick<Gossip, 'name' | 'status' | 'status$' | 'peers' | 'peers$' | 'members' | 'owners'>
+  readonly gossip: Pick<
+    Gossip,
+    'name' | 'status' | 'status$' | 'peers' | 'peers$' | 'members' | 'owners' | 'delayLeave'
+  >
   /** Provides the local clock, the scheduler, random numbers and diagnostics. */
   readonly namespace: Namespace
   readonly replica: MapReplica
@@ -72,6 +75,11 @@ export class Job extends Subscription {
   #runnerWarning: string | undefined
   /** The record with which this node has last ended an expired lease. */
   takenOver: RunRecord | undefined
+  /**
+   * Whether this node still begins the run while it drains. A request may await a `once`, and the shutdown waits for that request. A
+   * `once` from the start of the process, such as a migration, is left to the next process.
+   */
+  mayRunWhileDraining: boolean
   /** On the monotonic clock, because the wall clock may be wrong. */
   readonly #registeredMs: number
   readonly #retry: RetryPolicy
@@ -87,6 +95,8 @@ export class Job extends Subscription {
     super()
     this.#retry = options.retry === undefined ? noRetry : retryPolicyOf(options.retry)
     this.key = `${schedule === undefined ? 'once' : 'schedule'}:${name}`
+    const { status } = context.gossip
+    this.mayRunWhileDraining = schedule === undefined && (status === 'ready' || status === 'draining')
     this.#registeredMs = context.namespace.clock().monotonicMs
   }
 
@@ -102,11 +112,11 @@ export class Job extends Subscription {
 
   get mayRunHere(): boolean {
     const { status } = this.context.gossip
-    return (
-      (status === 'ready' || (status === 'starting' && this.options.whileStarting === true)) &&
-      this.hasRole &&
-      !this.closed
-    )
+    const takesWork =
+      status === 'ready' ||
+      (status === 'starting' && this.options.whileStarting === true) ||
+      (status === 'draining' && this.mayRunWhileDraining)
+    return takesWork && this.hasRole && !this.closed
   }
 
   idOf(atMs: number): string {

@@ -1,4 +1,4 @@
-import { BehaviorSubject, EMPTY, filter, type Observable, switchMap, take } from 'rxjs'
+import { BehaviorSubject, EMPTY, filter, NEVER, type Observable, switchMap, take } from 'rxjs'
 import { LifecycleError } from '../../gossip/index.js'
 import { show } from '../../lib/show.js'
 import { attempt$ } from './attempt.js'
@@ -38,8 +38,9 @@ export class JobRegistry {
     this.abortAttempts()
   }
 
-  /** Returns the names of the jobs that had an attempt. */
+  /** Leaves the present jobs to other nodes, because this one is about to stop. Returns the names of those that had an attempt. */
   abortAttempts(): string[] {
+    for (const job of this.#jobs.values()) job.mayRunWhileDraining = false
     const names = [...this.#attempts.keys()].map(nameOf)
     for (const controller of this.#attempts.values()) controller.abort()
     return names
@@ -57,7 +58,10 @@ export class JobRegistry {
     this.#attempts.set(job.key, controller)
     this.#isIdle.next(false)
     this.records.touch(job.key) // ends the search for a claim
-    attempt$(job, claim, controller).subscribe({ complete: () => this.#end(job) })
+    const leaveDelay = job.context.gossip.delayLeave('jobs', NEVER)
+    attempt$(job, claim, controller)
+      .subscribe({ complete: () => this.#end(job) })
+      .add(leaveDelay)
   }
 
   #end({ key }: Job): void {

@@ -29,7 +29,6 @@ export class ShopClients {
   /** Whether each key must be in the map. A key is left out while its last write is unconfirmed. */
   flags = new Map()
   #sequence = 0
-  #pending = new Set()
   #loops = []
   #isRunning = false
 
@@ -44,10 +43,6 @@ export class ShopClients {
   async stop() {
     this.#isRunning = false
     await Promise.all(this.#loops)
-  }
-
-  hasPendingOrder(target) {
-    return [...this.#pending].some((call) => call.target === target && call.path.startsWith('/order'))
   }
 
   /** It also repeats each confirmed order, which starts its job again if the record is lost. */
@@ -83,10 +78,7 @@ export class ShopClients {
   }
 
   async #request(path) {
-    const call = { target: this.targets[this.#sequence % this.targets.length], path }
-    this.#pending.add(call)
-    const reply = await request(call.target, path)
-    this.#pending.delete(call)
+    const reply = await request(this.targets[this.#sequence % this.targets.length], path)
     if (reply.error !== undefined) this.failures.push({ path, ...reply })
     return reply
   }

@@ -88,8 +88,6 @@ const deploy = async () => {
   clients.targets = oldAndNewShops
   for (const old of oldShops) {
     clients.targets = clients.targets.filter((shop) => shop !== old)
-    // A node that drains starts no job, and no other node knows the work of its orders.
-    await until(`${old.name} has no pending order`, () => !clients.hasPendingOrder(old))
     old.process.kill('SIGTERM')
     await until(`${old.name} has left`, () => old.process.child.exitCode === 0)
   }

@@ -1,0 +1,65 @@
+// Which runs a node still begins while it drains.
+import { memoryStore } from 'grapevine-rx/testing'
+import { NEVER } from 'rxjs'
+import { JobFleet, kindsOf } from './fleet.js'
+
+describe.each([true, false])('a node that drains (with a store: %s)', (hasStore) => {
+  const setUp = () => {
+    const fleet = new JobFleet(({ name, gossip }) => name === 'unready' && gossip.delayReady('cache', NEVER))
+    const store = memoryStore()
+    if (hasStore) fleet.storeFor = () => store
+    fleet.startAll('ab', 4000)
+    return { fleet, cluster: fleet.cluster, a: fleet.on('a'), b: fleet.on('b') }
+  }
+
+  test('runs a once that a request awaits, and then leaves', async () => {
+    const { fleet, cluster, a, b } = setUp()
+    void a.gossip.drain()
+    const request = a.jobs.once('order', a.work(500))
+    a.gossip.delayLeave('request', request)
+    await cluster.settle(Promise.all([request, a.gossip.leave()]), 3000)
+    await cluster.settle(b.jobs.once('order', b.work()))
+    expect(fleet.calls).toMatchObject([{ node: 'a', attempt: 1 }])
+  })
+
+  test('leaves a once to a ready peer that has called it, too', async () => {
+    const { fleet, cluster, a, b } = setUp()
+    await cluster.settle(a.gossip.drain())
+    await cluster.settle(Promise.all([a, b].map(({ jobs, work }) => jobs.once('order', work(500)))))
+    expect(fleet.calls).toMatchObject([{ node: 'b' }])
+  })
+
+  test('waits for a run that it has begun during its leave', async () => {
+    const { fleet, cluster, a } = setUp()
+    const otherWork = a.gossip.delayLeave('other work', NEVER)
+    const left = a.gossip.leave()
+    const result = a.jobs.once('order', a.work(3000)).catch(() => undefined)
+    fleet.untilNextCall()
+    otherWork.unsubscribe()
+    await cluster.settle(Promise.all([left, result]))
+    expect(kindsOf(fleet.events)).toEqual(['started', 'completed'])
+  })
+
+  test('does not begin a once that was called during its start, such as a migration', async () => {
+    const { fleet, cluster } = setUp()
+    const { gossip, jobs, work } = fleet.start('unready')
+    const result = jobs.once('migration', work()).catch(String)
+    cluster.advanceBy(1000)
+    void gossip.drain()
+    cluster.advanceBy(3000)
+    void gossip.leave()
+    expect([await cluster.settle(result), fleet.calls]).toEqual([expect.stringContaining('LifecycleError'), []])
+  })
+})
+
+test('a node does not claim a once again that it has released before the timeout of its leave', async () => {
+  const fleet = new JobFleet(() => undefined)
+  const store = memoryStore()
+  fleet.storeFor = () => store
+  const { gossip, jobs, work } = fleet.start('a')
+  fleet.cluster.advanceBy(4000)
+  const result = jobs.once('import', work(600_000)).catch(String)
+  fleet.untilNextCall()
+  await fleet.cluster.settle(Promise.all([gossip.leave({ timeoutMs: 10_000 }), result]))
+  expect(kindsOf(fleet.events)).toEqual(['started', 'aborted'])
+})
