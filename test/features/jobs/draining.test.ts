@@ -1,11 +1,12 @@
 // Which runs a node still begins while it drains.
-import { memoryStore } from 'grapevine-rx/testing'
+import { createJobs } from 'grapevine-rx/jobs'
+import { memoryStore, SimulatedCluster } from 'grapevine-rx/testing'
 import { NEVER } from 'rxjs'
 import { JobFleet, kindsOf } from './fleet.js'
 
 describe.each([true, false])('a node that drains (with a store: %s)', (hasStore) => {
   const setUp = () => {
-    const fleet = new JobFleet(({ name, gossip }) => name === 'unready' && gossip.delayReady('cache', NEVER))
+    const fleet = new JobFleet(() => undefined)
     const store = memoryStore()
     if (hasStore) fleet.storeFor = () => store
     fleet.startAll('ab', 4000)
@@ -39,17 +40,22 @@ describe.each([true, false])('a node that drains (with a store: %s)', (hasStore)
     await cluster.settle(Promise.all([left, result]))
     expect(kindsOf(fleet.events)).toEqual(['started', 'completed'])
   })
+})
 
-  test('does not begin a once that was called during its start, such as a migration', async () => {
-    const { fleet, cluster } = setUp()
-    const { gossip, jobs, work } = fleet.start('unready')
-    const result = jobs.once('migration', work()).catch(String)
-    cluster.advanceBy(1000)
-    void gossip.drain()
-    cluster.advanceBy(3000)
-    void gossip.leave()
-    expect([await cluster.settle(result), fleet.calls]).toEqual([expect.stringContaining('LifecycleError'), []])
-  })
+test('a node that drains does not begin a once that was called during its start, such as a migration', async () => {
+  const cluster = new SimulatedCluster()
+  const gossip = cluster.prepare('a')
+  gossip.delayReady('cache', NEVER)
+  const jobs = createJobs(gossip)
+  cluster.run('a')
+  const migrate = jest.fn()
+  const result = jobs.once('migration', migrate).catch(String)
+  cluster.advanceBy(4000)
+  void gossip.drain()
+  cluster.advanceBy(3000)
+  void gossip.leave()
+  expect(await cluster.settle(result)).toContain('LifecycleError')
+  expect(migrate).not.toHaveBeenCalled()
 })
 
 test('a node does not claim a once again that it has released before the timeout of its leave', async () => {
