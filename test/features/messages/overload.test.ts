@@ -168,3 +168,15 @@ describe('messages and timers', () => {
     expect(checks).toHaveLength(1)
   })
 })
+
+test('a peer that hangs for 40 s finds only one connection for messages in its queue', () => {
+  const { cluster, first, second } = startQuiet(2)
+  const dials = watchDials(cluster)
+  cluster.pause('n1')
+  first.send(second.name, 'x', 'waits')
+  cluster.advanceBy(40_000)
+  expect(dials()).toBe(1)
+  cluster.resume('n1')
+  cluster.advanceBy(2000)
+  expect(second.received).toContain('waits')
+})

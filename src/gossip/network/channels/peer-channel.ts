@@ -39,6 +39,11 @@ export interface ChannelContext {
   readonly report: (diagnostic: CoreDiagnostic<CoreDiagnosticKind | 'relayed'>) => void
 }
 
+/** A connection on which the other end has answered the salt of `records`. */
+export interface Greeted extends Answered {
+  readonly records: RecordLayer
+}
+
 /** An acceptor that lacks the dialler's service answers with `null`. Later versions may add properties. */
 const ChannelHello = t.type({
   cluster: t.string,
@@ -68,7 +73,7 @@ export class PeerChannel implements Channel, Link {
   peer: PeerName
   service: Service | undefined
   events: ChannelEvents
-  readonly #records: RecordLayer
+  #records: RecordLayer
   /** The timeout of the handshake, and the attempt to connect. */
   readonly #opening = new Subscription()
   #maxRecordBytes = maxHandshakeBytes
@@ -100,17 +105,21 @@ export class PeerChannel implements Channel, Link {
     return this.#connection && (this.via === undefined ? 'direct' : 'tunnelled')
   }
 
-  /** @param connect$ Finds a connection on which the other end has sent its first record. A dialler sends its salt on it first. */
-  open(connect$: (salt: Buffer) => Observable<Answered>): this {
+  /**
+   * @param connect$ Finds a connection on which the other end has sent its first record. A dialler sends its salt on it first, unless
+   * the connection has records of its own.
+   */
+  open(connect$: (salt: Buffer) => Observable<Answered & Partial<Greeted>>): this {
     const { channels, clock } = this.context
     channels.add(this)
     const elapsedMs = clock.stopwatch()
     const firstTimeout = this.#limitHandshake(handshakeTimeoutMs)
-    const next = ({ link: connection, frame: first }: Answered): void => {
+    const next = ({ link: connection, frame: first, records = this.#records }: Answered & Partial<Greeted>): void => {
       if (this.dialled !== undefined) {
         firstTimeout.unsubscribe()
         this.#limitHandshake(Math.max(minHelloMs, Math.round(2 * elapsedMs())))
       }
+      this.#records = records
       this.#connection = connection
       connection.events = {
         received: (record) => this.#guard(() => this.#receive(record, connection)),

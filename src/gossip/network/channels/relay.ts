@@ -96,6 +96,7 @@ export class Relay implements Service, Tunnels {
   /** Ends all channels but those that carry a tunnel of this node. Such a tunnel ends with the channel inside it. */
   close(): void {
     this.#closed.next()
+    this.routes.close()
     for (const channel of [...this.#forwarded, ...this.#offers]) channel.interrupt('this node has stopped')
   }
 
@@ -162,7 +163,7 @@ export class Relay implements Service, Tunnels {
       const events = { ...ignored, opened: () => succeed(carrier), closed: fail }
       const carrier: PeerChannel = new PeerChannel(this.context, { peer, service: this, events })
       if (at === undefined) fail(`${peer} is not alive`)
-      else carrier.open((salt) => this.routes.direct$(peer, at, salt))
+      else carrier.open(() => this.routes.direct$(peer, at))
       return carrier.destroy
     })
   }

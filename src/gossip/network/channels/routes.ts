@@ -1,6 +1,7 @@
 import {
   BehaviorSubject,
   catchError,
+  defer,
   EMPTY,
   endWith,
   filter,
@@ -22,9 +23,9 @@ import {
 import { type Address, formatAddress } from '../../../lib/pure/address.js'
 import type { PeerName } from '../../core/state/messages/message.js'
 import { reasonOf } from '../../../lib/show.js'
-import { RecordLayer } from '../security/records.js'
 import { answer$, type Answered, type Connections, type FrameConnection, ignored } from './channel.js'
-import { type ChannelContext, handshakeTimeoutMs, type PeerChannel } from './peer-channel.js'
+import { DirectDials } from './direct-dials.js'
+import { type ChannelContext, type Greeted, handshakeTimeoutMs, type PeerChannel } from './peer-channel.js'
 
 /** What routes and relays need of the node, and what they know of the cluster. */
 export interface RoutingContext extends ChannelContext {
@@ -89,6 +90,9 @@ interface PeerRoute {
  */
 export class Routes {
   readonly #routes = new Map<PeerName, PeerRoute>()
+  /** By address and name of the peer. */
+  readonly #dials = new Map<string, DirectDials>()
+  #isClosed = false
 
   constructor(
     private readonly context: RoutingContext,
@@ -99,18 +103,17 @@ export class Routes {
     return [...this.#routes.values()].filter(({ isReported }) => isReported).map(({ peer }) => peer)
   }
 
-  /** Sends the salt to the address, and waits for the answer. If that is late, this node asks the peer to call back. */
-  direct$(peer: PeerName, at: Address, salt: Buffer): Observable<Answered> {
-    const route = this.#routeTo(peer)
-    return this.#answer$(at, salt, route).pipe(tap(() => route?.ended.next()))
+  /** Sends a salt to the address, and waits for the answer. If that is late, this node asks the peer to call back. */
+  direct$(peer: PeerName, at: Address): Observable<Greeted> {
+    return this.#answer$(peer, at, this.#routeTo(peer))
   }
 
-  /** Like `direct$`, by any way. */
+  /** Like `direct$`, by any way. The tunnels carry `salt`. */
   any$(peer: PeerName, at: Address, salt: Buffer): Observable<Answered> {
     const route = this.#routeTo(peer)
-    if (route === undefined) return this.direct$(peer, at, salt)
+    if (route === undefined) return this.direct$(peer, at)
     route.search ??= this.#search$(route).subscribe()
-    const direct$ = this.direct$(peer, at, salt).pipe(
+    const direct$ = this.direct$(peer, at).pipe(
       catchError((cause: unknown) => (route.via.value === undefined ? throwError(() => cause as Error) : EMPTY)),
     )
     // A tunnel closes at once if it has taken an offer just as the peer withdrew it, so the node tries again.
@@ -137,6 +140,12 @@ export class Routes {
     if (route === undefined || route.via.value !== undefined) return
     route.via.next(via)
     this.#redial(peer, 'direct')
+  }
+
+  /** The node stops, so it keeps no connection for later attempts. */
+  close(): void {
+    this.#isClosed = true
+    for (const dials of [...this.#dials.values()]) dials.close()
   }
 
   /** Emits each tunnel that opens. The way that has worked last goes first. */
@@ -217,8 +226,8 @@ export class Routes {
         tunnel.events = { ...ignored, closed }
         route.found = tunnel
         route.via.next(tunnel.via)
-        // The idle channels of other services would each have to stall first.
-        this.#redial(route.peer, 'direct')
+        // The idle channels of other services would each have to stall first. Those to a busy peer work, and would have to queue again.
+        if (!route.isAccepted.value) this.#redial(route.peer, 'direct')
       }),
       retry(),
       takeUntil(route.ended),
@@ -228,23 +237,34 @@ export class Routes {
   #retest$(route: PeerRoute): Observable<unknown> {
     const at = this.context.addressOf(route.peer)
     if (at === undefined) return EMPTY
-    return inTime$(this.context, this.#answer$(at, new RecordLayer(undefined, 'channel', true).saltRecord, route)).pipe(
-      tap(({ link }) => {
-        link.end()
-        route.ended.next()
-      }),
+    return inTime$(this.context, this.#answer$(route.peer, at, route)).pipe(
+      tap(({ link }) => link.end()),
       tap({ error: (cause: unknown) => this.#report(route, at, cause) }),
       catchError(() => EMPTY),
     )
   }
 
-  #answer$(at: Address, salt: Buffer, route: PeerRoute | undefined): Observable<Answered> {
-    const accepted = (): void => route?.isAccepted.next(true)
-    return this.context.connections.dial$(at, accepted).pipe(
-      tap(accepted),
-      mergeMap((connection) => answer$(connection, salt)),
-      tap({ error: () => route?.isAccepted.next(false) }),
+  #answer$(peer: PeerName, at: Address, route: PeerRoute | undefined): Observable<Greeted> {
+    return defer(() => this.#dialsTo(peer, at).answer$(() => route?.isAccepted.next(true))).pipe(
+      tap({ next: () => route?.ended.next(), error: () => route?.isAccepted.next(false) }),
     )
+  }
+
+  #dialsTo(peer: PeerName, at: Address): DirectDials {
+    const key = `${formatAddress(at)} ${peer}`
+    const known = this.#dials.get(key)
+    if (known !== undefined) return known
+    const dials: DirectDials = new DirectDials(this.context, {
+      at,
+      isAlive: () => this.context.addressOf(peer) !== undefined,
+      answered: () => this.#routes.get(peer)?.ended.next(),
+      emptied: () => {
+        if (this.#dials.get(key) === dials) this.#dials.delete(key)
+      },
+    })
+    if (this.#isClosed) dials.close()
+    this.#dials.set(key, dials)
+    return dials
   }
 
   /** The report waits for a failed test of the direct link, because a tunnel can also win by chance, as when a pause of the peer ends. */

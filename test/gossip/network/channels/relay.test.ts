@@ -1,5 +1,6 @@
 import type { Diagnostic } from 'grapevine-rx'
 import { SimulatedCluster, type SimulatedClusterOptions } from 'grapevine-rx/testing'
+import { tap } from 'rxjs'
 import { hostFor } from '../../../../src/gossip/node/contract/host.js'
 import { type Channel, type ChannelEvents, ignored } from '../../../../src/gossip/network/channels/channel.js'
 import { maxForwarded } from '../../../../src/gossip/network/channels/relay.js'
@@ -210,4 +211,21 @@ test('a relay limits its tunnels, and has room again when one closes [slow]', ()
   expect(attempt().events[0]).toMatch(/^closed/)
   first.channel.end()
   reach(100)
+})
+
+test('an open channel to a busy peer stays when a further one needs a relay, because it would have to queue again', () => {
+  const { cluster, network, a, reach } = startCluster(['a', 'b', 'c'])
+  const open = reach(100)
+  const connections = network.transportAt(a.address)!.connections!
+  const { dial$ } = connections
+  // The machine of b accepts each further connection of a, and the process never reads it.
+  jest
+    .spyOn(connections, 'dial$')
+    .mockImplementation((to) =>
+      dial$(to).pipe(tap((connection) => to.host === 'b' && Object.assign(connection, { write: () => true }))),
+    )
+  reach(10_000)
+  open.channel.write(Buffer.from('still open'))
+  cluster.advanceBy(100)
+  expect(open.events).toEqual(['still open'])
 })
