@@ -154,7 +154,7 @@ describe('idle connections', () => {
     expect(servers.map(({ accepted }) => accepted.length)).toEqual(Array.from({ length: 9 }, () => 1))
   })
 
-  test('that the node dialled close, and the next message dials again', async () => {
+  test('that are never answered close, and the next message dials again', async () => {
     const server = await rawServer()
     const node = await listening({ idleTimeoutMs: 20, inboundIdleTimeoutMs: 20 })
     node.transport.send(server.address, message(1))

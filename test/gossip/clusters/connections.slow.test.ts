@@ -1,0 +1,86 @@
+import { generateKey } from '../../../src/gossip/network/security/keyring.js'
+import { SimulatedCluster } from '../../../src/tools/testing/simulated-cluster.js'
+import { differences } from '../../../src/tools/testing/views.js'
+import { hosts } from './support.js'
+
+const withKeys = { encryptionKeys: [generateKey()] }
+
+test('a write after 10 s of rest reaches its readers in one trip', () => {
+  const cluster = new SimulatedCluster({ link: { latencyMs: 20 }, options: withKeys })
+  const [writer, ...readers] = cluster.startMany(hosts(20))
+  cluster.advanceBy(15_000)
+  writer!.set('first', 0)
+  cluster.advanceBy(10_000)
+  for (const key of ['second', 'third']) {
+    writer!.set(key, 0)
+    cluster.advanceBy(30)
+    expect(readers.filter((reader) => reader.value(writer!.name, key) === undefined)).toHaveLength(0)
+    cluster.advanceBy(10_000)
+  }
+})
+
+test('a cluster at rest does not collect connections', () => {
+  const size = 26
+  const cluster = new SimulatedCluster({ link: { latencyMs: 1 } })
+  cluster.startMany(hosts(size))
+  cluster.advanceBy(7 * 60_000)
+  // A connection that stays open carries a digest within any 125 s, because its receiver would close it otherwise.
+  const links = new Set<string>()
+  cluster.network.tap(({ type }, from, to) => type === 'digest' && links.add(`${from.host} ${to.host}`))
+  cluster.advanceBy(125_000)
+  expect(links.size / size).toBeLessThan(15)
+})
+
+// On these links the handshake outlasts the time in which a woken reader distrusts what it reads.
+test.each([1, 2, 3, 4])('a woken reader takes no expired lease from a connection that has waited (seed %i)', (seed) => {
+  const cluster = new SimulatedCluster({ seed, link: { latencyMs: 200 }, options: withKeys })
+  const [reader, ...writers] = cluster.startMany(['reader', 'a', 'b', 'c'])
+  const shown: string[] = []
+  reader.updates$.subscribe(({ kind, peer }) => kind === 'set' && shown.push(peer))
+  cluster.advanceBy(20_000)
+  cluster.pause('reader')
+  cluster.resetConnections('reader')
+  cluster.advanceBy(500)
+  for (const writer of writers) writer.set('lease', 'mine', { ttlMs: 3000 })
+  cluster.advanceBy(40_000)
+  cluster.resume('reader')
+  cluster.advanceBy(15_000)
+  expect([shown, differences(cluster)]).toEqual([[], []])
+})
+
+describe.each([
+  ['without encryption', {}],
+  ['with keys', withKeys],
+])('%s, a new process takes the address of a vanished machine', (_, options) => {
+  test.each([
+    ['idle', 0, 100],
+    ['idle', 0, 20_000],
+    ['queued', 3000, 100],
+    ['queued', 20_000, 3000],
+  ])('and replaces its %s connections within 25 s (hung for %i ms, off for %i ms)', (__, hungMs, offMs) => {
+    const cluster = new SimulatedCluster({ link: { latencyMs: 2 }, options })
+    const others = cluster.startMany(hosts(5))
+    cluster.start('reused', { machine: 'machine' })
+    cluster.advanceBy(10_000)
+    if (hungMs > 0) {
+      cluster.pause('reused')
+      cluster.resetConnections('reused')
+      cluster.advanceBy(hungMs)
+    }
+    cluster.switchOff('machine')
+    cluster.advanceBy(offMs)
+    cluster.switchOn('machine')
+    const successor = cluster.restart('reused')
+    const { generation } = cluster.node('reused').own
+    const failed: string[] = []
+    for (const node of [successor, ...others])
+      node.failures$.subscribe((failure) => failure.generation === generation && failed.push(node.name))
+    for (const node of [successor, ...others]) node.set('after', 1)
+    expect(cluster.runUntil(() => differences(cluster).length === 0, 25_000)).toBeDefined()
+    cluster.advanceBy(25_000)
+
+    for (const node of others) node.set('later', 1)
+    cluster.advanceBy(100)
+    expect([failed, differences(cluster)]).toEqual([[], []])
+  })
+})
