@@ -65,6 +65,7 @@ test('a node does not claim a once again that it has released before the timeout
   const { gossip, jobs, work } = fleet.start('a')
   fleet.cluster.advanceBy(4000)
   const result = jobs.once('import', work(600_000)).catch(String)
+  gossip.delayLeave('request', result)
   fleet.untilNextCall()
   await fleet.cluster.settle(Promise.all([gossip.leave({ timeoutMs: 10_000 }), result]))
   expect(kindsOf(fleet.events)).toEqual(['started', 'aborted'])
