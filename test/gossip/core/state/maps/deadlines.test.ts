@@ -76,6 +76,21 @@ describe('deadlines', () => {
     expect(reads).toBeLessThan(10)
   })
 
+  it('keep one item for a map whose first deadline comes back again and again', () => {
+    let visits = 0
+    const deadlines = new ExpiryDeadlines(() => ++visits > 0)
+    const maps = Array.from({ length: 20 }, (_, i) => deadlines.newMap(`p${i}`))
+    for (const map of maps) map.put(entry(1, 'lease', 1e9))
+    for (let version = 2; version < 200; version += 2) {
+      for (const map of maps) {
+        map.put(entry(version, 'lock', 10))
+        map.put({ ...entry(version + 1, 'lock', Infinity), kind: 'deleted' })
+      }
+    }
+    // All owners are awaited, so the search visits each item that is not obsolete.
+    expect([deadlines.earliestMs, visits]).toEqual([Infinity, maps.length])
+  })
+
   it.each(['deleted', 'dropped'])('release most values of a quiet map that were %s [slow]', async (how) => {
     const map = new ExpiryDeadlines().newMap('p')
     for (let i = 1; i <= 1000; i++) map.put(entry(i, `k${i}`, 1e9))
