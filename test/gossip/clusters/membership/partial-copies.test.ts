@@ -64,3 +64,24 @@ describe('a node that joins over a slow link', () => {
     expect(joiner.gossip.status).toBe('joining')
   })
 })
+
+describe('a node that is paused while the last part of a copy is on its way', () => {
+  test('asks for renewals before it ends the leases of the first part', () => {
+    const cluster = new RecordedCluster({}, { link: { latencyMs: 5 } })
+    const [worker] = cluster.join('worker')
+    timer(0, 500, cluster.time('worker')).subscribe(() => {
+      for (const key of hosts(8, 'lease:')) worker.gossip.set(key, 'x'.repeat(900), { ttlMs: 2000 })
+    })
+    cluster.advanceBy(100)
+    const joiner = cluster.add('joiner')
+    for (let ms = 0; ms < 1000 && joiner.updates.length === 0; ms++) cluster.advanceBy(1)
+    cluster.advanceBy(14)
+    expect(joiner.updates).toHaveLength(4)
+    cluster.pause('joiner')
+    cluster.advanceBy(2000)
+    cluster.resume('joiner')
+    cluster.advanceBy(1000)
+    expect(joiner.updates.slice(0, 8).map(({ version }) => version)).toEqual([1, 2, 3, 4, 5, 6, 7, 8])
+    expect(joiner.updates.filter(({ kind }) => kind !== 'set')).toEqual([])
+  })
+})

@@ -71,7 +71,7 @@ const expiry: Mutant[] = [
   {
     name: 'no-hold-after-a-pause',
     file: 'expiry/renewal-checks.ts',
-    text: 'deadlines.earliestMs === Infinity',
+    text: 'deadlines.isEmpty',
     replacement: 'true',
   },
   {
