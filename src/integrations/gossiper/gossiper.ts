@@ -1,9 +1,10 @@
 import { EventEmitter } from 'node:events'
 import { callbackify } from 'node:util'
-import type { Subscription } from 'rxjs'
+import type { Subscription, Unsubscribable } from 'rxjs'
 import { type AnyValues, createGossip, type Gossip, type Json, LifecycleError } from '../../gossip/index.js'
 import { maxTimerMs } from '../../lib/arguments.js'
 import { show, stackOf } from '../../lib/show.js'
+import { type GossiperEnvironment, processEnvironment } from './environment.js'
 import { Legacy } from './legacy/legacy.js'
 import { LegacyNode } from './legacy/node.js'
 import { type GossiperOptions, gossiperTransport, gossipOptionsOf, nameOf, readOptions, seedsOf } from './options.js'
@@ -35,9 +36,10 @@ export class Gossiper extends EventEmitter<GossiperEvents> {
   /** Whether this process listens. */
   started = false
   #options: GossiperOptions
+  readonly #environment: GossiperEnvironment
   readonly #peers: Peers
   /** The keys of this process, each with its expiry in Unix ms and the timer for the event `expire`. */
-  readonly #local = new Map<string, { readonly expiresAt?: number; readonly timer?: NodeJS.Timeout }>()
+  readonly #local = new Map<string, { readonly expiresAt?: number; readonly timer?: Unsubscribable }>()
   #legacy: Legacy | undefined
   #gossip!: Gossip<AnyValues>
   #following: Subscription | undefined
@@ -51,8 +53,13 @@ export class Gossiper extends EventEmitter<GossiperEvents> {
    * @throws `Error` 'must specify a port' (missing, 0, or not a number) or 'cannot specify self as seed'. `start` reports
    *   all other invalid options.
    */
-  constructor(options: number | GossiperOptions) {
+  constructor(options: number | GossiperOptions)
+  /** @internal */
+  // eslint-disable-next-line @typescript-eslint/unified-signatures -- the declarations omit this signature
+  constructor(options: number | GossiperOptions, environment: GossiperEnvironment)
+  constructor(options: number | GossiperOptions, environment = processEnvironment) {
     super({ captureRejections: true })
+    this.#environment = environment
     this.#options = readOptions(options)
     this.address = this.#options.address ?? '127.0.0.1'
     this.port = this.#options.port
@@ -202,12 +209,13 @@ export class Gossiper extends EventEmitter<GossiperEvents> {
   }
 
   #create(): Gossip<AnyValues> {
+    const { createNode, nowMs } = this.#environment
     this.#legacy =
       this.#options.legacy === true
-        ? new Legacy(new LegacyNode(nameOf(this.#options), this.seeds, Date.now(), this.#peers, this.#publish))
+        ? new Legacy(new LegacyNode(nameOf(this.#options), this.seeds, nowMs(), this.#peers, this.#publish))
         : undefined
     try {
-      return createGossip(gossipOptionsOf(this.#options), { transport: this.#legacy?.transport ?? gossiperTransport() })
+      return createNode(gossipOptionsOf(this.#options), this.#legacy?.transport ?? gossiperTransport())
     } catch (cause) {
       this.#invalidOptions = cause as Error
       return createGossip({ cluster: 'not started' })
@@ -215,24 +223,25 @@ export class Gossiper extends EventEmitter<GossiperEvents> {
   }
 
   readonly #publish = (key: string, value: Json, expiresAt: number | undefined): void => {
-    const isExpired = expiresAt !== undefined && expiresAt < Date.now() + minTtlMs
+    const isExpired = expiresAt !== undefined && expiresAt < this.#environment.nowMs() + minTtlMs
     if (isExpired) this.#gossip.delete(key)
     else this.#gossip.set(key, value, expiresAt)
     this.#remember(key, value, expiresAt)
   }
 
   #remember(key: string, value: Json, expiresAt: number | undefined): void {
-    clearTimeout(this.#local.get(key)?.timer)
+    const { nowMs, startTimer } = this.#environment
+    this.#local.get(key)?.timer?.unsubscribe()
     if (expiresAt === undefined) {
       this.#local.set(key, {})
       return
     }
     const expire = (): void => {
-      if (Date.now() < expiresAt) return this.#remember(key, value, expiresAt)
+      if (nowMs() < expiresAt) return this.#remember(key, value, expiresAt)
       this.#local.delete(key)
       this.#emit('expire', this.peer_name, key, value, expiresAt)
     }
-    const timer = setTimeout(expire, Math.min(Math.max(0, expiresAt - Date.now()), maxTimerMs)).unref()
+    const timer = startTimer(expire, Math.min(Math.max(0, expiresAt - nowMs()), maxTimerMs))
     this.#local.set(key, { expiresAt, timer })
   }
 }
