@@ -32,6 +32,7 @@ jobs:
           - fuzz -- --batching --seeds 100
           - fuzz -- --encrypted --seeds 100
           - histories -- --seeds 50
+          - histories -- --workload streams --seeds 300
     steps:
       - uses: actions/checkout@fbc6f3992d24b796d5a048ff273f7fcc4a7b6c09 # v5.1.0
         with:

@@ -12,7 +12,7 @@ export const parseFlags = (argv: readonly string[], program = new Command('npm r
     .option('--from <number>', 'the first seed', positive, 1)
     .option(
       '--together',
-      'run the workloads in the same processes; skips their afterDeploy (restart loops, isolation, resets) and seedsOf',
+      'run the workloads in the same processes; skips their afterDeploy (restart loops, isolation, resets), seedsOf and optionsOf',
     )
     .option('--verbose', 'print each history, with all that its processes did')
     .parse(argv, { from: 'user' })

@@ -8,10 +8,13 @@ import { faultClassOf, socketIo } from './workloads/socket-io.js'
 import { storedJobs } from './workloads/stored-jobs.js'
 import { storedMap } from './workloads/stored-map.js'
 import { storedSeeds } from './workloads/stored-seeds.js'
+import { streams } from './workloads/streams/index.js'
 
 // The workloads with a store add faults of their own, such as a kill of all processes, so they have histories of their own.
-// The one for rate limits adds a partition.
-const all = together(workloads.filter(({ name }) => !name.startsWith('stored-') && name !== rateLimits.name))
+// The one for rate limits adds a partition, and the one for streams has pauses and schemas.
+const all = together(
+  workloads.filter((one) => !one.name.startsWith('stored-') && one !== rateLimits && one !== streams),
+)
 
 // `npm run histories` runs more seeds, and each workload alone. In seed 5, the only relay takes an offer that its peer has withdrawn.
 test.each(faultKinds.map((_, i) => drawPlan(i + 1)))(
@@ -20,6 +23,16 @@ test.each(faultKinds.map((_, i) => drawPlan(i + 1)))(
     const history = await runHistory(all, seed)
     expect(history.violations.length === 0 ? '' : describeHistory(all, history)).toBe('')
     expect([...history.counts.keys()]).toEqual(expect.arrayContaining(['broadcasts received', 'scheduled runs']))
+  },
+)
+
+test.each(faultKinds.map((_, i) => drawPlan(i + 1)))(
+  'all sources of keyed state obey the laws of the streams through the fault "$fault.kind"',
+  async ({ seed }) => {
+    const history = await runHistory(streams, seed)
+    expect(history.violations.length === 0 ? '' : describeHistory(streams, history)).toBe('')
+    const sources = ['node', 'shared map', 'presence', 'Gossiper', 'observer', 'page']
+    expect([...history.counts.keys()]).toEqual(expect.arrayContaining(sources.map((name) => `${name}: emissions`)))
   },
 )
 

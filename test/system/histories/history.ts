@@ -105,7 +105,7 @@ export class History {
   }
 
   /** Adds a line that only `--verbose` prints. */
-  trace({ id }: Process, text: string): void {
+  trace({ id }: Pick<Process, 'id'>, text: string): void {
     this.lines.push({ atMs: this.nowMs, text: `${id} ${text}`, isDetail: true })
   }
 }

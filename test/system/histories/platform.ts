@@ -21,7 +21,7 @@ import type { History, Process } from './history.js'
 import type { Application, Run } from './workload.js'
 
 /** The DNS name that lists all running processes. It is the default seed of each. */
-const service = 'pods'
+export const service = 'pods'
 
 /** Shorter than the expiry of any lease in a store. */
 const shortLifeMs = 12_000
@@ -59,8 +59,8 @@ export class Platform {
     const clockOffsetMs = this.#wrongClock?.index === processes.length ? this.#wrongClock.offsetMs : 0
     cluster.network.setDns(service, [...history.running.map((other) => other.host), host])
     const registry = this.run.seedsOf?.(host, () => process.time)
-    const seeding = registry === undefined ? { seeds: [service] } : { options: { seeds: registry } }
-    const gossip = cluster.prepare(host, { ...seeding, clockOffsetMs, ...(machine && { machine }) })
+    const options = { ...this.run.optionsOf?.(host), ...(registry && { seeds: registry }) }
+    const gossip = cluster.prepare(host, { seeds: [service], options, clockOffsetMs, ...(machine && { machine }) })
     const ended$ = new AsyncSubject<void>()
     const process: Process = {
       id: host + "'".repeat(processes.filter((earlier) => earlier.host === host).length),

@@ -49,14 +49,14 @@ const runWorkload = async (history: History, workload: Workload): Promise<void> 
   history.note('the applications stop acting')
   await cluster.advanceByAsync(settleMs)
   await run.check()
-  checkDiagnostics(history)
+  checkDiagnostics(history, workload)
 }
 
-const checkDiagnostics = (history: History): void => {
+const checkDiagnostics = (history: History, { expectedWarnings = [] }: Workload): void => {
   for (const { id, diagnostics } of history.processes) {
     for (const { kind, severity, message } of diagnostics) {
       if (kind === 'internal-error') history.violate('nothing throws', `${id}: ${message}`)
-      if (history.fault === undefined && severity !== 'info')
+      if (history.fault === undefined && severity !== 'info' && !expectedWarnings.includes(kind))
         history.violate('a calm deploy causes no warning', `${id} reports ${kind}: ${message}`)
     }
   }

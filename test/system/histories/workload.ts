@@ -1,4 +1,4 @@
-import type { SeedRegistry } from 'grapevine-rx'
+import type { Diagnostic, GossipOptions, Schema, SeedRegistry } from 'grapevine-rx'
 import type { SchedulerLike } from 'rxjs'
 import type { History, Process } from './history.js'
 import type { Platform } from './platform.js'
@@ -13,6 +13,8 @@ export interface Workload {
   readonly settleMs: number
   /** An `afterDeploy` that takes longer is stuck. Default: three minutes. */
   readonly afterDeployWithinMs?: number
+  /** The kinds of warnings that the workload causes on purpose. */
+  readonly expectedWarnings?: readonly Diagnostic['kind'][]
   /** Called once for each history, before the first process starts. */
   readonly begin: (history: History) => Run
 }
@@ -21,6 +23,8 @@ export interface Workload {
 export interface Run {
   /** The seeds of a process, in place of the DNS name. `time` returns its scheduler once it has started. */
   readonly seedsOf?: (host: string, time: () => SchedulerLike) => SeedRegistry
+  /** The options of the node of the next process on a host. */
+  readonly optionsOf?: (host: string) => Partial<GossipOptions<Schema>>
   /** The main function of a process. The node starts after it has returned. */
   readonly start: (process: Process) => Application
   /** Adds a fault of the workload's own, after the deploy and the fault of the plan. */
@@ -39,7 +43,7 @@ export interface Application {
 
 /**
  * Runs several workloads in the same processes. That costs less than running each alone, and shows whether they disturb each other.
- * It skips `afterDeploy` and `seedsOf`, because no checker excuses the faults of another workload.
+ * It skips `afterDeploy`, `seedsOf` and `optionsOf`, because no checker expects the faults or the options of another workload.
  */
 export const together = (workloads: readonly Workload[]): Workload => {
   const actsPerMs = workloads.reduce((sum, { actEveryMs }) => sum + 1 / actEveryMs, 0)

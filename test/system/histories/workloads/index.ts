@@ -9,6 +9,7 @@ import { socketIo } from './socket-io.js'
 import { storedJobs } from './stored-jobs.js'
 import { storedMap } from './stored-map.js'
 import { storedSeeds } from './stored-seeds.js'
+import { streams } from './streams/index.js'
 import { values } from './values.js'
 
 export const workloads: readonly Workload[] = [
@@ -23,4 +24,5 @@ export const workloads: readonly Workload[] = [
   rateLimits,
   storedJobs,
   storedSeeds,
+  streams,
 ]

@@ -1,0 +1,63 @@
+import type { ClusterFeedMessage, ClusterStreams } from 'grapevine-rx'
+import { defer, distinctUntilChanged, map, type Observable, type SchedulerLike } from 'rxjs'
+import { FeedReader } from '../../../../../../src/integrations/angular/feed-reader.js'
+import { emptyState, type FeedState } from '../../../../../../src/integrations/angular/feed-state.js'
+import { fromSnapshot$, updatesOf$ } from '../../../../../../src/integrations/angular/feed-updates.js'
+import { valuesSelector } from '../../../../../../src/integrations/angular/feed-values.js'
+import { type Source, type State, stateOf } from '../source.js'
+import { liveNames, type MemberReads, valuesOf, valueStreams } from './node.js'
+import { topic } from './presence.js'
+
+/** A message of a feed, and the schema of the server that has sent it. */
+export interface Received {
+  readonly message: ClusterFeedMessage
+  readonly isStrict: boolean
+}
+
+/**
+ * A page: the parts of `grapevine-rx/angular` below its signals, which only read the same state. Angular itself would bring its own clock.
+ *
+ * @param received$ The messages of all servers that the page has used in turn. It completes when the page is closed.
+ */
+export const pageSource = (received$: Observable<Received>, time: SchedulerLike): Source => {
+  const reader = new FeedReader()
+  const { state$ } = reader
+  let state = emptyState
+  let hasOnlyStrictServers = true
+  state$.subscribe((latest) => (state = latest))
+  received$.subscribe({
+    next: ({ message, isStrict }) => {
+      hasOnlyStrictServers &&= isStrict
+      reader.receive(JSON.parse(JSON.stringify(message)) as ClusterFeedMessage, time.now())
+    },
+    complete: () => reader.close(),
+  })
+  const select$ = <T>(select: (state: FeedState) => T) =>
+    fromSnapshot$(state$).pipe(map(select), distinctUntilChanged())
+  const values$ = ((name: string) => defer(() => select$(valuesSelector(name)))) as ClusterStreams['values$']
+  const reads: MemberReads = {
+    value: (member, key) => state.values.get(member)?.get(key),
+    peers: () => [...state.members.keys()],
+    live: () => liveNames(state.members.values()),
+  }
+  return {
+    name: 'page',
+    isReady: () => state !== emptyState,
+    isStrict: () => hasOnlyStrictServers,
+    streams: [
+      ...valueStreams({ updates$: updatesOf$(state$), values$ }, reads),
+      { name: 'the shared map', read: () => mapOf(state), states$: select$(mapOf) },
+      { name: 'the list of presence', read: () => listOf(state), states$: select$(listOf) },
+    ],
+    copies: {
+      'the values of the live members': () => valuesOf(reads.live(), reads.value),
+      'the shared map': () => mapOf(state),
+      'the list of presence': () => listOf(state),
+    },
+  }
+}
+
+const mapOf = ({ maps }: FeedState): State => stateOf(maps.get('items') ?? [])
+
+const listOf = ({ presence }: FeedState): State =>
+  stateOf([...(presence.get(topic) ?? [])].map(([id, metas]) => [id, (metas as unknown[])[0]]))

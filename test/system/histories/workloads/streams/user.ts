@@ -1,0 +1,199 @@
+import { type SchedulerLike, Subscription } from 'rxjs'
+import type { History } from '../../history.js'
+import { seconds } from '../../report.js'
+import { Follower, type FollowerContext } from './laws.js'
+import { type Item, type Key, keys, type Source, type Stream } from './source.js'
+
+/** Where a user runs: in a process, in an observer or in a browser. */
+export interface Place {
+  readonly id: string
+  readonly time: SchedulerLike
+  /** Whether its sources have begun to shut down. */
+  readonly isEnding: () => boolean
+  /** Stops the process for this time, if it can be stopped. */
+  readonly pause?: ((durationMs: number) => void) | undefined
+}
+
+/** The shortest ends between two actions, and the longest outlasts a restart. */
+const ttlsMs = [200, 200, 1000, 8000]
+
+/** A pause across a deadline lets the timers of the user run between an expiry and the library's timer for it. */
+const shortPauseMs = 20
+
+/** Beside the subscriptions that last from the start. */
+const maxFollowers = 4
+
+/** The code of an application that uses one source at random: also inside its subscribers, and at the moment of an expiry. */
+export class User {
+  /** The subscriptions from the start, one for each stream. */
+  readonly #lasting: Follower[] = []
+  readonly #passing: Follower[] = []
+  readonly #timers = new Subscription()
+  readonly #context: FollowerContext
+  /** How often a subscriber may still act. Each write reaches many subscribers, so the writes would multiply without this limit. */
+  #reactions = 0
+  #writes = 0
+  #readAtMs = -Infinity
+
+  constructor(
+    private readonly history: History,
+    readonly place: Place,
+    readonly source: Source,
+  ) {
+    this.#context = {
+      source,
+      time: place.time,
+      isEnding: place.isEnding,
+      violate: (law, detail) => history.violate(`${source.name}: ${law}`, `${this.#where()} ${detail}`),
+      onEmission: (items) => this.#onEmission(items),
+    }
+    for (const stream of source.streams) if (this.#canFollow(stream)) this.#follow(stream, this.#lasting)
+  }
+
+  act(): void {
+    this.#compare()
+    this.#reactions = 1
+    this.#actOn(this.history.dice.one(keys))
+  }
+
+  /** Acts several times on one key, inside a subscriber. */
+  react(key: Key): void {
+    if (!this.#isActive) return
+    this.history.count(`${this.source.name}: subscribers that act`)
+    this.#noteReads()
+    for (let count = this.history.dice.between(1, 4); count > 0; count--) this.#actOn(key)
+  }
+
+  /** Call it when the cluster has been quiet for long. */
+  compareAtRest(): void {
+    for (const follower of this.#followers) follower.compareAtRest()
+  }
+
+  /** Call it when the source has ended. */
+  end(): void {
+    this.#timers.unsubscribe()
+    for (const follower of this.#followers) {
+      follower.expectCompletion()
+      follower.subscription.unsubscribe()
+    }
+  }
+
+  get #followers(): Follower[] {
+    return [...this.#lasting, ...this.#passing]
+  }
+
+  get #isActive(): boolean {
+    return this.history.quietMs === Infinity && !this.place.isEnding()
+  }
+
+  #actOn(key: Key): void {
+    const { dice } = this.history
+    const action = dice.one(['set', 'set', 'set', 'delete', 'subscribe', 'subscribe', 'unsubscribe'] as const)
+    if (!this.#isActive) return
+    if (action === 'set') this.#set(key)
+    else if (action === 'delete') this.#write(key, undefined)
+    else if (action === 'subscribe') this.#subscribe()
+    else this.#unsubscribe()
+  }
+
+  #onEmission(items: readonly Item[]): void {
+    const { history } = this
+    history.count(`${this.source.name}: emissions`)
+    this.#noteExpiries()
+    if (history.dice.chance(0.02)) items.forEach(tryToChange)
+    if (this.#reactions === 0 || !history.dice.chance(0.2)) return
+    this.#reactions -= 1
+    this.react(history.dice.one(keys))
+  }
+
+  #set(key: Key): void {
+    if (this.source.write === undefined) return
+    const { dice } = this.history
+    this.#writes += 1
+    const item: Item = {
+      id: `${this.place.id}/${this.source.name}/${this.#writes}`,
+      tags: [],
+      ...(dice.chance(0.5) && { ttlMs: dice.one(ttlsMs) }),
+      ...(!this.source.isStrict() && dice.chance(0.15) && { isDraft: true }),
+    }
+    if (item.ttlMs !== undefined && dice.chance(0.5)) this.#refillAtExpiry(key, item, item.ttlMs)
+    this.#write(key, item)
+  }
+
+  /** As a cache does when a read misses: it begins to wait for the value, and sets an equal one. */
+  #refillAtExpiry(key: Key, item: Item, ttlMs: number): void {
+    const { dice } = this.history
+    const { time, pause } = this.place
+    const refill = (): void => {
+      if (!this.#isActive) return
+      this.history.count(`${this.source.name}: equal values at an expiry`)
+      if (dice.chance(0.7)) this.#subscribe()
+      if (dice.chance(0.7)) this.#write(key, item)
+      this.#compare()
+    }
+    const pauses = pause !== undefined && dice.chance(0.5)
+    if (pauses) this.#timers.add(time.schedule(() => pause(shortPauseMs), ttlMs - shortPauseMs / 2))
+    this.#timers.add(time.schedule(refill, pauses ? ttlMs - shortPauseMs / 4 : ttlMs))
+  }
+
+  #write(key: Key, item: Item | undefined): void {
+    if (this.source.write === undefined) return
+    this.#trace(item === undefined ? `deletes ${key}` : `sets ${key} to ${JSON.stringify(item)}`)
+    this.source.write(key, item && { ...item, tags: [] })
+    this.#noteReads()
+  }
+
+  #subscribe(): void {
+    const stream = this.history.dice.one(this.source.streams)
+    if (!this.#canFollow(stream)) return
+    if (this.#passing.length >= maxFollowers) this.#unsubscribe()
+    this.#noteExpiries()
+    this.#trace(`subscribes to ${stream.name}`)
+    this.#follow(stream, this.#passing)
+  }
+
+  #unsubscribe(): void {
+    const [follower] = this.#passing.splice(this.history.dice.between(0, this.#passing.length - 1), 1)
+    follower?.subscription.unsubscribe()
+  }
+
+  /** Until a source is ready, its reads may change without an event. */
+  #canFollow(stream: Stream): boolean {
+    return 'states$' in stream || stream.beginsWith === 'the current values' || this.source.isReady()
+  }
+
+  /** The follower is listed before it subscribes, because its first emission may already cause writes. */
+  #follow(stream: Stream, list: Follower[]): void {
+    const follower = new Follower(stream, this.#context)
+    list.push(follower)
+    follower.subscribe()
+  }
+
+  #compare(): void {
+    this.#noteExpiries()
+    for (const follower of this.#followers) follower.compare()
+  }
+
+  /** When one read has missed an expired value, all streams may show that gap. So all followers must know of each such read. */
+  #noteExpiries(): void {
+    if (this.#readAtMs < this.history.nowMs) this.#noteReads()
+  }
+
+  #noteReads(): void {
+    this.#readAtMs = this.history.nowMs
+    for (const follower of this.#followers) follower.noteRead()
+  }
+
+  #trace(text: string): void {
+    this.history.trace(this.place, `(${this.source.name}) ${text}`)
+  }
+
+  #where(): string {
+    return `${this.place.id} at ${seconds(this.history.nowMs)},`
+  }
+}
+
+/** A source may either freeze its values or hand out copies. */
+const tryToChange = ({ tags }: Item): void => {
+  if (!Object.isFrozen(tags)) tags.push('changed')
+}
