@@ -15,7 +15,7 @@ export interface MapFeedOptions {
     get(key: never): unknown
     value$(key: never): Observable<unknown>
     keys(): Iterable<string>
-    readonly changes$: Observable<{ readonly key: string }>
+    readonly changes$: Observable<{ readonly key: string; readonly value: unknown }>
   }
   /**
    * The keys that this browser may see: a list, `'all'`, or a synchronous test that returns `true` for them. It learns nothing about
@@ -45,22 +45,19 @@ export const followMap$ = (name: string, options: MapFeedOptions, backlog: Backl
   // `changes$` does not emit the initial entries of a map, so the whole map is sent again when it is ready.
   const ready$ = defer(() => (from.isReady ? EMPTY : from.ready())).pipe(catchError(() => EMPTY))
   return merge(
-    changedKeys$(options).pipe(
-      filter(isVisible),
-      tap((key) => backlog.addKey(visible, key)),
+    changesOf$(options).pipe(
+      filter(({ key }) => isVisible(key)),
+      tap(({ key, value }) => backlog.addKey(visible, key, value === undefined ? 'absent' : undefined)),
     ),
     ready$.pipe(tap(() => backlog.addMap(visible))),
   )
 }
 
-/** With a list of keys, a change of the map does no work for other keys. */
-const changedKeys$ = ({ from, keys }: MapFeedOptions): Observable<string> =>
+/** With a list of keys, a change of the map does no work for other keys, and an absent key has its default. */
+const changesOf$ = ({ from, keys }: MapFeedOptions): MapFeedOptions['from']['changes$'] =>
   typeof keys === 'object'
-    ? merge(...keys.map((key) => from.value$(key as never).pipe(map(() => key))))
-    : from.changes$.pipe(
-        inContextOfSubscriber(),
-        map(({ key }) => key),
-      )
+    ? merge(...keys.map((key) => from.value$(key as never).pipe(map((value) => ({ key, value })))))
+    : from.changes$.pipe(inContextOfSubscriber())
 
 export const isSynchronous = (test: unknown): boolean => typeof test === 'function' && !types.isAsyncFunction(test)
 export const allOr = (description: string, isValid: (value: unknown) => boolean): Rule =>

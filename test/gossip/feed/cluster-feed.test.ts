@@ -12,6 +12,7 @@ import { createSharedMap } from 'grapevine-rx/shared-map'
 import { SimulatedCluster } from 'grapevine-rx/testing'
 import * as t from 'io-ts'
 import { firstValueFrom } from 'rxjs'
+import { z } from 'zod'
 
 const twoNodes = () => {
   const cluster = new SimulatedCluster()
@@ -194,6 +195,24 @@ describe('a mistake in the options of a feed', () => {
 })
 
 describe('the feed of a shared map', () => {
+  it.each([
+    { keys: 'all' as const, change: changed('flags', {}, 'beta') },
+    { keys: () => true, change: changed('flags', {}, 'beta') },
+    { keys: ['beta'], change: changed('flags', { beta: false }) },
+  ])('sends the default of a deleted key only if a new feed has it, too: keys $keys', ({ keys, change }) => {
+    const { cluster, a } = twoNodes()
+    const from = createSharedMap(a, 'flags', { schema: { beta: z.boolean().default(false) } })
+    from.set('beta', true)
+    cluster.advanceBy(3000)
+    const options = { maps: { flags: { from, keys } } }
+    const { messages } = follow(a, options)
+    cluster.advanceBy(500)
+    from.delete('beta')
+    cluster.advanceBy(500)
+    expect(messages.at(-1)?.maps).toEqual([change])
+    expect(follow(a, options).messages[0]?.maps?.[0]?.set).toEqual(change.set)
+  })
+
   it.each([[['beta', 'dark']], [(key: string) => key !== 'internal']])('sends only the keys %p', (keys) => {
     const { cluster, a, b } = twoNodes()
     const from = createSharedMap(a, 'flags')
