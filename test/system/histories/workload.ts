@@ -1,4 +1,4 @@
-import type { Diagnostic, GossipOptions, Schema, SeedRegistry } from 'grapevine-rx'
+import type { Diagnostic, GossipOptions, SeedRegistry } from 'grapevine-rx'
 import type { SchedulerLike } from 'rxjs'
 import type { History, Process } from './history.js'
 import type { Platform } from './platform.js'
@@ -24,7 +24,7 @@ export interface Run {
   /** The seeds of a process, in place of the DNS name. `time` returns its scheduler once it has started. */
   readonly seedsOf?: (host: string, time: () => SchedulerLike) => SeedRegistry
   /** The options of the node of the next process on a host. */
-  readonly optionsOf?: (host: string) => Partial<GossipOptions<Schema>>
+  readonly optionsOf?: (host: string) => Partial<GossipOptions>
   /** The main function of a process. The node starts after it has returned. */
   readonly start: (process: Process) => Application
   /** Adds a fault of the workload's own, after the deploy and the fault of the plan. */

@@ -10,20 +10,20 @@ const stateWith = (value: Item | undefined): State => stateOf([['key', value]])
 /** A strict source with one key, whose reads and streams a test moves separately. Both begin with the item `a`. */
 class ManualSource {
   readonly time = new VirtualScheduler()
-  readonly states = new BehaviorSubject(stateWith(item('a')))
-  readonly changes = new Subject<Change>()
+  readonly #states = new BehaviorSubject(stateWith(item('a')))
+  readonly #changes = new Subject<Change>()
   readonly broken = new Set<Law>()
   readonly followers: Follower[] = []
   isEnding = false
-  #state = this.states.value
+  #state = this.#states.value
 
   constructor() {
     this.followStates()
-    this.#follow({ name: 'changes$', read: () => this.#state, beginsWith: 'a read', changes$: this.changes })
+    this.#follow({ name: 'changes$', read: () => this.#state, beginsWith: 'a read', changes$: this.#changes })
   }
 
   followStates(): void {
-    this.#follow({ name: 'states$', read: () => this.#state, states$: this.states })
+    this.#follow({ name: 'states$', read: () => this.#state, states$: this.#states })
   }
 
   store(value: Item | undefined): void {
@@ -32,11 +32,16 @@ class ManualSource {
   }
 
   emitState(value: Item | undefined): void {
-    this.states.next(stateWith(value))
+    this.#states.next(stateWith(value))
   }
 
   emitChange(previous: Item | undefined, value: Item | undefined): void {
-    this.changes.next({ key: 'key', previous, value })
+    this.#changes.next({ key: 'key', previous, value })
+  }
+
+  complete(): void {
+    this.#states.complete()
+    this.#changes.complete()
   }
 
   /** Changes the reads and both streams, as a correct source does. */
@@ -67,7 +72,9 @@ const brokenBy = (script: (source: ManualSource) => void): Law[] => {
   return [...source.broken]
 }
 
-const [a, b, c] = [item('a'), item('b'), item('c')]
+const a = item('a')
+const b = item('b')
+const c = item('c')
 
 describe('the checker of the streams', () => {
   test('accepts streams that lag behind the reads, skip a state, and complete with their source', () => {
@@ -77,8 +84,7 @@ describe('the checker of the streams', () => {
       source.emitChange(a, b)
       source.emitChange(b, undefined)
       source.isEnding = true
-      source.states.complete()
-      source.changes.complete()
+      source.complete()
       for (const follower of source.followers) follower.expectCompletion()
     })
     expect(broken).toEqual([])
@@ -145,7 +151,7 @@ test.each<{ fault: string; law: Law; script: (source: ManualSource) => void }>([
     law: laws.immutable,
     script: (source) => source.store(item('a', { tags: ['changed'] })),
   },
-  { fault: 'an early completion', law: laws.completion, script: (source) => source.changes.complete() },
+  { fault: 'an early completion', law: laws.completion, script: (source) => source.complete() },
   { fault: 'a missing completion', law: laws.completion, script: (source) => source.followers[0]!.expectCompletion() },
 ])('the checker of the streams reports $fault', ({ law, script }) => {
   expect(brokenBy(script)).toEqual([law])

@@ -1,4 +1,4 @@
-import { interval, type SchedulerLike, Subscription, takeLast, take } from 'rxjs'
+import { interval, type Observable, type SchedulerLike, Subject, take, takeLast, takeUntil, tap } from 'rxjs'
 import type { Change, Item, Source, State, Stream } from './source.js'
 
 export const laws = {
@@ -33,8 +33,8 @@ const deliveryMs = 2
 
 /** One subscription to a stream, which checks each emission against the reads. */
 export class Follower {
-  readonly subscription = new Subscription()
-  hasCompleted = false
+  readonly #unsubscribed = new Subject<void>()
+  #hasCompleted = false
   /** The last state that the stream has emitted, or the fold of its changes. */
   #shown = new Map<string, string>()
   #emissions = 0
@@ -50,14 +50,18 @@ export class Follower {
 
   subscribe(): void {
     const { stream } = this
-    const complete = (): void => this.#complete()
     if ('states$' in stream) {
       this.noteRead()
-      this.subscription.add(stream.states$.subscribe({ next: (state) => this.#takeState(state), complete }))
+      this.#follow(stream.states$, (state) => this.#takeState(state))
     } else {
       if (stream.beginsWith === 'a read') this.#shown = this.#read()
-      this.subscription.add(stream.changes$.subscribe({ next: (change) => this.#takeChange(change), complete }))
+      this.#follow(stream.changes$, (change) => this.#takeChange(change))
     }
+  }
+
+  /** It also works inside the first emission, before `subscribe` has returned. */
+  unsubscribe(): void {
+    this.#unsubscribed.next()
   }
 
   /** Call it before and after each write, because a stream of state may emit a state after the reads have moved on. */
@@ -74,7 +78,9 @@ export class Follower {
     const emissions = this.#emissions
     // After a pause, the first of the two timers may run before other work that has waited.
     const delivered$ = interval(deliveryMs, this.context.time).pipe(take(2), takeLast(1))
-    this.subscription.add(delivered$.subscribe(() => this.#emissions === emissions && this.compareAtRest()))
+    delivered$.pipe(takeUntil(this.#unsubscribed)).subscribe(() => {
+      if (this.#emissions === emissions) this.compareAtRest()
+    })
   }
 
   /** Like `compare`, if no delivery can be due. */
@@ -84,11 +90,15 @@ export class Follower {
 
   /** Call it when the source has ended. */
   expectCompletion(): void {
-    if (!this.hasCompleted) this.#violate(laws.completion, 'it is still open')
+    if (!this.#hasCompleted) this.#violate(laws.completion, 'it is still open')
+  }
+
+  #follow<T>(stream$: Observable<T>, next: (value: T) => void): void {
+    stream$.pipe(tap({ next, complete: () => this.#complete() }), takeUntil(this.#unsubscribed)).subscribe()
   }
 
   #lags(): string[] {
-    if (this.hasCompleted || !this.context.source.isReady()) return []
+    if (this.#hasCompleted || !this.context.source.isReady()) return []
     if ('states$' in this.stream && this.#emissions === 0) return ['it has emitted nothing']
     const read = this.#read()
     return differences(this.#shown, read).map(
@@ -127,7 +137,7 @@ export class Follower {
   }
 
   #complete(): void {
-    this.hasCompleted = true
+    this.#hasCompleted = true
     if (!this.context.isEnding()) this.#violate(laws.completion, 'it has completed while its source runs')
   }
 

@@ -74,7 +74,7 @@ export class User {
     this.#timers.unsubscribe()
     for (const follower of this.#followers) {
       follower.expectCompletion()
-      follower.subscription.unsubscribe()
+      follower.unsubscribe()
     }
   }
 
@@ -154,7 +154,7 @@ export class User {
 
   #unsubscribe(): void {
     const [follower] = this.#passing.splice(this.history.dice.between(0, this.#passing.length - 1), 1)
-    follower?.subscription.unsubscribe()
+    follower?.unsubscribe()
   }
 
   /** Until a source is ready, its reads may change without an event. */

@@ -53,7 +53,8 @@ export const openPage = (history: History, servers: () => readonly Server[]): Vi
   const connection$ = defer(() => {
     const running = servers()
     if (running.length === 0) return []
-    const { id, isStrict, feed$ } = (server = dice.one(running))
+    server = dice.one(running)
+    const { id, isStrict, feed$ } = server
     history.trace({ id: 'page' }, `connects to ${id}`)
     history.count('page: connections')
     const cut$ = history.quietMs === Infinity ? timer(dice.between(500, 8000), scheduler) : closed

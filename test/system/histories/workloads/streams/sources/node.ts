@@ -1,5 +1,6 @@
-import type { ClusterStreams, Gossip, MembershipEvent, Peer } from 'grapevine-rx'
+import type { Gossip, MembershipEvent, Peer } from 'grapevine-rx'
 import { filter, map } from 'rxjs'
+import type { ClusterStreams } from '../../../../../../src/gossip/node/contract/cluster-streams.js'
 import { type Change, isKey, type Item, keys, type Source, type State, stateOf, type Stream } from '../source.js'
 
 /** A member's own node, or an observer. Create it before the node starts. */

@@ -1,5 +1,6 @@
-import type { ClusterFeedMessage, ClusterStreams } from 'grapevine-rx'
+import type { ClusterFeedMessage } from 'grapevine-rx'
 import { defer, distinctUntilChanged, map, type Observable, type SchedulerLike } from 'rxjs'
+import type { ClusterStreams } from '../../../../../../src/gossip/node/contract/cluster-streams.js'
 import { FeedReader } from '../../../../../../src/integrations/angular/feed-reader.js'
 import { emptyState, type FeedState } from '../../../../../../src/integrations/angular/feed-state.js'
 import { fromSnapshot$, updatesOf$ } from '../../../../../../src/integrations/angular/feed-updates.js'
@@ -24,7 +25,9 @@ export const pageSource = (received$: Observable<Received>, time: SchedulerLike)
   const { state$ } = reader
   let state = emptyState
   let hasOnlyStrictServers = true
-  state$.subscribe((latest) => (state = latest))
+  state$.subscribe((latest) => {
+    state = latest
+  })
   received$.subscribe({
     next: ({ message, isStrict }) => {
       hasOnlyStrictServers &&= isStrict

@@ -21,7 +21,9 @@ export const presenceSource = (room: Presence<Item>, isStrict: boolean): Source 
   let tracks = 0
   let isReady = false
   room.ready().then(
-    () => (isReady = true),
+    () => {
+      isReady = true
+    },
     () => undefined, // the platform reports a process that does not become ready
   )
   return {
