@@ -7,7 +7,7 @@ import { isKey, strictItem, type Subject } from './source.js'
 import { gossiperSource } from './sources/gossiper.js'
 import { nodeSource } from './sources/node.js'
 import { createRoom, presenceSource, topic } from './sources/presence.js'
-import { createItems, sharedMapSource } from './sources/shared-map.js'
+import { createItems, sharedMapSource, withReadHook } from './sources/shared-map.js'
 import { User } from './user.js'
 import { openPage, type Server, startObserver, type Visitor } from './visitors.js'
 
@@ -67,9 +67,10 @@ class StreamsRun implements Run {
     // A short pause must not end the long one of the plan.
     const pause = history.plan.fault.kind === 'pause' ? undefined : (ms: number) => this.#pause(process, ms)
     const users = sources.map((source) => new User(history, { id, time, isEnding, pause }, source))
+    const from = withReadHook(items, () => users.forEach((user) => user.noteExpiries()))
     const feed$ = clusterFeed(gossip, {
       keys: ['item:*'],
-      maps: { items: { from: items, keys: 'all' } },
+      maps: { items: { from, keys: 'all' } },
       presence: { from: room, url: `/?topic=${topic}`, allow: () => true, select: 'all' },
     }).pipe(takeUntil(ended$))
     this.#members.push({ id, process, users, isStrict, feed$ })

@@ -64,6 +64,11 @@ export class User {
     for (let count = this.history.dice.between(1, 4); count > 0; count--) this.#actOn(key)
   }
 
+  /** When one read has missed an expired value, all streams may show that gap. So all followers must know of each such read. */
+  noteExpiries(): void {
+    if (this.#readAtMs < this.history.nowMs) this.#noteReads()
+  }
+
   /** Call it when the cluster has been quiet for long. */
   compareAtRest(): void {
     for (const follower of this.#followers) follower.compareAtRest()
@@ -99,7 +104,7 @@ export class User {
   #onEmission(items: readonly Item[]): void {
     const { history } = this
     history.count(`${this.source.name}: emissions`)
-    this.#noteExpiries()
+    this.noteExpiries()
     if (history.dice.chance(0.02)) items.forEach(tryToChange)
     if (this.#reactions === 0 || !history.dice.chance(0.2)) return
     this.#reactions -= 1
@@ -147,7 +152,7 @@ export class User {
     const stream = this.history.dice.one(this.source.streams)
     if (!this.#canFollow(stream)) return
     if (this.#passing.length >= maxFollowers) this.#unsubscribe()
-    this.#noteExpiries()
+    this.noteExpiries()
     this.#trace(`subscribes to ${stream.name}`)
     this.#follow(stream, this.#passing)
   }
@@ -170,13 +175,8 @@ export class User {
   }
 
   #compare(): void {
-    this.#noteExpiries()
+    this.noteExpiries()
     for (const follower of this.#followers) follower.compare()
-  }
-
-  /** When one read has missed an expired value, all streams may show that gap. So all followers must know of each such read. */
-  #noteExpiries(): void {
-    if (this.#readAtMs < this.history.nowMs) this.#noteReads()
   }
 
   #noteReads(): void {

@@ -30,3 +30,16 @@ export const sharedMapSource = (items: Items, isStrict: boolean): Source => {
     write: (key, item) => (item === undefined ? items.delete(key) : items.set(key, item, { ttlMs: item.ttlMs })),
   }
 }
+
+/** The map as a feed gets it. A read of the feed can find an expiry, too, so it calls `beforeRead`. */
+export const withReadHook = (items: Items, beforeRead: () => void): Items => {
+  const get: Items['get'] = (key) => {
+    beforeRead()
+    return items.get(key)
+  }
+  const keys: Items['keys'] = () => {
+    beforeRead()
+    return items.keys()
+  }
+  return Object.assign(Object.create(items) as Items, { get, keys })
+}
