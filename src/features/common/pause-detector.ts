@@ -18,14 +18,14 @@ interface WatchedNode {
  * without need, because that work would delay its ticks again.
  */
 export class PauseDetector {
-  readonly #pauses = new Subject<number>()
+  readonly #pauses = new Subject<Instant>()
   readonly #toleranceMs: number
   #lastCheck: Instant
   /** The last check, or the last step that has followed it without a pause. */
   #lastActivity: Instant
 
-  /** Emits during the first check after a pause, at the latest with a tick. The value is the monotonic time of the check before, in ms. */
-  readonly pauses$: Observable<number>
+  /** Emits during the first check after a pause, at the latest with a tick. The value is the time of the check before. */
+  readonly pauses$: Observable<Instant>
 
   constructor(
     { ticks$, steps$, settings }: WatchedNode,
@@ -47,7 +47,7 @@ export class PauseDetector {
     const isPause = msBetween(this.#lastActivity, now) > minPauseMs || msBetween(before, now) > this.#toleranceMs
     this.#lastCheck = now
     this.#lastActivity = now
-    if (isPause) this.#pauses.next(before.monotonicMs)
+    if (isPause) this.#pauses.next(before)
   }
 
   #noteActivity(): void {
@@ -57,5 +57,5 @@ export class PauseDetector {
 }
 
 /** A suspension of the machine shows only in the wall clock. */
-const msBetween = (before: Instant, now: Instant): number =>
+export const msBetween = (before: Instant, now: Instant): number =>
   Math.max(now.monotonicMs - before.monotonicMs, now.wallMs - before.wallMs)

@@ -1,7 +1,8 @@
 import { type Observable, tap } from 'rxjs'
 import { hostFor } from '../../gossip/for-features.js'
 import type { PeerName } from '../../gossip/index.js'
-import { PauseDetector } from '../common/pause-detector.js'
+import type { Instant } from '../../lib/pure/clock.js'
+import { msBetween, PauseDetector } from '../common/pause-detector.js'
 import type { MapContext } from './context.js'
 
 /**
@@ -12,14 +13,14 @@ export class Pauses {
   /** Emits after each pause. `maxWaitMs` is right only while this has a subscriber. */
   readonly pauses$: Observable<unknown>
   readonly #detector: PauseDetector
-  /** When the first pause since the last catch-up began, on the monotonic clock. `Infinity` if there was none. */
-  #pausedSinceMs = Infinity
+  /** When the first pause since the last catch-up began; `undefined` if there was none. */
+  #pausedSince: Instant | undefined
   /** The peers that have answered a request since the last pause. Such an answer follows the messages of its peer that have waited. */
   readonly #answered = new Set<PeerName>()
 
   constructor(private readonly context: MapContext) {
     this.#detector = new PauseDetector(hostFor(context.gossip), context.namespace.clock)
-    this.pauses$ = this.#detector.pauses$.pipe(tap((sinceMs) => this.#notePause(sinceMs)))
+    this.pauses$ = this.#detector.pauses$.pipe(tap((since) => this.#notePause(since)))
   }
 
   /** Makes `pauses$` emit now if a pause has just ended. */
@@ -30,8 +31,8 @@ export class Pauses {
   /** The longest time that a message which this process now reads from a peer can have waited because of a pause. */
   maxWaitMs(peer: PeerName): number {
     this.check()
-    if (this.#answered.has(peer)) return 0
-    return Math.max(0, Math.ceil(this.context.namespace.clock().monotonicMs - this.#pausedSinceMs))
+    if (this.#pausedSince === undefined || this.#answered.has(peer)) return 0
+    return Math.ceil(msBetween(this.#pausedSince, this.context.namespace.clock()))
   }
 
   noteAnswer(peer: PeerName): void {
@@ -39,12 +40,12 @@ export class Pauses {
   }
 
   noteCaughtUp(): void {
-    this.#pausedSinceMs = Infinity
+    this.#pausedSince = undefined
     this.#answered.clear()
   }
 
-  #notePause(sinceMs: number): void {
-    this.#pausedSinceMs = Math.min(this.#pausedSinceMs, sinceMs)
+  #notePause(since: Instant): void {
+    this.#pausedSince ??= since
     this.#answered.clear()
   }
 }

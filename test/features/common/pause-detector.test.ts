@@ -12,6 +12,8 @@ test.each([
   scheduler.run(({ hot, expectObservable }) => {
     const node = { ticks$: hot(ticks), steps$: hot(steps), settings: { pauseToleranceMs: 4000 } }
     const clock = () => ({ monotonicMs: scheduler.now(), wallMs: scheduler.now() })
-    expectObservable(new PauseDetector(node, clock).pauses$).toBe(expected, { p: 0 })
+    expectObservable(new PauseDetector(node, clock).pauses$).toBe(expected, {
+      p: expect.objectContaining({ monotonicMs: 0 }),
+    })
   })
 })

@@ -1,7 +1,7 @@
 import { contentOf, MapDeployment } from './support.js'
 
 describe('a value that is set while a process is paused', () => {
-  const setDuringPause = (ttlMs: number, clockOffsetMs = 0) => {
+  const setDuringPause = (ttlMs: number, { clockOffsetMs = 0, isSuspended = false } = {}) => {
     const deployment = new MapDeployment()
     const { cluster } = deployment
     const writer = deployment.join('writer', {}, { clockOffsetMs })
@@ -9,8 +9,11 @@ describe('a value that is set while a process is paused', () => {
     writer.set('policy', 'strict')
     cluster.advanceBy(1000)
     cluster.pause('paused')
+    // The monotonic clock of a suspended machine stops.
+    if (isSuspended) cluster.time('paused').drift(1e-9)
     writer.set('grant', 'admin', { ttlMs })
     cluster.advanceBy(10_000)
+    cluster.time('paused').drift(1)
     cluster.resume('paused')
     return { deployment, cluster, paused }
   }
@@ -24,6 +27,12 @@ describe('a value that is set while a process is paused', () => {
     expect([changes, contentOf(deployment.join('new'))]).toEqual([[], { policy: 'strict' }])
   })
 
+  it('does not show after its expiry if the whole machine was suspended', () => {
+    const { cluster, paused } = setDuringPause(9000, { isSuspended: true })
+    cluster.advanceBy(1000)
+    expect(contentOf(paused)).toEqual({ policy: 'strict' })
+  })
+
   it('ends there at the same time as on its writer', () => {
     const { cluster, paused } = setDuringPause(12_000)
     cluster.advanceBy(1900)
@@ -33,7 +42,7 @@ describe('a value that is set while a process is paused', () => {
   })
 
   it('ends there at most a second early, although the clock of its writer is far behind', () => {
-    const { cluster, paused } = setDuringPause(13_000, -600_000)
+    const { cluster, paused } = setDuringPause(13_000, { clockOffsetMs: -600_000 })
     cluster.advanceBy(1900)
     expect(paused.get('grant')).toBe('admin')
     cluster.advanceBy(1200)
