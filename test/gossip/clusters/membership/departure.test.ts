@@ -56,6 +56,37 @@ describe('the last writes of a node that leaves', () => {
     cluster.advanceBy(100)
     expect(a.updates).toHaveLength(510)
   })
+
+  describe('for a paused reader that lacks a collected tombstone', () => {
+    /** The writer has so many old keys, and leaves during the pause. */
+    const readerAfterPause = (oldKeys: number) => {
+      const windows = { initialWindowBytes: 300, maxWindowBytes: 300 }
+      const cluster = new RecordedCluster({ ...smallMessages, ...windows, tombstoneGraceMs: 500 })
+      const [a, b] = cluster.join('a', 'b')
+      for (const key of hosts(oldKeys, 'k')) b.gossip.set(key, 'x'.repeat(100))
+      cluster.until(() => a.updates.length === oldKeys, 10_000)
+      cluster.pause('a')
+      // The reader has no credit for this value, so it is sent none of the later writes either.
+      b.gossip.set('large', 'x'.repeat(400))
+      b.gossip.delete('k0')
+      cluster.advanceBy(2000)
+      b.gossip.set('last', true)
+      cluster.leave('b')
+      cluster.advanceBy(100)
+      cluster.resume('a')
+      cluster.advanceBy(100)
+      expect(a.statuses.b).toBe('left')
+      return a
+    }
+
+    it('arrive as the whole map', () => {
+      expect(Object.keys(readerAfterPause(20).valuesOf('b')!)).toEqual([...hosts(20, 'k').slice(1), 'large', 'last'])
+    })
+
+    it('begin no resync if the map is too large to finish it [slow]', () => {
+      expect(readerAfterPause(120).state.peers.get('b')).toMatchObject({ maxVersion: 120, resync: undefined })
+    })
+  })
 })
 
 describe('a goodbye', () => {

@@ -28,6 +28,12 @@ const replication: Mutant[] = [
     replacement: 'false',
   },
   {
+    name: 'leave-ignores-the-gc-version',
+    file: 'replication/pushes.ts',
+    text: 'fromVersion < gcVersion ? packSeries(state, 0, maxMessages) : []',
+    replacement: '[]',
+  },
+  {
     name: 'resync-ignores-rewritten-keys',
     file: 'state/maps/copy.ts',
     text: 'this.#readVersion < this.#sourceVersion',
