@@ -1,6 +1,7 @@
 import { SimulatedCluster } from '../../../src/tools/testing/simulated-cluster.js'
 import { FaultInjector } from './simulation/apply.js'
-import { convergenceBoundMs } from './simulation/bound.js'
+import { collectionDelayMs, convergenceBoundMs } from './simulation/bound.js'
+import { smallMessages } from './simulation/families.js'
 import { drawSimulation, runSimulation, type FaultSimulation } from './simulation/index.js'
 import { timeToConverge } from './simulation/run.js'
 
@@ -16,6 +17,13 @@ test('a simulation with an odd seed sets no option, and must converge within exa
   const simulation = drawSimulation(7)
   expect({ ...simulation.options, ...simulation.own }).toEqual({})
   expect(convergenceBoundMs(simulation)).toBe(25_000)
+})
+
+test('tiny messages in a large cluster extend the bound for the collection of tombstones, but not for values', () => {
+  const nodes = Array.from({ length: 34 }, (_, i) => `n${i}`)
+  const large = { ...quiet, nodes, options: smallMessages(1024) }
+  expect([convergenceBoundMs(large), collectionDelayMs(large)]).toEqual([60_000, 120_000])
+  expect(collectionDelayMs({ ...large, nodes: quiet.nodes })).toBe(0)
 })
 
 test.each<[string, (ms: number) => boolean, number | undefined]>([

@@ -30,6 +30,12 @@ export interface Process {
   readonly pauses: Period[]
   /** When its clock jumped forward. A node cannot tell that from the end of a suspension. */
   readonly forwardStepsMs: number[]
+  /** The hosts of the peers that it has known at any time. */
+  readonly knownHosts: Set<string>
+  /** Whether its digests have no room for all peers that it knows. Such a digest does not ask for all unknown ones. */
+  isDigestFull: boolean
+  /** The hosts to which it has not sent its last writes when it left, because it considered them failed. */
+  skippedHosts: readonly string[]
 }
 
 export interface Lease {
@@ -48,6 +54,8 @@ export interface Write {
   readonly endsMs: number
   /** The same, unless a step of the writer's clock may have shortened the value. */
   earliestEndMs: number
+  /** The hosts between which a message has carried the value. */
+  readonly hops: { readonly from: string; readonly to: string }[]
 }
 
 export const emptyLog = (): Log => ({ processes: [], leases: new Map(), cuts: [], losses: [] })
@@ -60,7 +68,15 @@ export const newProcess = (host: string, startedMs: number): Process => ({
   hasLeft: false,
   pauses: [],
   forwardStepsMs: [],
+  knownHosts: new Set(),
+  isDigestFull: false,
+  skippedHosts: [],
 })
+
+export const knows = ({ knownHosts }: Process, { host }: Process): boolean => knownHosts.has(host)
+
+export const writeOf = ({ writes }: Lease, version: number): Write =>
+  writes.findLast(({ minVersion }) => minVersion <= version) as Write
 
 export const processOn = ({ processes }: Log, host: string): Process | undefined =>
   processes.find((process) => process.host === host && process.endedMs === Infinity)

@@ -19,7 +19,6 @@ export const mustForget = ({ failedGraceMs }: Pick<Settings, 'failedGraceMs'>): 
  * The time in which a simulation must converge. Options that tell a node to wait extend the bound for other options:
  *
  * - The protocol counts time in rounds and heartbeats, so intervals above 1 s multiply the bound.
- * - Only digests spread a gc version. If they list a tenth of a large cluster, the bound triples: simulation 43000188 needs 178 s.
  * - Forgetting a stopped peer takes `failedGraceMs` more.
  * - Exponential phi reaches `suspectPhi` only after a silence of `suspectPhi` x ln 10 intervals.
  */
@@ -34,7 +33,15 @@ export const convergenceBoundMs = (simulation: FaultSimulation): number => {
   const silenceMs = max(({ phi, suspectPhi, maxIntervalMs }) =>
     phi.distribution === 'exponential' ? Math.round(suspectPhi * Math.LN10 * maxIntervalMs) : 0,
   )
-  const hasTinyDigests =
-    simulation.nodes.length > maxDirectPeers && max(({ maxMessageBytes }) => maxMessageBytes) <= tinyMessageBytes
-  return (hasTinyDigests ? 3 : 1) * slowdown * tunedBoundMs + forgettingMs + silenceMs
+  return slowdown * tunedBoundMs + forgettingMs + silenceMs
+}
+
+/**
+ * How much longer than the values a gc version may take. Only digests spread it, and no application sees it. If they list a tenth of a
+ * large cluster, it gets three times the bound in all: simulation 43000188 needs 178 s.
+ */
+export const collectionDelayMs = (simulation: FaultSimulation): number => {
+  const isTiny = (host: string): boolean => configOn(simulation, host).settings.maxMessageBytes <= tinyMessageBytes
+  const hasTinyDigests = simulation.nodes.length > maxDirectPeers && hostsOf(simulation).every(isTiny)
+  return hasTinyDigests ? 2 * convergenceBoundMs(simulation) : 0
 }

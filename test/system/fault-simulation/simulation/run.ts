@@ -10,10 +10,10 @@ import { SimulatedCluster } from '../../../../src/tools/testing/simulated-cluste
 import { noFalseFailures, type Step, safetyCheckers, type Violation } from '../checkers/index.js'
 import { runWithLeases } from '../leases/run.js'
 import { FaultInjector } from './apply.js'
-import { convergenceBoundMs } from './bound.js'
+import { collectionDelayMs, convergenceBoundMs } from './bound.js'
 import { type Census, Counter } from './census.js'
 import { configOn } from './mixed.js'
-import { unsettled } from './settled.js'
+import { type Scope, unsettled } from './settled.js'
 import { hostsOf, type FaultSimulation } from './simulation.js'
 import { isOnlyThrottled } from './throttled.js'
 
@@ -107,10 +107,17 @@ export const runSimulation = (simulation: FaultSimulation, log?: (step: Step, no
   const settings = [...hosts.values()]
   const names = runningNames(cluster)
   const boundMs = convergenceBoundMs(simulation)
-  const problems = (): string[] => unsettled(cluster, settingsOn, (host) => injector.lastWritten(host))
+  const converge = (scope: Scope, withinMs: number): number | undefined => {
+    const problems = (): string[] => unsettled(cluster, settingsOn, (host) => injector.lastWritten(host), scope)
+    const tookMs = timeToConverge(cluster, () => problems().length === 0, withinMs)
+    if (tookMs === undefined) report('converges', `${scope} not within ${withinMs} ms: ${problems().join('; ')}`)
+    return tookMs
+  }
   quietFromMs = cluster.scheduler.now() + roundsToQuieten * Math.max(...settings.map((each) => each.roundIntervalMs))
-  const convergedMs = timeToConverge(cluster, () => problems().length === 0, boundMs)
-  if (convergedMs === undefined) report('converges', `not within ${boundMs} ms: ${problems().join('; ')}`)
+  const delayMs = collectionDelayMs(simulation)
+  const convergedMs = converge(delayMs > 0 ? 'values' : 'values and tombstones', boundMs)
+  if (delayMs > 0 && convergedMs !== undefined)
+    converge('values and tombstones', boundMs + delayMs - convergedMs - lastingMs)
   const remaining = runningNames(cluster)
   for (const name of names) if (!remaining.has(name)) report('each name keeps one process', `${name} has none`)
   return outcome(convergedMs)

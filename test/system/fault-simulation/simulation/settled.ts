@@ -9,6 +9,8 @@ import { mustForget } from './bound.js'
 /** The settings that decide which state a node must hold. */
 type Caps = Pick<Settings, 'failedGraceMs' | 'maxPeers' | 'maxKeysPerPeer' | 'maxStateBytes'>
 
+export type Scope = 'values' | 'values and tombstones'
+
 /**
  * Describes why a cluster has not converged; empty if it has.
  *
@@ -18,11 +20,14 @@ type Caps = Pick<Settings, 'failedGraceMs' | 'maxPeers' | 'maxKeysPerPeer' | 'ma
  * peer has capacity for must know at least one. Stopped peers have failed or left; with a short grace time they are forgotten.
  *
  * Each replica equals its owner's map, unless it would exceed `maxStateBytes` or `maxKeysPerPeer`.
+ *
+ * @param scope With `values`, a replica may still hold tombstones that its owner has collected.
  */
 export const unsettled = (
   cluster: SimulatedCluster,
   capsOn: (host: string) => Caps,
   lastWritten: (host: string) => LastWritten,
+  scope: Scope,
 ): string[] => {
   const hostOf = new Map<string, string>()
   for (const host of cluster.names) {
@@ -34,7 +39,7 @@ export const unsettled = (
   const unpublished = cluster.names.flatMap((host) => notPublished(cluster, host, lastWritten(host)))
   return unpublished.length > 0
     ? unpublished
-    : cluster.names.flatMap((host) => notKnown(cluster, host, hostOf, capsOn)).slice(0, 10)
+    : cluster.names.flatMap((host) => notKnown(cluster, host, hostOf, capsOn, scope)).slice(0, 10)
 }
 
 const notPublished = (cluster: SimulatedCluster, host: string, written: LastWritten): string[] => {
@@ -59,6 +64,7 @@ const notKnown = (
   observer: string,
   hostOf: ReadonlyMap<string, string>,
   capsOn: (host: string) => Caps,
+  scope: Scope,
 ): string[] => {
   const { peers } = cluster.node(observer)
   const caps = capsOn(observer)
@@ -70,7 +76,7 @@ const notKnown = (
       const mayRemain = status !== 'alive' && !mustForget(caps)
       if (!mayRemain) found.push(`${observer}: ${name} is ${status} and does not run`)
     } else if (status !== 'alive') found.push(`${observer}: ${name} is ${status} and runs`)
-    else found.push(...notCopied(cluster, observer, host, replica, caps))
+    else found.push(...notCopied(cluster, observer, host, replica, caps, scope))
   }
   const { name: self } = cluster.node(observer).own
   const isHeld = cluster.names.some((host) => cluster.node(host).peers.get(self) !== undefined)
@@ -91,6 +97,7 @@ const notCopied = (
   owner: string,
   replica: Replica,
   { maxStateBytes, maxKeysPerPeer }: Caps,
+  scope: Scope,
 ): string[] => {
   const { own } = cluster.node(owner)
   const { name, generation, resync, gcVersion, entries } = replica
@@ -99,6 +106,7 @@ const notCopied = (
   if (growthBytes(replica, own) > maxStateBytes - cluster.node(observer).peers.bytes) return []
   const found = mapDifferences(cluster, observer, owner)
   if ((resync ?? replica.old) !== undefined) found.push(`${observer}: copies ${name} again`)
+  if (scope === 'values') return found
   if (own.gcVersion !== gcVersion) found.push(`${observer}: collects ${name} up to ${gcVersion}, not ${own.gcVersion}`)
   else if (own.entries.size !== entries.size) {
     found.push(`${observer}: holds ${entries.size - own.entries.size} tombstones of ${name} too many`)
