@@ -8,17 +8,19 @@ type Position = readonly number[]
  * goal of a resync. A peer that was forgotten or evicted may start over.
  */
 export const neverGoesBack = (): Checker => {
-  const memory = new PerPeer<{ order: Position; parts: Position }>()
+  const memory = new PerPeer<{ order: Position; parts: Position; hiddenCopy: PeerState | undefined }>()
   return ({ node, effects }) => {
     const before = memory.of(node)
     const names = new Set<string>()
     for (const { event } of only(effects, 'membership')) if (event.kind === 'forgotten') before.delete(event.peer)
-    for (const holding of [node.own, ...[...node.peers.all()].filter(({ announced }) => announced)]) {
+    for (const holding of [node.own, ...node.peers.all()]) {
       names.add(holding.name)
       const was = before.get(holding.name)
-      const is = { order: orderOf(holding), parts: partsOf(holding) }
+      const hiddenCopy = 'announced' in holding && !holding.announced ? holding : undefined
+      const is = { order: orderOf(holding), parts: partsOf(holding), hiddenCopy }
       before.set(holding.name, is)
-      if (was === undefined) continue
+      // No event tells that a hidden peer was forgotten, but it then gets another copy.
+      if (was === undefined || (was.hiddenCopy ?? holding) !== holding) continue
       if (isBelow(is.order, was.order)) {
         return `${node.own.name}: ${holding.name} went back from (${was.order.join(', ')}) to (${is.order.join(', ')})`
       }

@@ -34,6 +34,12 @@ export interface Process {
   readonly knownHosts: Set<string>
   /** Whether its digests have no room for all peers that it knows. Such a digest does not ask for all unknown ones. */
   isDigestFull: boolean
+  /** Until `membersKnown$`: the hosts of the live peers of which it has had no whole copy yet. */
+  readonly firstCopies: Set<string>
+  /** Until when its join has lacked writes of the live peer on a host; `Infinity` while it does. */
+  readonly copiedUntilMs: Map<string, number>
+  /** The hosts of the peers whose old and new values have exceeded `maxKeysPerPeer` in its latest step, if it has reported that. */
+  readonly overflowingHosts: Set<string>
   /** The hosts to which it has not sent its last writes when it left, because it considered them failed. */
   skippedHosts: readonly string[]
 }
@@ -70,6 +76,9 @@ export const newProcess = (host: string, startedMs: number): Process => ({
   forwardStepsMs: [],
   knownHosts: new Set(),
   isDigestFull: false,
+  firstCopies: new Set(),
+  copiedUntilMs: new Map(),
+  overflowingHosts: new Set(),
   skippedHosts: [],
 })
 

@@ -1,9 +1,11 @@
+import type { FlatOptions } from '../../../../src/gossip/node/options/config.js'
 import type { Dice } from '../simulation/dice.js'
 import { smallMessages } from '../simulation/families.js'
 import { type Action, type FaultSimulation, forcedBatching } from '../simulation/simulation.js'
+import { pause } from './episodes.js'
 
 /** A tiny simulation for a rule that matters only if many conditions meet. It fixes those, and draws the roles, times and sizes. */
-type Scenario = (dice: Dice) => Pick<FaultSimulation, 'nodes' | 'seeds' | 'options' | 'leases' | 'actions' | 'endsMs'>
+type Scenario = (dice: Dice) => Omit<FaultSimulation, 'seed' | 'family' | 'stableNames' | 'encode'>
 
 /**
  * A writer batches its renewals while its only reader is paused and has no credit. Then it leaves, with a map that does not fit into its
@@ -25,6 +27,7 @@ export const leaveAfterBatches: Scenario = (dice) => {
       ...forcedBatching,
       initialWindowBytes: windowBytes,
       maxWindowBytes: windowBytes,
+      ...(dice.chance(0.5) ? { tombstoneGraceMs: dice.magnitude(300, 2000) } : {}),
     },
     leases: {
       jobsEach: dice.between(1, 2),
@@ -56,5 +59,130 @@ export const oneLinkLeft: Scenario = (dice) => {
       .map((to): Action => ({ atMs: startMs + dice.magnitude(1, 1000), kind: 'cut', from, to }))
       .sort((a, b) => a.atMs - b.atMs),
     endsMs: startMs + dice.between(4000, 7000),
+  }
+}
+
+const hosts = (count: number): string[] => Array.from({ length: count }, (_, i) => `n${i + 1}`)
+
+/** With these options, a seed does not wait 3 s for running members, which would cost CPU and test nothing. */
+const quickStart: FlatOptions = { bootstrap: { aloneAfterMs: 100 } }
+
+/** Their digests list all nodes, and yet each pull brings only one or two values. */
+const smallWindows = (dice: Dice): FlatOptions => {
+  const windowBytes = dice.one([300, 600, 1024])
+  return { ...smallMessages(2048), initialWindowBytes: windowBytes, maxWindowBytes: windowBytes }
+}
+
+const start = (node: string, atMs: number): Action => ({ atMs, kind: 'restart', node, clockOffsetMs: 0 })
+
+const slowLinksTo = (to: string, nodes: readonly string[], bytesPerSecond: number, atMs: number): Action[] =>
+  nodes.filter((from) => from !== to).map((from) => ({ atMs, kind: 'link', from, to, rule: { bytesPerSecond } }))
+
+/** All nodes are seeds, as behind a headless service. Several start together, so one may first ask another that is still copying. */
+export const newSeedsStartTogether: Scenario = (dice) => {
+  const nodes = hosts(dice.between(4, 5))
+  const newcomers = nodes.slice(2)
+  // The checker demands the leases of a process that has been a member for 2 s.
+  const startMs = dice.between(2300, 3300)
+  const writer = dice.one(['n1', 'n2'])
+  const gapMs = dice.between(300, 800)
+  return {
+    nodes,
+    seeds: nodes,
+    newcomers,
+    options: smallWindows(dice),
+    own: { n1: quickStart, n2: quickStart },
+    leases: {
+      jobsEach: 1,
+      lifetimesMs: [dice.between(5000, 10_000)],
+      bulk: { host: writer, leases: dice.between(25, 40) },
+    },
+    actions: [
+      { atMs: 0, kind: 'links', rule: { loss: 0, latencyMs: 5, jitterMs: 1 } },
+      // A later node catches up with an earlier one only if it copies faster.
+      ...newcomers.flatMap((node) => slowLinksTo(node, ['n1', 'n2'], dice.magnitude(10_000, 25_000), startMs)),
+      ...newcomers
+        .map((node, i) => start(node, startMs + (i === 0 ? 0 : gapMs + dice.between(0, 100))))
+        .sort((a, b) => a.atMs - b.atMs),
+    ],
+    endsMs: startMs + 3000,
+  }
+}
+
+/** A writer renews more than the links to one reader carry. That reader lags by seconds, and may also join or resync meanwhile. */
+export const writerFillsLink: Scenario = (dice) => {
+  const nodes = hosts(dice.one([2, 2, 3]))
+  const [writer, reader] = [dice.one(nodes.slice(0, -1)), nodes.at(-1) as string]
+  const startMs = dice.between(2500, 3500)
+  const healMs = startMs + dice.between(3000, 8000)
+  const arrival = dice.one(['joins', 'joins', 'wakes', 'runs'])
+  return {
+    nodes,
+    seeds: ['n1'],
+    newcomers: arrival === 'joins' ? [reader] : [],
+    options: { ...smallWindows(dice), ...(dice.chance(0.5) ? { tombstoneGraceMs: dice.magnitude(300, 2000) } : {}) },
+    own: { n1: quickStart },
+    leases: {
+      jobsEach: dice.between(1, 3),
+      lifetimesMs: [3000],
+      bulk: { host: writer, leases: dice.between(20, 40) },
+      queue: dice.chance(0.5) ? { host: writer, intervalMs: dice.between(200, 500) } : undefined,
+    },
+    actions: [
+      ...slowLinksTo(reader, nodes, dice.magnitude(3000, 10_000), startMs),
+      ...(arrival === 'joins' ? [start(reader, startMs)] : []),
+      ...(arrival === 'wakes' ? pause(reader, startMs, startMs + dice.between(1000, 3000)) : []),
+      { atMs: healMs, kind: 'heal' },
+    ],
+    endsMs: healMs + dice.one([1200, 3200]),
+  }
+}
+
+/** A writer has as many tombstones as it may keep, and up to as many values. A reader misses some, and resyncs into its full copy. */
+export const resyncAtTheLimit: Scenario = (dice) => {
+  const nodes = hosts(dice.one([2, 2, 2, 3]))
+  const [reader, writer] = dice.some(nodes, 2) as [string, string]
+  const maxKeysPerPeer = dice.between(12, 24)
+  const turnoverMs = dice.between(1000, 2000)
+  const pauseMs = turnoverMs + dice.between(500, 1500)
+  const resumeMs = pauseMs + turnoverMs + dice.between(200, 2000)
+  return {
+    nodes,
+    seeds: ['n1'],
+    options: { ...smallWindows(dice), maxKeysPerPeer },
+    own: { n1: quickStart },
+    leases: {
+      jobsEach: dice.between(2, 8),
+      lifetimesMs: [3000, dice.between(5000, 20_000)],
+      bulk: dice.chance(0.5) ? { host: writer, leases: dice.between(2, 10) } : undefined,
+      bulkValueBytes: 40,
+      maxWrites: dice.one([2, 3, 50]),
+      queue: { host: writer, intervalMs: Math.round(turnoverMs / maxKeysPerPeer) },
+    },
+    actions: pause(reader, pauseMs, resumeMs),
+    endsMs: resumeMs + 1200,
+  }
+}
+
+/** A member or an observer starts while a writer counts as failed. Then that writer recovers. */
+export const joinBesideFailedWriter: Scenario = (dice) => {
+  const nodes = hosts(3)
+  const [seed, writer, newcomer] = nodes as [string, string, string]
+  const pauseMs = dice.between(1200, 2000)
+  const startMs = pauseMs + dice.between(5000, 7000)
+  const resumeMs = startMs + dice.magnitude(10, 2000)
+  return {
+    nodes,
+    seeds: [seed],
+    newcomers: [newcomer],
+    options: dice.chance(0.5) ? smallWindows(dice) : {},
+    own: { [seed]: quickStart, [newcomer]: { observer: dice.chance(0.5) } },
+    leases: {
+      jobsEach: 2,
+      lifetimesMs: [3000, dice.between(10_000, 40_000), dice.between(10_000, 40_000)],
+      bulk: undefined,
+    },
+    actions: [...pause(writer, pauseMs, resumeMs), start(newcomer, startMs)].sort((a, b) => a.atMs - b.atMs),
+    endsMs: resumeMs + 2200,
   }
 }

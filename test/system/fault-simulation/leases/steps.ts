@@ -3,11 +3,12 @@ import { messageBudget } from '../../../../src/gossip/core/state/messages/codec.
 import type { DigestMessage, Message } from '../../../../src/gossip/core/state/messages/message.js'
 import type { Settings } from '../../../../src/gossip/core/state/settings.js'
 import { jsonSizes } from '../../../../src/gossip/network/wire/peer-state.js'
-import type { Step } from '../checkers/index.js'
+import { only, type Step } from '../checkers/step.js'
 import { type Log, type Process, processOn, writeOf } from './log.js'
 
 /** Logs what an application cannot see, so that an excuse applies only where its cause is present. */
-export const logStep = (log: Log, { node, input, effects }: Step, settings: Settings): void => {
+export const logStep = (log: Log, step: Step, settings: Settings, nowMs: number): void => {
+  const { node, input, effects } = step
   const { host } = node.address
   if (input.kind === 'message') logHops(log, input.message, host)
   const process = processOn(log, host)
@@ -16,6 +17,33 @@ export const logStep = (log: Log, { node, input, effects }: Step, settings: Sett
     for (const { address } of node.peers.all()) process.knownHosts.add(address.host)
   for (const effect of effects) {
     if (effect.kind === 'send' && effect.message.type === 'digest') logDigest(process, effect.message, node, settings)
+  }
+  logCopies(process, node, nowMs)
+  logOverflows(process, step, settings)
+}
+
+const logCopies = (
+  { firstCopies, copiedUntilMs }: Process,
+  { peers, knowsMembers }: GossipNode,
+  nowMs: number,
+): void => {
+  firstCopies.clear()
+  for (const [host, untilMs] of copiedUntilMs) copiedUntilMs.set(host, Math.min(untilMs, nowMs))
+  if (knowsMembers) return
+  for (const { address, wholeVersion, heardVersion } of peers.live) {
+    if (wholeVersion < heardVersion) copiedUntilMs.set(address.host, Infinity)
+    if (wholeVersion === 0) firstCopies.add(address.host)
+  }
+}
+
+/** A peer keeps at most as many tombstones as it may have values, so the old tombstones make room for all new ones. */
+const logOverflows = ({ overflowingHosts }: Process, { node, effects }: Step, settings: Settings): void => {
+  overflowingHosts.clear()
+  for (const { diagnostic } of only(effects, 'diagnostic')) {
+    const peer = diagnostic.kind === 'limit-exceeded' ? node.peers.get(diagnostic.peer ?? '') : undefined
+    if (peer === undefined) continue
+    const ends = only(effects, 'update').filter(({ update }) => update.peer === peer.name && update.kind !== 'set')
+    if (peer.entries.valueCount + ends.length > settings.maxKeysPerPeer) overflowingHosts.add(peer.address.host)
   }
 }
 

@@ -3,7 +3,14 @@ import { Dice } from '../simulation/dice.js'
 import { smallMessages } from '../simulation/families.js'
 import { type Action, type FaultSimulation, forcedBatching } from '../simulation/simulation.js'
 import { clockStep, cutLink, type Episode, pause, replace, seedsRestart } from './episodes.js'
-import { leaveAfterBatches, oneLinkLeft } from './scenarios.js'
+import {
+  joinBesideFailedWriter,
+  leaveAfterBatches,
+  newSeedsStartTogether,
+  oneLinkLeft,
+  resyncAtTheLimit,
+  writerFillsLink,
+} from './scenarios.js'
 
 /** The longest episode. It outlasts the failure detector and an idle connection. */
 const maxEpisodeMs = 7000
@@ -78,10 +85,21 @@ const drawMix = (dice: Dice, seed: number): FaultSimulation => {
   }
 }
 
+const scenarios = Object.entries({
+  leaveAfterBatches,
+  oneLinkLeft,
+  newSeedsStartTogether,
+  writerFillsLink,
+  resyncAtTheLimit,
+  joinBesideFailedWriter,
+})
+
 export const drawTinySimulation = (seed: number): FaultSimulation => {
   const random = seededRandom(seed)
   for (let i = 0; i < 8; i++) random() // neighbouring seeds begin alike
   const dice = new Dice(random)
   const mix = drawMix(dice, seed)
-  return dice.chance(0.1) ? { ...mix, ...dice.one([leaveAfterBatches, oneLinkLeft])(dice) } : mix
+  if (!dice.chance(0.3)) return mix
+  const [name, scenario] = dice.one(scenarios)
+  return { ...mix, family: `${tinyFamily}, ${name}`, ...scenario(dice) }
 }

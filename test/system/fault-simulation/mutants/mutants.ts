@@ -47,6 +47,18 @@ const replication: Mutant[] = [
     generator: 'faults',
   },
   {
+    name: 'resync-keeps-old-tombstones',
+    file: 'state/peers/replica.ts',
+    text: "old.pass('tombstones')",
+    replacement: '[]',
+  },
+  {
+    name: 'resync-ends-values-in-silence',
+    file: 'replication/merge.ts',
+    text: "diagnostic: { kind: 'limit-exceeded', message, peer, count: changes.length }",
+    replacement: "diagnostic: { kind: 'transport', message }",
+  },
+  {
     name: 'no-resync',
     file: 'state/digests/comparison.ts',
     text: 'row.maxVersion < peer.gcVersion && row.gcVersion < peer.gcVersion',
@@ -124,6 +136,43 @@ const joining: Mutant[] = [
     file: 'joining/joining.ts',
     text: '      awaitHeardVersions(state)',
     replacement: '',
+  },
+  {
+    name: 'partial-copy-passes-for-whole',
+    file: 'state/digests/comparison.ts',
+    text: 'isStatusNewer(peer, row) || isDeclined',
+    replacement: 'isStatusNewer(peer, row) || (isDeclined && peer === own)',
+  },
+  {
+    name: 'join-holds-no-values',
+    file: 'state/node-state.ts',
+    text: 'joining.awaits(peers, owner)',
+    replacement: 'false',
+  },
+  {
+    name: 'join-holds-all-values',
+    file: 'state/node-state.ts',
+    text: 'joining.awaits(peers, owner)',
+    replacement: '!joining.hasJoined',
+  },
+  {
+    name: 'observer-reveals-no-values',
+    file: 'joining/observer.ts',
+    text: '  revealValues(state, replica)',
+    replacement: '',
+  },
+  {
+    name: 'recovery-reveals-no-values',
+    file: 'state/peers/status-changes.ts',
+    text: '  revealValues(state, replica)',
+    replacement: '',
+  },
+  {
+    name: 'revealed-copy-starts-again',
+    file: 'state/peers/status-changes.ts',
+    text: '  revealValues(state, replica)',
+    replacement: '  state.peers.trackChange(replica, () => Object.assign(replica, { maxVersion: 0, gcVersion: 0 }).entries.clear())',
+    generator: 'faults',
   },
   {
     name: 'seed-awaits-no-members',
