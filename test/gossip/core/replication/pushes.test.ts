@@ -116,6 +116,15 @@ describe('beyond its credit, a target', () => {
       time.expectObservable(writer(time, { writes }).sent$.pipe(map(contentOf))).toBe(pushed, contents)
     }))
 
+  it('hears of new writes soon after its first pull, even if that has waited in a connection and no second one follows', () =>
+    inVirtualTime((time) => {
+      const writes = 'A----B----C----d----e----------f'
+      const pulls = ' -------------------------0------'
+      const pushed = 'A----B----3----4-------5-a-----6'
+      const { sent$ } = writer(time, { writes, pulls, windowBytes: 7000 })
+      time.expectObservable(sent$.pipe(map(contentOf))).toBe(pushed, { ...contents, a: 'answer A' })
+    }))
+
   it('pulls the writes, which renews the credit and ends the backoff', () =>
     inVirtualTime((time) => {
       const writes = 'A----B----C----d----E----F'

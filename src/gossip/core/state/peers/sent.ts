@@ -86,10 +86,11 @@ export class PushTarget {
     this.sentVersion = Math.max(this.sentVersion, delta.toVersion)
     this.toldVersion = delta.senderMaxVersion
     this.creditBytes = isCut(delta) ? 0 : windowBytes - entryBytesOf([delta])
-    this.congestion.pulled(delta.entries.length, isCut(delta), nowMs)
-    // After a cut answer the peer pulls again, and needs no announcement.
+    // A first pull may have waited in a connection while the peer got the writes in another way, and then no second one follows.
+    if (!isCut(delta) || !this.congestion.awaitsPull(nowMs)) this.announcements.succeeded()
+    // After a cut answer the peer usually pulls again, and needs no announcement.
     if (isCut(delta)) this.announcements.failed(nowMs)
-    else this.announcements.succeeded()
+    this.congestion.pulled(delta.entries.length, isCut(delta), nowMs)
   }
 }
 
@@ -127,12 +128,18 @@ export class Congestion {
     return this.#spanMs === 0 ? 0 : (1000 * this.#writes) / this.#spanMs
   }
 
+  /** Whether the peer has lately got an answer that was cut, so that its next pull continues that one. */
+  awaitsPull(nowMs: number): boolean {
+    return nowMs - (this.#cutMs ?? -Infinity) <= this.settings.exchangeTimeoutMs
+  }
+
   /** The peer has pulled so many writes. `isCut`: there are more. */
   pulled(writes: number, isCut: boolean, nowMs: number): void {
-    const { roundIntervalMs, exchangeTimeoutMs } = this.settings
+    const { roundIntervalMs } = this.settings
+    const isContinued = this.awaitsPull(nowMs)
     const gapMs = nowMs - (this.#cutMs ?? -Infinity)
     this.#cutMs = isCut ? nowMs : undefined
-    if (gapMs > exchangeTimeoutMs) {
+    if (!isContinued) {
       this.#behindMs = 0
       this.#writes = 0
       this.#spanMs = 0
