@@ -142,7 +142,7 @@ export const writerFillsLink: Scenario = (dice) => {
 export const resyncAtTheLimit: Scenario = (dice) => {
   const nodes = hosts(dice.one([2, 2, 2, 3]))
   const [reader, writer] = dice.some(nodes, 2) as [string, string]
-  const maxKeysPerPeer = dice.between(12, 24)
+  const maxKeysPerPeer = dice.between(10, 20)
   const turnoverMs = dice.between(1000, 2000)
   const pauseMs = turnoverMs + dice.between(500, 1500)
   const resumeMs = pauseMs + turnoverMs + dice.between(200, 2000)
@@ -152,11 +152,13 @@ export const resyncAtTheLimit: Scenario = (dice) => {
     options: { ...smallWindows(dice), maxKeysPerPeer },
     own: { n1: quickStart },
     leases: {
-      jobsEach: dice.between(2, 8),
+      jobsEach: dice.between(2, 12),
       lifetimesMs: [3000, dice.between(5000, 20_000)],
       bulk: dice.chance(0.5) ? { host: writer, leases: dice.between(2, 10) } : undefined,
       bulkValueBytes: 40,
       maxWrites: dice.one([2, 3, 50]),
+      // A value that is renewed during the resync arrives last, so the copy is full by then.
+      raceChance: dice.one([0, 0.5, 1]),
       queue: { host: writer, intervalMs: Math.round(turnoverMs / maxKeysPerPeer) },
     },
     actions: pause(reader, pauseMs, resumeMs),

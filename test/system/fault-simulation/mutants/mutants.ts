@@ -48,15 +48,21 @@ const replication: Mutant[] = [
   },
   {
     name: 'resync-keeps-old-tombstones',
-    file: 'state/peers/replica.ts',
+    file: 'state/maps/copy.ts',
     text: "old.pass('tombstones')",
     replacement: '[]',
   },
   {
     name: 'resync-ends-values-in-silence',
-    file: 'replication/merge.ts',
-    text: "diagnostic: { kind: 'limit-exceeded', message, peer, count: changes.length }",
-    replacement: "diagnostic: { kind: 'transport', message }",
+    file: 'replication/make-room.ts',
+    text: 'if (changes.length === 0) return',
+    replacement: 'return emitUpdates(state, replica, changes)',
+  },
+  {
+    name: 'scan-lists-passed-over-values',
+    file: 'state/maps/peer-state.ts',
+    text: 'entry: Entry): boolean =>',
+    replacement: 'entry: Entry): boolean => false &&',
   },
   {
     name: 'no-resync',
@@ -171,7 +177,8 @@ const joining: Mutant[] = [
     name: 'revealed-copy-starts-again',
     file: 'state/peers/status-changes.ts',
     text: '  revealValues(state, replica)',
-    replacement: '  state.peers.trackChange(replica, () => Object.assign(replica, { maxVersion: 0, gcVersion: 0 }).entries.clear())',
+    replacement:
+      '  state.peers.trackChange(replica, () => Object.assign(replica.copy, { maxVersion: 0, gcVersion: 0 }).entries.clear())',
     generator: 'faults',
   },
   {
