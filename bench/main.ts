@@ -109,6 +109,19 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
     page: 'docs/reference/at-scale.md',
     load: () => import('./growth/main.js'),
   },
+  'large-cluster': {
+    description:
+      '100 nodes on real sockets through a cold start, writes, a kill and replacements, beside Serf (Linux, needs serf)',
+    page: 'docs/reference/at-scale.md',
+    needsBuild: true,
+    load: async () => ({ run: (await import('./cluster/large.js')).runBesideSerf }),
+  },
+  'slow-clocks': {
+    description: 'the same for 300 nodes whose clocks run slower, without Serf (Linux)',
+    page: 'docs/reference/at-scale.md',
+    needsBuild: true,
+    load: async () => ({ run: (await import('./cluster/large.js')).runWithSlowClocks }),
+  },
   serf: {
     description: 'CPU by cluster size, at rest and with writes, beside Serf (Linux, needs serf)',
     page: 'docs/reference/at-scale.md',

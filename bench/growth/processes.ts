@@ -1,8 +1,9 @@
-import { readdirSync, rmSync, statSync } from 'node:fs'
+import { rmSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
 import { generateKey } from '../../src/gossip/network/security/keyring.js'
 import { PostgresServer } from '../../test/support/postgres-server.js'
 import { forkNode, killProcesses, type RunningProcess } from '../../test/support/processes.js'
+import { socketsOf } from '../idle/processes.js'
 import { callerOf } from '../lib/commands.js'
 import type { Commands } from './node.js'
 import { type Platform, type Result, Scenario } from './scenario.js'
@@ -59,10 +60,4 @@ const realPlatform = (connectionString: string, size: number): Platform => {
     },
     socketsOf: (name) => socketsOf(children.get(name)!.child),
   }
-}
-
-const socketsOf = ({ child: { pid } }: RunningProcess): number => {
-  const folder = `/proc/${pid}/fd`
-  return readdirSync(folder).filter((file) => statSync(`${folder}/${file}`, { throwIfNoEntry: false })?.isSocket())
-    .length
 }

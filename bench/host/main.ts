@@ -18,6 +18,8 @@ const rows: readonly Row[] = [
   ['stall when it recovers', 'ms', 'recoveryStallMs'],
   ['stall during a resync', 'ms', 'resyncStallMs'],
   ['stall when all values expire at once', 'ms', 'expiryStallMs'],
+  ['stall when `values$` of a family gets a subscriber', 'ms', 'familyStallMs'],
+  ['stall when the writer of that family fails', 'ms', 'familyFailureStallMs'],
   ["stall for a save of a map's file", 'ms', 'saveStallMs'],
   ['stall while a node starts with that file', 'ms', 'loadStallMs'],
   ['stall while a node copies a map from its peers', 'ms', 'copyStallMs'],

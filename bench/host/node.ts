@@ -67,7 +67,7 @@ let presence: Presences.Presence | undefined
 let map: Maps.SharedMap | undefined
 const mirror = new Map<string, Map<string, unknown>>()
 /** How many entries of each kind this process has. */
-const held = { presence: 0, map: 0, values: 0 }
+const held = { presence: 0, map: 0, values: 0, family: 0 }
 let stallMs = 0
 let calmTicks = 0
 
@@ -144,6 +144,11 @@ const commands = {
   fillPresence: () => writeAll((i) => presence!.track(roomOf(i), userOf(i), { device: 'phone' })),
   fillMap: () => writeAll((i) => map!.set(userOf(i), valueOf(i))),
   fillValues: (expiresAt?: number) => writeAll((i) => gossip.set(userOf(i), valueOf(i), expiresAt)),
+  watchFamily(): void {
+    gossip.values$('user-*').subscribe(({ size }) => {
+      held.family = size
+    })
+  },
   /** A node that joins afterwards copies this one by a resync, as in any cluster that has run for some time. */
   async collectTombstone(): Promise<void> {
     gossip.set('deleted', true)

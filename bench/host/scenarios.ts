@@ -121,6 +121,27 @@ const values = async (plan: Plan) => {
   return { resyncStallMs, expiryStallMs: await stallOf(reader, () => reader('holds', 'values', 0)) }
 }
 
+/** A process has copied the values of a peer, and subscribes to `values$` of their family. Then the peer is killed. */
+const family = async (plan: Plan) => {
+  const writer = await startProcess(plan)
+  const reader = await startWatched(plan)
+  const seeds = [await writer('start', { uses: [] })]
+  await writer('fillValues')
+  await reader('start', { seeds, uses: ['values'] })
+  await reader('holds', 'values', plan.entries)
+  const familyStallMs = await stallOf(
+    reader,
+    () => reader('watchFamily'),
+    () => reader('holds', 'family', plan.entries),
+  )
+  const familyFailureStallMs = await stallOf(
+    reader,
+    () => writer.signal('SIGKILL'),
+    () => reader('holds', 'family', 0),
+  )
+  return { familyStallMs, familyFailureStallMs }
+}
+
 /** Sends a request every 5 ms, whether or not the earlier ones have been answered. The result ends that, and gives the sorted times. */
 const requestFrom = (port: number): (() => Promise<number[]>) => {
   const agent = new Agent({ keepAlive: true })
@@ -168,4 +189,4 @@ const schedules = async (plan: Plan) => ({
 
 const owner = async (plan: Plan) => (await startProcess(plan))('ownerUs')
 
-export const scenarios = { presence, redis, map, values, http, schedules, owner }
+export const scenarios = { presence, redis, map, values, family, http, schedules, owner }

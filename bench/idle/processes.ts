@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs'
+import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
 import { forkNode, killProcesses, type RunningProcess } from '../../test/support/processes.js'
 import { median, progress, type RunOptions } from '../lib/report.js'
@@ -62,6 +62,12 @@ export const costOf = async (children: readonly RunningProcess[], durationS: num
     /** Excludes mapped files, such as the Node binary. */
     privateBytes: median(children.map((child) => memoryBytesOf(child, 'RssAnon'))),
   }
+}
+
+export const socketsOf = ({ child: { pid } }: RunningProcess): number => {
+  const folder = `/proc/${pid}/fd`
+  return readdirSync(folder).filter((file) => statSync(`${folder}/${file}`, { throwIfNoEntry: false })?.isSocket())
+    .length
 }
 
 /** User and system time. Linux counts both in hundredths of a second. */

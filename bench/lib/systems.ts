@@ -18,18 +18,20 @@ export const loadLibrary = ({ checkout = '.', tls }: Variant) => {
     library.createGossip(options, { transport: library.nssocketTransport(tls && { tls }) })
 }
 
-/** A running node of this library or of grapevine 1.0.6. */
+/** A running node of this library, of grapevine 1.0.6 or of Serf. */
 export interface BenchNode {
   /** Its address, as `host:port`. */
   readonly name: string
   readonly set: (key: string, value: number) => void
   /** Closes its sockets without a goodbye. */
   readonly kill: () => void
+  /** Says goodbye, and ends. */
+  readonly leave: () => void
 }
 
 /** An event about a peer, as a node reports it. */
 export interface NodeEvent {
-  readonly kind: 'joined' | 'updated' | 'failed'
+  readonly kind: 'joined' | 'updated' | 'failed' | 'left'
   readonly peer: string
   readonly value?: unknown
 }
@@ -39,14 +41,24 @@ export type StartNode = (seeds: readonly string[], report: (event: NodeEvent) =>
 
 export const grapevineRx = (variant: Variant, cluster = 'bench'): StartNode => {
   const create = loadLibrary(variant)
-  return async (seeds, report) => {
-    const gossip = create({ cluster, seeds })
-    gossip.membership$.subscribe(({ kind, peer }) => {
-      if (kind === 'joined' || kind === 'failed') report({ kind, peer })
-    })
-    gossip.updates$.subscribe(({ peer, value }) => report({ kind: 'updated', peer, value }))
-    await gossip.start()
-    return { name: gossip.name, set: (key, value) => gossip.set(key, value), kill: () => void gossip.stop() }
+  return (seeds, report) => startReporting(create({ cluster, seeds }), report)
+}
+
+/** Starts a node that has been created, and reports its events. */
+export const startReporting = async (
+  gossip: Library.Gossip,
+  report: (event: NodeEvent) => void,
+): Promise<BenchNode> => {
+  gossip.membership$.subscribe(({ kind, peer }) => {
+    if (kind === 'joined' || kind === 'failed' || kind === 'left') report({ kind, peer })
+  })
+  gossip.updates$.subscribe(({ peer, value }) => report({ kind: 'updated', peer, value }))
+  await gossip.start()
+  return {
+    name: gossip.name,
+    set: (key, value) => gossip.set(key, value),
+    kill: () => void gossip.stop(),
+    leave: () => void gossip.leave(),
   }
 }
 
@@ -76,6 +88,7 @@ export const grapevine1 = (): StartNode => {
       name: gossiper.peer_name,
       set: (key, value) => gossiper.setLocalState(key, value),
       kill: () => gossiper.stop(() => undefined),
+      leave: () => gossiper.stop(() => undefined), // it has no goodbye
     }
   }
 }

@@ -14,9 +14,9 @@ export const requireSerf = (): void => {
 }
 
 /** Starts an agent with default options. Its log is its standard output. */
-export const startAgent = (index: number, log: 'pipe' | 'ignore'): RunningProcess => {
+export const startAgent = (index: number, log: 'pipe' | 'ignore', ...flags: string[]): RunningProcess => {
   const identity = [`-node=n${index}`, `-bind=${addressOf(index)}`, rpcFlagOf(index)]
-  return startProcess('serf', ['agent', ...identity, `-retry-join=${addressOf(0)}`, '-retry-interval=1s'], {
+  return startProcess('serf', ['agent', ...identity, `-retry-join=${addressOf(0)}`, '-retry-interval=1s', ...flags], {
     stdio: ['ignore', log, 'ignore'],
     buffer: false,
   })
