@@ -3,6 +3,7 @@ import type { Address } from '../../lib/pure/address.js'
 import type { Encoded } from '../../gossip/core/state/messages/codec.js'
 import type { Message } from '../../gossip/core/state/messages/message.js'
 import type { InboundLimits } from '../../gossip/network/transport/tcp/inbound-limits.js'
+import type { AcceptQueue } from './accept-queue.js'
 import type { Links } from './link.js'
 import type { NodeTime } from './node-time.js'
 import { ReliableStream } from './reliable-stream.js'
@@ -40,6 +41,7 @@ export interface SocketOwner {
 }
 
 export interface Listener extends SocketOwner {
+  readonly queue: AcceptQueue
   readonly limits: InboundLimits
   readonly accept: (socket: SimulatedSocket) => SocketEvents
 }
@@ -65,6 +67,8 @@ export class SimulatedSocket {
   /** Written here, and not yet read at the other end. */
   #unreadBytes = 0
   #isPaused = false
+  /** Whether it waits in the queue of its listener. */
+  #isQueued = false
   #onProof: (() => void) | undefined
   #onClose: (() => void) | undefined
 
@@ -97,15 +101,16 @@ export class SimulatedSocket {
     this.#outgoing.send(0, () => {
       const listener = this.owner.links.blocks.get(this.remote.host) === 'reject' ? undefined : findListener()
       if (listener === undefined) return this.#refusedBy(() => fail('nobody listens there', true))
-      // This end may be kept for long, and `accept` and `limits` would keep the other process in memory.
-      const { accept, limits, ...owner } = listener
-      const other = new SimulatedSocket(owner, this.remote, this.local, false)
+      if (listener.queue.isFull) return
+      // This end may be kept for long, and the whole listener would keep the other process in memory.
+      const { links, time, sockets } = listener
+      const other = new SimulatedSocket({ links, time, sockets }, this.remote, this.local, false)
       this.#other = other
       other.#other = this
       other.#stage = 'open'
       other.#outgoing.send(0, established)
-      other.#events = accept(other)
-      other.#limitBy(limits)
+      other.#isQueued = true
+      listener.queue.add(() => (findListener() === listener ? other.#acceptBy(listener) : other.destroy()))
     })
   }
 
@@ -137,7 +142,7 @@ export class SimulatedSocket {
 
   setPaused(isPaused: boolean): void {
     this.#isPaused = isPaused
-    if (!isPaused) this.owner.links.later(() => [...this.#unread].forEach(() => this.#readOldest()), 0)
+    if (!isPaused) this.owner.links.later(() => this.#readAll(), 0)
   }
 
   /** Closes after the frames in transit, and still receives. */
@@ -183,6 +188,13 @@ export class SimulatedSocket {
       end.#outgoing.abort()
       this.owner.links.later(() => end.#lose(wasReset), 0)
     }
+  }
+
+  #acceptBy({ accept, limits }: Listener): void {
+    this.#isQueued = false
+    this.#events = accept(this)
+    this.#limitBy(limits)
+    this.#readAll()
   }
 
   #limitBy(limits: InboundLimits): void {
@@ -251,7 +263,11 @@ export class SimulatedSocket {
   #whenReading(work: () => void): void {
     if (this.#stage === 'closed') return
     this.#unread.push(work)
-    this.#readOldest()
+    if (!this.#isQueued) this.#readOldest()
+  }
+
+  #readAll(): void {
+    for (let left = this.#unread.length; left > 0; left--) this.#readOldest()
   }
 
   /** A pause can reorder the work that waits for a busy core, so each turn takes the oldest event. */

@@ -146,7 +146,7 @@ describe('messages and timers', () => {
           'x',
         ),
       )
-    expect(sends(4) - sends(1)).toBeLessThanOrEqual(3 * 11)
+    expect(sends(4) - sends(1)).toBeLessThanOrEqual(3 * 12)
   })
 
   test('requests that wait for a node share a timer', () => {

@@ -1,4 +1,5 @@
 import type { History, Process } from './history.js'
+import { healthyAfterMs } from './overload.js'
 import { isClockFault, type Plan } from './plan.js'
 
 /** The library promises to find another way within this time after a link is cut, but only on links of up to 80 ms. */
@@ -55,6 +56,8 @@ const disturbanceOf = ({ fault, plan }: History, one: Process, other: Process): 
     case 'slow CPU':
     case 'peak':
       return untilMs > fromMs ? { fromMs, untilMs: untilMs + recoveryMs } : undefined
+    case 'overload':
+      return { fromMs, untilMs: untilMs + healthyAfterMs }
     case 'none':
     case 'clock step':
     case 'wrong clock':

@@ -8,6 +8,7 @@ export const parseFlags = (argv: readonly string[], program = new Command('npm r
     .description('Takes applications through a rolling deploy and one more fault, and checks what each process saw.')
     .addOption(new Option('--workload <names...>', 'default: all').choices(workloads.map(({ name }) => name)))
     .addOption(new Option('--fault <kinds...>', 'only the seeds with these faults; default: all').choices(faultKinds))
+    .addOption(new Option('--overload', 'in place of the deploy, overload a larger cluster').conflicts('fault'))
     .option('--seeds <number>', 'how many histories of each workload', positive, 200)
     .option('--from <number>', 'the first seed', positive, 1)
     .option(
@@ -19,6 +20,7 @@ export const parseFlags = (argv: readonly string[], program = new Command('npm r
     .opts<{
       workload?: string[]
       fault?: FaultKind[]
+      overload?: boolean
       seeds: number
       from: number
       together?: boolean

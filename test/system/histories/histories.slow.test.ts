@@ -1,14 +1,18 @@
-import { drawPlan, faultKinds } from './plan.js'
+import { drawOverloadPlan, drawPlan, faultKinds } from './plan.js'
 import { brokenRules, describeHistory } from './report.js'
 import { runHistory } from './run.js'
 import { together, type Workload } from './workload.js'
 import { workloads } from './workloads/index.js'
+import { calls } from './workloads/calls.js'
+import { map } from './workloads/map.js'
+import { presence } from './workloads/presence.js'
 import { rateLimits } from './workloads/rate-limits.js'
 import { faultClassOf, socketIo } from './workloads/socket-io.js'
 import { storedJobs } from './workloads/stored-jobs.js'
 import { storedMap } from './workloads/stored-map.js'
 import { storedSeeds } from './workloads/stored-seeds.js'
 import { streams } from './workloads/streams/index.js'
+import { values } from './workloads/values.js'
 
 // The workloads with a store add faults of their own, such as a kill of all processes, so they have histories of their own.
 // The one for rate limits adds a partition, and the one for streams has pauses and schemas.
@@ -35,6 +39,16 @@ test.each(faultKinds.map((_, i) => drawPlan(i + 1)))(
     expect([...history.counts.keys()]).toEqual(expect.arrayContaining(sources.map((name) => `${name}: emissions`)))
   },
 )
+
+// Both fail if a dialler gives up its place in the queue of a busy peer.
+test.each([
+  { cluster: 'with keys', workload: values, seed: 1 },
+  { cluster: 'with calls, presence and a map', workload: together([calls, presence, map]), seed: 2 },
+])('a busy cluster $cluster becomes healthy again after an overload', async ({ workload, seed }) => {
+  const history = await runHistory(workload, seed, drawOverloadPlan)
+  expect(history.violations.length === 0 ? '' : describeHistory(workload, history)).toBe('')
+  expect(history.counts.get('false expiries during an overload')).toBeGreaterThan(0)
+})
 
 test.each([2, 5, 9].map(drawPlan))(
   'jobs with a store keep their promises through the fault "$fault.kind"',

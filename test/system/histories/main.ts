@@ -1,7 +1,7 @@
 // npm run histories: see docs/internals/how-the-library-is-tested.md.
 // It runs as a bundle, because tsx sets the name of each closure that it creates, which nearly doubles the time of a history.
 import { parseFlags } from './flags.js'
-import { drawPlan } from './plan.js'
+import { drawOverloadPlan, drawPlan } from './plan.js'
 import { brokenRules, describeHistory, describePlan } from './report.js'
 import { runHistory } from './run.js'
 import { together, type Workload } from './workload.js'
@@ -28,7 +28,7 @@ const fuzz = async (workload: Workload): Promise<void> => {
   let failed = 0
   for (const [done, seed] of chosenSeeds().entries()) {
     showProgress(`${workload.name}: seed ${seed}, ${done} of ${seeds} done, ${failed} failed`)
-    const history = await runHistory(workload, seed)
+    const history = await runHistory(workload, seed, flags.overload === true ? drawOverloadPlan : drawPlan)
     showProgress('')
     const rules = brokenRules(history)
     if (verbose || (rules.length > 0 && failed === 0)) console.log(`${describeHistory(workload, history, verbose)}\n`)

@@ -32,9 +32,10 @@ const durationsMs = {
   peak: [5000, 15_000],
 } as const
 
-export type FaultKind = keyof typeof durationsMs
+/** An overload needs a larger cluster, and so has histories of its own, without a deploy. */
+export type FaultKind = keyof typeof durationsMs | 'overload'
 
-export const faultKinds = Object.keys(durationsMs) as readonly FaultKind[]
+export const faultKinds = Object.keys(durationsMs) as readonly (keyof typeof durationsMs)[]
 
 /** What a seed decides before its history begins. */
 export interface Plan {
@@ -99,6 +100,20 @@ export const drawPlan = (seed: number): Plan => {
   return lacksSurge ? { ...plan, deploy: 'no surge' } : plan
 }
 
+/** The queue of a process outlasts the timeout of its diallers only if it has many peers. */
+export const drawOverloadPlan = (seed: number): Plan => {
+  const dice = new Dice(seededRandom(seed))
+  return {
+    ...drawPlan(seed),
+    size: dice.between(16, 18),
+    latencyMs: 1,
+    isEncrypted: seed % 2 === 1,
+    fault: { kind: 'overload', step: 0, delayMs: dice.between(0, 4000), durationMs: dice.between(15_000, 30_000) },
+    secondPause: undefined,
+    shortLivedProcess: undefined,
+  }
+}
+
 /** The promises about faults of the network assume a third process, which a deploy without a surge may lack. */
 const faultsWithoutSurge: readonly FaultKind[] = ['none', 'crash', 'vanish', 'restart']
 
@@ -128,4 +143,4 @@ const drawSize = (dice: Dice, kind: FaultKind, deploy: Plan['deploy']): number =
 export const isClockFault = (kind: FaultKind): boolean => kind === 'clock step' || kind === 'wrong clock'
 
 /** Whether the processes share a slow core. */
-export const isCpuFault = (kind: FaultKind): boolean => kind === 'slow CPU' || kind === 'peak'
+export const isCpuFault = (kind: FaultKind): boolean => ['slow CPU', 'peak', 'overload'].includes(kind)

@@ -9,11 +9,13 @@ export const seconds = (ms: number): string => `${(ms / 1000).toFixed(3)} s`
 
 export const brokenRules = ({ violations }: History): string[] => [...new Set(violations.map(({ rule }) => rule))]
 
+const isOverload = ({ fault }: Plan): boolean => fault.kind === 'overload'
+
 export const describePlan = ({ name }: Workload, plan: Plan): string =>
   [
     `${name}, seed ${plan.seed}: ${plan.size} processes`,
     ...(plan.hasMachines ? ['on three machines'] : []),
-    `deploy ${plan.deploy}`,
+    ...(isOverload(plan) ? [] : [`deploy ${plan.deploy}`]),
     `links of ${plan.latencyMs} ms`,
     ...(plan.isEncrypted ? ['encrypted'] : []),
     ...(plan.delaysReady ? ['with delayReady'] : []),
@@ -35,6 +37,6 @@ export const describeHistory = (workload: Workload, history: History, isVerbose 
       .filter(({ isDetail }) => isVerbose || !isDetail)
       .map(({ atMs, text }) => `${seconds(atMs).padStart(11)}  ${text}`),
     ...brokenRules(history).flatMap(describeRule),
-    `  repeat: npm run histories -- --workload ${workload.name} --from ${plan.seed} --seeds 1 --verbose`,
+    `  repeat: npm run histories -- --workload ${workload.name}${isOverload(plan) ? ' --overload' : ''} --from ${plan.seed} --seeds 1 --verbose`,
   ].join('\n')
 }

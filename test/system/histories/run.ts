@@ -1,6 +1,7 @@
 import { setTimeout as afterTimers } from 'node:timers/promises'
 import { config } from 'rxjs'
 import { History } from './history.js'
+import { runOverload } from './overload.js'
 import { drawPlan } from './plan.js'
 import { Platform } from './platform.js'
 import { runScenario } from './scenario.js'
@@ -10,8 +11,8 @@ import type { Workload } from './workload.js'
 const phaseWithinMs = 180_000
 
 /** Runs the history of a seed. The same seed and workload always give the same history. */
-export const runHistory = async (workload: Workload, seed: number): Promise<History> => {
-  const history = new History(drawPlan(seed))
+export const runHistory = async (workload: Workload, seed: number, draw = drawPlan): Promise<History> => {
+  const history = new History(draw(seed))
   const { onUnhandledError } = config
   const thrown = (cause: unknown): void => history.violate('nothing throws', (cause as Error).stack ?? String(cause))
   config.onUnhandledError = thrown
@@ -27,7 +28,7 @@ const runWorkload = async (history: History, workload: Workload): Promise<void> 
   const run = begin(history)
   const platform = new Platform(history, run, actEveryMs)
   let hasDeployed = false
-  const scenario = runScenario(history, platform)
+  const scenario = (history.plan.fault.kind === 'overload' ? runOverload : runScenario)(history, platform)
     .then(() => {
       hasDeployed = true
       return run.afterDeploy?.(platform)

@@ -88,7 +88,7 @@ const drawVictims = ({ plan, dice, running }: History): readonly Process[] => {
 
 const runFault = async (history: History, platform: Platform, core: SlowCore): Promise<void> => {
   const { kind, delayMs, durationMs } = history.plan.fault
-  if (kind === 'none' || kind === 'wrong clock') return
+  if (kind === 'none' || kind === 'wrong clock' || kind === 'overload') return
   await history.sleep(delayMs)
   const { cluster, dice, nowMs } = history
   const { network } = cluster

@@ -42,21 +42,10 @@ export class SlowCore {
     const percent = history.dice.between(25, 50)
     core.costMs = percent / 100 / this.#inputsPerMs
     history.note(`each message and timer takes ${core.costMs.toFixed(1)} ms, so the normal load takes ${percent} %`)
-    this.#recordWaits()
+    recordWaits(history)
     this.#watching = interval(100, scheduler).subscribe(() => {
       if (core.lateMs > overloadedFromMs) fault.untilMs = history.nowMs
     })
-  }
-
-  /** The checkers derive bounds from the longest wait. Samples would miss it, so each message and timer records its own. */
-  #recordWaits(): void {
-    const { history } = this
-    const { core } = history.cluster
-    const run = core.run.bind(core)
-    core.run = (work) => {
-      history.longestCpuWaitMs = Math.max(history.longestCpuWaitMs, core.lateMs)
-      run(work)
-    }
   }
 
   /** Waits until the slow core keeps up with the normal load, and then makes it fast again. */
@@ -72,5 +61,15 @@ export class SlowCore {
     this.#watching?.unsubscribe()
     core.costMs = 0
     await history.sleep(core.lateMs)
+  }
+}
+
+/** The checkers derive bounds from the longest wait. Samples would miss it, so each message and timer records its own. */
+export const recordWaits = (history: History): void => {
+  const { core } = history.cluster
+  const run = core.run.bind(core)
+  core.run = (work) => {
+    history.longestCpuWaitMs = Math.max(history.longestCpuWaitMs, core.lateMs)
+    run(work)
   }
 }

@@ -358,10 +358,13 @@ describe('an address', () => {
 
   it('of a process that is paused while its core is busy receives its messages in order', () => {
     const { scheduler, told, send, open } = make()
-    const time = new NodeTime(scheduler, 0, new SimulatedCore(scheduler, 100))
+    const core = new SimulatedCore(scheduler)
+    const time = new NodeTime(scheduler, 0, core)
     open('busy', time)
     send('a', 'busy')
     send('a', 'busy')
+    scheduler.advanceTo(2) // the connection has been accepted
+    core.costMs = 100
     scheduler.advanceTo(10)
     time.pause()
     send('a', 'busy')
@@ -498,4 +501,57 @@ test('keep-alive probes end an idle connection 25 s after the machine at its oth
   ends.get('a')!.vanish()
   scheduler.advanceTo(200_000)
   expect(closes).toEqual(['85000 the connection timed out'])
+})
+
+describe('the queue of connections', () => {
+  /** The diallers send one message each to a process whose messages and timers take `costMs`. */
+  const crowd = (diallers: readonly string[], costMs: number) => {
+    const scene = make({}, diallers)
+    const time = new NodeTime(scene.scheduler, 0, new SimulatedCore(scene.scheduler, costMs))
+    const busy = scene.open('busy', time)
+    for (const dialler of diallers) scene.send(dialler, 'busy')
+    return { ...scene, time, busy }
+  }
+
+  it('does not exist while turns take no time', () => {
+    const { scheduler, told } = crowd(['a', 'b', 'c'], 0)
+    scheduler.advanceTo(1000)
+    expect(told).toEqual(['3 a>busy 1', '3 b>busy 2', '3 c>busy 3'])
+  })
+
+  it('gives a process one connection in each turn, so other work runs between them', () => {
+    const { scheduler, told, time } = crowd(['a', 'b', 'c', 'd'], 100)
+    const work = (): void => {
+      told.push('other work')
+      time.schedule(work)
+    }
+    time.schedule(work, 2)
+    scheduler.advanceTo(1200)
+    const senders = told.map((line) => /(\w)>/.exec(line)?.[1] ?? '.')
+    expect(senders.join('')).toMatch(/a\.*b\.+c\.+d/)
+  })
+
+  it('keeps a connection that its dialler has closed, with its message', () => {
+    const { scheduler, told, ends } = crowd(['a', 'b', 'c'], 100)
+    scheduler.advanceTo(10)
+    ends.get('c')!.crash()
+    scheduler.advanceTo(1000)
+    expect(told.at(-1)).toMatch(/c>busy 3/)
+  })
+
+  it('ends with its port, and the diallers notice that', () => {
+    const { scheduler, problems, busy } = crowd(['a', 'b', 'c'], 100)
+    scheduler.advanceTo(10)
+    void busy.close()
+    scheduler.advanceTo(1000)
+    expect(problems.map(({ kind }) => kind)).toEqual(['disconnected', 'disconnected', 'disconnected'])
+  })
+
+  it('holds 511 connections, and further dials get no answer', () => {
+    const diallers = Array.from({ length: 515 }, (_, i) => `n${i}`)
+    const { scheduler, problems } = crowd(diallers, 5000)
+    scheduler.advanceTo(2500)
+    // The process has accepted the first one at once.
+    expect(problems.map(({ detail }) => detail)).toEqual(Array<string>(3).fill('no answer in 2000 ms'))
+  })
 })
