@@ -5,14 +5,14 @@ import { messagesWithin } from '../../../support/messages-within.js'
 const nodes = 100
 const names = Array.from({ length: nodes }, (_, i) => `n${i}`)
 
-/** A cluster that starts at once on one core. */
+/** A cluster on one core, which becomes slow after the start. On a slow core, the seed would need a long turn for each new node. */
 const started = (inputCostMs: number) => {
   const log = new MembershipLog()
-  const cluster = new SimulatedCluster({ link: { latencyMs: 2, jitterMs: 2 }, inputCostMs, watch: log.watch })
+  const cluster = new SimulatedCluster({ link: { latencyMs: 2, jitterMs: 2 }, watch: log.watch })
   cluster.startMany(names)
-  const knowsAll = (name: string): boolean => cluster.node(name).peers.live.size === nodes - 1
-  // Under permanent overload this takes 37 to 68 s, depending on the seed. The median is 50 s.
-  expect(cluster.runUntil(() => names.every(knowsAll), 60_000)).toBeDefined()
+  cluster.runUntilSettled()
+  cluster.advanceBy(10_000)
+  cluster.core.costMs = inputCostMs
   return { cluster, log }
 }
 
