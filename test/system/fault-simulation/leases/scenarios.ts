@@ -171,7 +171,7 @@ export const joinBesideFailedWriter: Scenario = (dice) => {
   const nodes = hosts(3)
   const [seed, writer, newcomer] = nodes as [string, string, string]
   const pauseMs = dice.between(1200, 2000)
-  const startMs = pauseMs + dice.between(5000, 7000)
+  const startMs = pauseMs + dice.between(7000, 9000)
   const resumeMs = startMs + dice.magnitude(10, 2000)
   return {
     nodes,
