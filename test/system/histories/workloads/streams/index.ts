@@ -3,7 +3,7 @@ import { delay, takeUntil } from 'rxjs'
 import type { History, Process } from '../../history.js'
 import type { Application, Run, Workload } from '../../workload.js'
 import { type Copy, disagreements, laws } from './laws.js'
-import { isKey, strictItem, type Subject } from './source.js'
+import { isKey, type State, strictItem, type Subject } from './source.js'
 import { gossiperSource } from './sources/gossiper.js'
 import { nodeSource } from './sources/node.js'
 import { createRoom, presenceSource, topic } from './sources/presence.js'
@@ -96,7 +96,9 @@ class StreamsRun implements Run {
     for (const subject of subjects) {
       const copies = holders.flatMap(({ user: { place, source }, isStrict }): Copy[] => {
         const state = source.copies[subject]?.()
-        return state === undefined ? [] : [{ owner: `${place.id} (${source.name})`, isStrict, state }]
+        return state === undefined
+          ? []
+          : [{ owner: `${place.id} (${source.name})`, isStrict, state: this.#comparable(subject, state) }]
       })
       this.history.count(
         'values compared between copies',
@@ -105,6 +107,15 @@ class StreamsRun implements Run {
       for (const detail of disagreements(copies)) this.history.violate(`${subject}: ${laws.agreement}`, detail)
     }
     for (const visitor of this.#visitors) await visitor.close()
+  }
+
+  /**
+   * A map keeps each expiry as a date, so a value that a process holds while its clock steps back a day lasts that much longer there. Its
+   * file and its store can only keep dates. With a second clock for memory, a value that has ended would return from them at a restart.
+   */
+  #comparable(subject: Subject, state: State): State {
+    if (subject !== 'the shared map' || this.history.plan.fault.kind !== 'clock step') return state
+    return new Map([...state].filter(([, { ttlMs }]) => ttlMs === undefined))
   }
 
   get #running(): Member[] {
