@@ -149,7 +149,7 @@ test('a job and its events run outside the request that has added it', async () 
 
 test('the functions and the subscriber of a feed run in the context of the subscription, not of a writer', async () => {
   const ada = await startNode('ada')
-  const changes = new Subject<{ kind: 'joined'; key: string; id: string; meta: number }>()
+  const changes = new Subject<{ key: string; value: number }>()
   const stores = { keys: new Set(), select: new Set(), subscriber: new Set() }
   const record = (name: keyof typeof stores) => (): true => {
     stores[name].add(request.getStore())
@@ -173,7 +173,7 @@ test('the functions and the subscriber of a feed run in the context of the subsc
   request.run('browser', () => feed$.pipe(tap(observer)).subscribe(messages))
 
   request.run('writer', () => presence.track('lobby', 'ada', 1))
-  request.run('writer', () => changes.next({ kind: 'joined', key: 'beta', id: 'ada', meta: 1 }))
+  request.run('writer', () => changes.next({ key: 'beta', value: 1 }))
   await firstValueFrom(messages)
   await request.run('leave', () => ada.leave())
 
