@@ -80,7 +80,11 @@ describe('the last writes of a node that leaves', () => {
     }
 
     it('arrive as the whole map', () => {
-      expect(Object.keys(readerAfterPause(20).valuesOf('b')!)).toEqual([...hosts(20, 'k').slice(1), 'large', 'last'])
+      expect([...readerAfterPause(20).gossip.entries('b').keys()]).toEqual([
+        ...hosts(20, 'k').slice(1),
+        'large',
+        'last',
+      ])
     })
 
     it('begin no resync if the map is too large to finish it [slow]', () => {

@@ -48,7 +48,7 @@ describe.each([1, 2, 3])(
       return { cluster, bob, load, left, runUntilStatus }
     }
 
-    test('keeps its users, until it removes one itself [slow]', () => {
+    test('keeps its users, until it removes one itself', () => {
       const { cluster, bob, load, left } = start()
       cluster.advanceBy(graceMs + 2000)
       expect(left).toEqual([])
@@ -58,7 +58,7 @@ describe.each([1, 2, 3])(
       expect(left).toEqual(['bob'])
     })
 
-    test('gives its users a whole new grace period if it fails again [slow]', () => {
+    test('gives its users a whole new grace period if it fails again', () => {
       const { cluster, left, runUntilStatus } = start()
       cluster.crash('busy')
       runUntilStatus('failed')
@@ -77,7 +77,7 @@ describe('a node that stops waiting for its resync of a busy peer', () => {
     cluster.resetConnections('reader')
   }
 
-  test('does not list the users again who left during its absence [slow]', () => {
+  test('does not list the users again who left during its absence', () => {
     const cluster = new SimulatedCluster({ seed: 3, options: { tuning: { tombstoneGraceMs: 5000 } } })
     const [, busy, reader] = cluster.startMany(['seed', 'busy', 'reader'])
     const atBusy = createPresence(busy, { graceMs })
@@ -98,7 +98,7 @@ describe('a node that stops waiting for its resync of a busy peer', () => {
     expect([joined, idsOf(atReader.list('room'))]).toEqual([['ada'], ['ada']])
   })
 
-  test.each([2, 4, 5])('lists the users that a second resync has not reached by then (seed %i) [slow]', (seed) => {
+  test.each([2, 4, 5])('lists the users that a second resync has not reached by then (seed %i)', (seed) => {
     const cluster = new SimulatedCluster({ seed, options: { tuning: { tombstoneGraceMs: 8000 } } })
     const [busy, reader] = cluster.startMany(['busy', 'reader'])
     const atBusy = createPresence(busy, { graceMs })
