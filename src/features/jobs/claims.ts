@@ -52,7 +52,8 @@ const step$ = (job: Job): Observable<RunRecord> => {
   if (waitMs > 0) return timer(Math.min(waitMs, maxSleepMs(job)), namespace.scheduler).pipe(ignoreElements())
   if (record !== undefined && isRunning(record)) return backend.failover$(job, record)
   return untilEligible$(job, record, dueMs).pipe(
-    filter(() => replica.isCurrent()), // this process may have been paused while it waited
+    // While it waited, this process may have been paused, or have begun its handover.
+    filter(() => replica.isCurrent() && job.mayRunHere),
     switchMap(() => nextClaim$(job, record, dueMs)),
   )
 }

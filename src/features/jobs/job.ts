@@ -57,6 +57,8 @@ export interface JobContext {
   /** Spreads the jobs over turns of the event loop, because all of them may be due together. */
   readonly nextTurn$: Observable<unknown>
   readonly emit: (event: JobEvent) => void
+  /** Whether the node has begun to hand over its records. Its peers might not learn of the end of a run that began later. */
+  readonly isHandingOver: () => boolean
 }
 
 /** One job on one node. It is registered until it is unsubscribed. */
@@ -115,7 +117,7 @@ export class Job extends Subscription {
     const takesWork =
       status === 'ready' ||
       (status === 'starting' && this.options.whileStarting === true) ||
-      (status === 'draining' && this.mayRunWhileDraining)
+      (status === 'draining' && this.mayRunWhileDraining && !this.context.isHandingOver())
     return takesWork && this.hasRole && !this.closed
   }
 

@@ -23,7 +23,7 @@ export interface Jobs extends AsyncDisposable {
    * Runs `work` on one of the nodes that call this with the same name. Resolves on all of them when it has ended, also on nodes that
    * call it later. The result of `work` is not kept. If the work has failed, also by crashes, the call of a process that has started
    * since then runs it again, within `maxAttempts`. A draining node still does the work, so that a request can finish, unless the call
-   * came before the node was ready.
+   * came before the node was ready, or the node already hands over its state.
    *
    * Rejects with a `JobError` if the work has failed or this release cannot read its record, a `ConfigError` for an invalid option, or a `LifecycleError` if the jobs close
    * or the node stops first.

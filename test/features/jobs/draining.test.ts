@@ -1,7 +1,7 @@
 // Which runs a node still begins while it drains.
 import { createJobs } from 'grapevine-rx/jobs'
 import { memoryStore, SimulatedCluster } from 'grapevine-rx/testing'
-import { NEVER } from 'rxjs'
+import { NEVER, timer } from 'rxjs'
 import { JobFleet, kindsOf } from './fleet.js'
 
 describe.each([true, false])('a node that drains (with a store: %s)', (hasStore) => {
@@ -39,6 +39,23 @@ describe.each([true, false])('a node that drains (with a store: %s)', (hasStore)
     otherWork.unsubscribe()
     await cluster.settle(Promise.all([left, result]))
     expect(kindsOf(fleet.events)).toEqual(['started', 'completed'])
+  })
+
+  // Without a store, no peer would get the record of its end, and the next call would repeat the work.
+  test.each([
+    { when: 'just before', workMs: 100 },
+    { when: 'during', workMs: 0 },
+  ])('does not begin a once that is called $when its handover', async ({ workMs }) => {
+    const { fleet, cluster, a, b } = setUp()
+    a.gossip.delayLeave('other work', timer(workMs, cluster.time('a')))
+    a.gossip.delayLeave('slow handover', timer(2000, cluster.time('a')), { isHandover: true })
+    const left = a.gossip.leave()
+    cluster.advanceBy(50)
+    const result = a.jobs.once('order', a.work(3000)).catch(String)
+    await cluster.settle(left)
+    await cluster.settle(b.jobs.once('order', b.work()))
+    expect(fleet.calls).toMatchObject([{ node: 'b', attempt: 1 }])
+    expect(await result).toContain('LifecycleError')
   })
 })
 
