@@ -1,11 +1,12 @@
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
+import { BehaviorSubject } from 'rxjs'
 import type { Message } from '../../../../src/gossip/core/state/messages/message.js'
 import { nssocketTransport, type TlsCredentials } from '../../../../src/gossip/index.js'
 import { makeAuthority } from '../security/certificates.js'
 import { jsonCodec, keyring, testSessions } from './json-codec.js'
 import { message } from './messages.js'
-import { cleanUp, closeAll, next, type Node, problem, rawServer } from './sockets.js'
+import { cleanUp, closeAll, next, problem, rawServer } from './sockets.js'
 
 let tls: TlsCredentials | undefined
 beforeAll(async () => {
@@ -18,12 +19,13 @@ const push: Message = { type: 'rumor', cluster: 'test', sender: message(0).sende
 
 /** A node, and a peer whose connections wait in a queue until the test calls `accept`. */
 const make = async (security: string, inboundIdleTimeoutMs = 120_000) => {
-  const start = async (): Promise<Node> => {
+  const start = async () => {
+    const credentials$ = new BehaviorSubject(tls!)
     const timeouts = { idleTimeoutMs: 50, connectTimeoutMs: 50, inboundIdleTimeoutMs }
-    const transport = nssocketTransport({ ...timeouts, tls: security === 'TLS' ? tls : undefined })
+    const transport = nssocketTransport({ ...timeouts, tls: security === 'TLS' ? credentials$ : undefined })
     cleanUp(() => transport.close(0))
     const sessions = testSessions(jsonCodec(), security === 'keys' ? keyring : undefined)
-    return { transport, address: await transport.listen(sessions, { host, port: 0 }) }
+    return { transport, credentials$, address: await transport.listen(sessions, { host, port: 0 }) }
   }
   const node = await start()
   const peer = await start()
@@ -111,5 +113,31 @@ describe.each(['keys', 'TLS'])('with %s, after an overdue handshake', (security)
     accept(socket)
     await once(socket, 'close')
     expect(told).toEqual([])
+  })
+})
+
+describe('a renewal of the certificate ends a connection whose handshake has begun with the old one', () => {
+  test('at the node that dials', async () => {
+    const { node, address, queued, accept } = await make('TLS')
+    node.transport.send(address, message(1))
+    const socket = await queued(0)
+    await once(socket, 'readable')
+    node.credentials$.next(tls!)
+    accept(socket)
+    await once(socket, 'close')
+    expect(socket.readableEnded).toBe(true)
+  })
+
+  test('at the peer that accepts', async () => {
+    const { node, peer, address, queued } = await make('TLS')
+    node.transport.send(address, message(1))
+    const socket = await queued(0)
+    const inside = connect(peer.address).on('error', () => undefined)
+    cleanUp(() => inside.destroy())
+    await once(socket.pipe(inside), 'readable')
+    peer.credentials$.next(tls!)
+    inside.pipe(socket)
+    await once(inside, 'close')
+    expect(inside.readableEnded).toBe(true)
   })
 })

@@ -204,6 +204,8 @@ export class TcpPort implements ConnectionContext {
     } catch (cause) {
       connection.drop('socket-error', messageOf(cause))
     }
+    // A handshake can wait for minutes, so it may have missed a renewal that has removed an authority.
+    if (socket.isOutdated === true) connection.end('listening')
     if (this.#stage !== 'open') connection.stop()
   }
 

@@ -113,9 +113,9 @@ const namesIn = (subjectAltName = ''): readonly string[] =>
 export interface Secured {
   readonly stream: TLSSocket
   readonly certificate: PeerCertificate
+  /** Whether the credentials of this node were renewed during the handshake, which has still used the old ones. */
+  readonly isOutdated: boolean
 }
-
-const securedOf = (stream: TLSSocket): Secured => ({ stream, certificate: readCertificate(stream) })
 
 const handshakeError = (why = 'the other side ended the TLS handshake'): Error =>
   new Error(`${why} (does that node use certificates of the same authority?)`)
@@ -185,6 +185,7 @@ export class Tls {
   /** Makes the server's handshake. The limits for unproven connections end one that takes too long. */
   accept(tcp: Socket): Promise<Secured> {
     const id = idOf(tcp)
+    const securedOf = this.#beginHandshake()
     return new Promise<TLSSocket>((resolve, reject) => {
       this.#accepting.set(id, { tcp, resolve })
       tcp.once('close', () => {
@@ -197,6 +198,7 @@ export class Tls {
 
   /** Makes the server's handshake in a tunnel. That has no addresses for `idOf`, so it gets a server of its own. */
   acceptTunnel(tunnel: Duplex): Promise<Secured> {
+    const securedOf = this.#beginHandshake()
     return new Promise((resolve, reject) => {
       createServer({ ...serverOptions, ...this.#own?.options })
         .on('secureConnection', (stream) => resolve(securedOf(stream)))
@@ -211,6 +213,7 @@ export class Tls {
     if (this.#own === undefined) throw new Error('the option "tls" has not emitted credentials yet')
     // The name of the peer is checked with each of its messages: addresses may change, names may not.
     const checks = { rejectUnauthorized: false, checkServerIdentity: () => undefined }
+    const securedOf = this.#beginHandshake()
     const stream = connect({ socket, secureContext: this.#own.context, ...checks })
     await new Promise((resolve, reject) => {
       stream.on('error', ({ message }: Error) => reject(handshakeError(message)))
@@ -227,5 +230,11 @@ export class Tls {
     } catch {
       // The teardown of the application's stream has thrown. The port must close all the same.
     }
+  }
+
+  /** Returns a function that describes the connection at the end of the handshake. */
+  #beginHandshake(): (stream: TLSSocket) => Secured {
+    const used = this.#own
+    return (stream) => ({ stream, certificate: readCertificate(stream), isOutdated: this.#own !== used })
   }
 }
