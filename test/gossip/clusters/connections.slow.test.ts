@@ -1,4 +1,6 @@
+import { defer, repeat, timer } from 'rxjs'
 import { generateKey } from '../../../src/gossip/network/security/keyring.js'
+import { SimulatedCore } from '../../../src/tools/testing/node-time.js'
 import { SimulatedCluster } from '../../../src/tools/testing/simulated-cluster.js'
 import { differences } from '../../../src/tools/testing/views.js'
 import { hosts } from './support.js'
@@ -29,6 +31,23 @@ test('a cluster at rest does not collect connections', () => {
   cluster.network.tap(({ type }, from, to) => type === 'digest' && links.add(`${from.host} ${to.host}`))
   cluster.advanceBy(125_000)
   expect(links.size / size).toBeLessThan(15)
+})
+
+test('a crowd joins through a seed whose queue takes longer than the timeout for an answer', () => {
+  const cluster = new SimulatedCluster({ link: { latencyMs: 1 }, options: withKeys })
+  cluster.start('seed')
+  const core = new SimulatedCore(cluster.scheduler)
+  cluster.time('seed').moveTo(core)
+  const busyTurn$ = defer(() => {
+    core.costMs = 500
+    core.run(() => undefined)
+    core.costMs = 0.01
+    return timer(core.lateMs, cluster.scheduler)
+  })
+  busyTurn$.pipe(repeat()).subscribe()
+  const crowd = cluster.startMany(hosts(20))
+  const hasJoined = () => crowd.every(({ peers }) => peers.size === crowd.length)
+  expect(cluster.runUntil(hasJoined, 25_000)).toBeDefined()
 })
 
 // On these links the handshake outlasts the time in which a woken reader distrusts what it reads.
