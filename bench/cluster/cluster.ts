@@ -40,7 +40,9 @@ export class Cluster {
   /** Lets one node after the other write a new key. Returns the share of the writes and receivers that were reached `waitMs` after the last. */
   async writeInTurn(count: number, intervalMs: number, waitMs: number): Promise<number> {
     let arrivals = 0
-    const counting = this.#events.pipe(filter(({ kind }) => kind === 'updated')).subscribe(() => (arrivals += 1))
+    const counting = this.#events.pipe(filter(({ kind }) => kind === 'updated')).subscribe(() => {
+      arrivals += 1
+    })
     const write = (i: number): void => this.#nodes[i % this.#nodes.length]!.set(`key-${i}`, i)
     await Promise.all(Array.from({ length: count }, (_, i) => delay(i * intervalMs, i).then(write)))
     await delay(waitMs)

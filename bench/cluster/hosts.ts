@@ -43,6 +43,7 @@ export const sharedProcesses = async (count: number, slowdown: number): Promise<
     const order = (message: Order): void => processes[index === 0 ? 0 : 1 + (index % count)]!.send(message)
     reporters.set(host, report)
     order({ kind: 'start', host, seeds })
+    // eslint-disable-next-line rxjs-x/no-ignored-default-value -- the events of a process never complete
     const { name } = await firstValueFrom(started$.pipe(filter((started) => started.host === host)))
     return {
       name,

@@ -1,4 +1,14 @@
-import { BehaviorSubject, exhaustMap, filter, interval, type Subscription, switchMap, takeUntil, takeWhile } from 'rxjs'
+import {
+  BehaviorSubject,
+  exhaustMap,
+  filter,
+  interval,
+  map,
+  type Subscription,
+  switchMap,
+  takeUntil,
+  takeWhile,
+} from 'rxjs'
 import type { AnyValues, Gossip, Json } from '../../gossip/index.js'
 
 /** One timer serves all lost leases, so an `expire` may come this much after its time. */
@@ -39,7 +49,12 @@ export class LostLeases {
     const { scheduler, clock } = gossip.namespace('gossiper')
     const checks$ = gossip.membersKnown$.pipe(
       switchMap(() => this.#added),
-      exhaustMap(() => interval(checkIntervalMs, scheduler).pipe(takeWhile(() => this.#byPeer.size > 0))),
+      exhaustMap(() =>
+        interval(checkIntervalMs, scheduler).pipe(
+          map(() => this.#byPeer.size),
+          takeWhile((peerCount) => peerCount > 0),
+        ),
+      ),
       takeUntil(gossip.status$.pipe(filter((status) => status === 'stopped'))),
     )
     return checks$.subscribe(() => this.#expireUntil(clock().wallMs))

@@ -13,7 +13,7 @@ test.each([
     const node = { ticks$: hot(ticks), steps$: hot(steps), settings: { pauseToleranceMs: 4000 } }
     const clock = () => ({ monotonicMs: scheduler.now(), wallMs: scheduler.now() })
     expectObservable(new PauseDetector(node, clock).pauses$).toBe(expected, {
-      p: expect.objectContaining({ monotonicMs: 0 }),
+      p: { monotonicMs: 0, wallMs: 0 },
     })
   })
 })

@@ -146,6 +146,7 @@ describe('messages and timers', () => {
           'x',
         ),
       )
+    // One of the inputs for each connection is the turn in which the peer accepts it.
     expect(sends(4) - sends(1)).toBeLessThanOrEqual(3 * 12)
   })
 

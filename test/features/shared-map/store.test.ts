@@ -279,7 +279,8 @@ describe('a shared map with a store', () => {
     { problem: 'locked', methods: ['save'], fate: 'hangs' },
     { problem: 'unreadable', methods: ['load', 'save'], fate: 'refused' },
   ] as const)('commits writes at once although the row of another key is $problem', async ({ methods, fate }) => {
-    const [a, b] = [join('a'), join('b')]
+    const a = join('a')
+    const b = join('b')
     b.set('stuck', 0)
     await cluster.settle(b.replicated())
     database.fateOf = ({ method, ids }) =>

@@ -1,4 +1,4 @@
-import { defer, filter, type Observable, repeat, type Subscription, takeWhile, timer } from 'rxjs'
+import { defer, filter, map, type Observable, repeat, type Subscription, takeWhile, timer } from 'rxjs'
 import type { History, Process } from './history.js'
 import type { Platform } from './platform.js'
 import { seconds } from './report.js'
@@ -93,7 +93,10 @@ class BusyTurns {
 const holdLease = (history: History, process: Process): Process => {
   const { gossip, time } = process
   timer(history.dice.between(0, renewEveryMs), renewEveryMs, time)
-    .pipe(takeWhile(() => history.quietMs === Infinity))
+    .pipe(
+      map(() => history.quietMs),
+      takeWhile((quietMs) => quietMs === Infinity),
+    )
     .subscribe(() => gossip.set('lease', true, { ttlMs: leaseMs }))
   return process
 }

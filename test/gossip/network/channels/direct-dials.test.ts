@@ -9,7 +9,8 @@ import { testSessions } from '../transport/json-codec.js'
 const make = async () => {
   const scheduler = new VirtualScheduler()
   const network = new SimulatedNetwork({ scheduler, link: { latencyMs: 1 } })
-  const [a, b] = [network.transport(), network.transport()]
+  const a = network.transport()
+  const b = network.transport()
   a.bind(testSessions(), { host: 'a', port: 7000 })
   const at = b.bind(testSessions(), { host: 'b', port: 7000 })
   const queue: { readonly connection: FrameConnection; salt?: Buffer; isClosed: boolean }[] = []
@@ -29,7 +30,7 @@ const make = async () => {
     const accepted = jest.fn()
     const waiting = dials.answer$(accepted).subscribe({
       next: ({ records }) => results.push(queue.findIndex(({ salt }) => salt?.equals(records.saltRecord))),
-      error: ({ message }: Error) => results.push(message),
+      error: (error: unknown) => results.push((error as Error).message),
     })
     return { results, accepted, giveUp: () => waiting.unsubscribe() }
   }

@@ -56,12 +56,10 @@ describe('a connection without a first answer', () => {
 
   test('loses its place only when a later connection to the same address is answered', () => {
     const { pool, queued } = make()
-    const [elsewhere, earlier, middle, later] = [
-      queued('b', 'any'),
-      queued('a', 'any'),
-      queued('a', 'new'),
-      queued('a', 'new'),
-    ]
+    const elsewhere = queued('b', 'any')
+    const earlier = queued('a', 'any')
+    const middle = queued('a', 'new')
+    const later = queued('a', 'new')
     pool.answered(middle)
     pool.answered(middle)
     expect([elsewhere, earlier, later].map((one) => pool.isKept(one, true, 6000))).toEqual([true, false, true])
@@ -95,8 +93,11 @@ describe('new routes to an address that does not answer', () => {
 describe('a full pool', () => {
   test('evicts closing connections first, then idle ones, then new routes, and then the last overdue place in a queue', () => {
     const { pool, destroyed, dial, queued, answered } = make(5)
-    const [first, second] = [queued('hung-1', 'any'), queued('hung-2', 'any')]
-    const [probe, idle, closing] = [answered('a', 'new'), answered('b', 'any'), answered('c', 'any')]
+    const first = queued('hung-1', 'any')
+    const second = queued('hung-2', 'any')
+    const probe = answered('a', 'new')
+    const idle = answered('b', 'any')
+    const closing = answered('c', 'any')
     pool.retire(closing)
     for (let i = 0; i < 5; i++) dial(`peer-${i}`, 'any', 6000)
     expect(destroyed).toEqual([closing, idle, probe, second, first])

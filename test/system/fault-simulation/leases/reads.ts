@@ -36,7 +36,8 @@ export class ReadChecker {
   scan(): void {
     for (const [gossip, folds] of this.#folds) {
       for (const peer of gossip.peers.keys()) {
-        const [read, folded] = [gossip.entries(peer).size, folds.get(peer)?.size ?? 0]
+        const read = gossip.entries(peer).size
+        const folded = folds.get(peer)?.size ?? 0
         if (read !== folded)
           this.#report('updates add up', gossip, `${peer} has ${read} values, but ${folded} by its updates`)
       }

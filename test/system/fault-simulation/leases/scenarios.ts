@@ -112,7 +112,8 @@ export const newSeedsStartTogether: Scenario = (dice) => {
 /** A writer renews more than the links to one reader carry. That reader lags by seconds, and may also join or resync meanwhile. */
 export const writerFillsLink: Scenario = (dice) => {
   const nodes = hosts(dice.one([2, 2, 3]))
-  const [writer, reader] = [dice.one(nodes.slice(0, -1)), nodes.at(-1) as string]
+  const writer = dice.one(nodes.slice(0, -1))
+  const reader = nodes.at(-1) as string
   const startMs = dice.between(2500, 3500)
   const healMs = startMs + dice.between(3000, 8000)
   const arrival = dice.one(['joins', 'joins', 'wakes', 'runs'])

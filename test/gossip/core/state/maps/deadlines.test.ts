@@ -70,10 +70,10 @@ describe('deadlines', () => {
     const map = deadlines.newMap('p')
     for (let i = 1; i <= 1000; i++) map.put(entry(i, `k${i}`, 10))
     deadlines.newMap('later').put(entry(1, 'a', 11))
-    let reads = 0
-    for (const each of map) Object.defineProperty(each, 'deadlineMs', { get: () => ((reads += 1), 10) })
+    const get = jest.fn(() => 10)
+    for (const each of map) Object.defineProperty(each, 'deadlineMs', { get })
     expect([...deadlines.ownersEndingBy(10)]).toEqual(['p'])
-    expect(reads).toBeLessThan(10)
+    expect(get.mock.calls.length).toBeLessThan(10)
   })
 
   it('keep one item for a map whose first deadline comes back again and again', () => {
