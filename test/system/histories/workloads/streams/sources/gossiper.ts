@@ -38,10 +38,15 @@ export const gossiperSource = ({ gossip, host, name, time }: Process, isStrict: 
     announced.set(key, { ...update, generation: gossip.peers.get(update.peer)?.generation }),
   )
   events$('expire').subscribe(({ key }) => announced.delete(key))
+  // A process that is paused at an expiry can emit its `expire` only when it runs again.
+  let resumedAt = -Infinity
+  gossip.diagnostics$.pipe(filter(({ kind }) => kind === 'own-pause')).subscribe(() => {
+    resumedAt = nowMs()
+  })
   // An exception to the laws, as in the old package: when a peer restarts or is forgotten, `peerValue` loses its values at once. But a
   // lasting value gets no event, and any other gets its `expire` only at its expiry.
   const outlastsItsProcess = ({ peer, generation, expiresAt = Infinity }: Announced): boolean =>
-    gossip.peers.get(peer)?.generation !== generation && nowMs() < expiresAt + expireWithinMs
+    gossip.peers.get(peer)?.generation !== generation && nowMs() < Math.max(expiresAt, resumedAt) + expireWithinMs
   const read = (): State => {
     const excused = [...announced].filter(([, value]) => outlastsItsProcess(value))
     return new Map([...excused.map(([key, { item }]) => [key, item] as const), ...valuesOf(gossiper.allPeers(), value)])
