@@ -2,12 +2,13 @@ import { mergeMap, Observable, race, type Subscriber, Subscription, tap, throwEr
 import type { Address } from '../../../lib/pure/address.js'
 import { backoffMs } from '../../../lib/pure/backoff.js'
 import { RecordLayer } from '../security/records.js'
-import { nssocketDefaults } from '../transport/tcp/options.js'
 import { answer$, type Connections, ignored } from './channel.js'
 import type { ChannelContext, Greeted } from './peer-channel.js'
 
 /** A connection that has had no answer for this time waits in the queue of a busy peer, or is stuck. */
 const overdueMs = 2000
+/** A connection keeps its place in that queue for this time, as one for gossip does by default. */
+const maxQueuedMs = 120_000
 /** The wait for a further connection grows with the number of those that wait. It helps only if a proxy has swallowed them. */
 const redialBackoff = { firstMs: 10_000, maxMs: 40_000 }
 /** An answered connection waits this long for an attempt. That outlasts the backoff of a service, but not the peer's handshake timeout. */
@@ -111,9 +112,7 @@ export class DirectDials {
       tap(accept),
       mergeMap((connection) => answer$(connection, records.saltRecord)),
     )
-    const late$ = clock
-      .timer$(nssocketDefaults.inboundIdleTimeoutMs)
-      .pipe(mergeMap(() => throwError(() => new Error('no answer'))))
+    const late$ = clock.timer$(maxQueuedMs).pipe(mergeMap(() => throwError(() => new Error('no answer'))))
     this.#dials.add(dial)
     dial.running.add(
       race(answered$, late$).subscribe({
