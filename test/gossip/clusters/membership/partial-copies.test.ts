@@ -1,4 +1,5 @@
 import { timer } from 'rxjs'
+import type { DigestRow } from '../../../../src/gossip/core/state/messages/message.js'
 import { delta, row, set } from '../../core/support/make.js'
 import { RecordedCluster } from '../recorded-cluster.js'
 import { hosts } from '../support.js'
@@ -32,6 +33,21 @@ describe('a node that joins over a slow link', () => {
   const setLinks = (cluster: RecordedCluster, from: readonly string[], bytesPerSecond: number): void => {
     for (const host of from) cluster.network.setLink(host, 'joiner', { bytesPerSecond })
   }
+
+  test('only introduces a peer that it is still copying, because its copy may lack rewritten keys', () => {
+    const cluster = new RecordedCluster()
+    const [worker] = cluster.join('worker')
+    for (const key of hosts(40, 'k')) worker.gossip.set(key, 'x'.repeat(500))
+    setLinks(cluster, ['worker'], 10_000)
+    const joiner = cluster.add('joiner')
+    const entriesSentFor = (...rows: DigestRow[]) =>
+      joiner.replyTo(rows).deltas.flatMap(({ name, entries }) => (name === 'worker' ? entries.length : []))
+    const known = row({ name: 'worker', generation: worker.sender.generation })
+    cluster.until(() => joiner.updates.length > 0, 5000, 1)
+    expect([entriesSentFor(row({ name: 'teller' })), entriesSentFor(known)]).toEqual([[0], []])
+    cluster.until(() => joiner.gossip.status === 'ready', 10_000)
+    expect(entriesSentFor(known)[0]).toBeGreaterThan(0)
+  })
 
   test('expires no lease whose renewal it has yet to copy [slow]', () => {
     const cluster = new RecordedCluster()
