@@ -4,7 +4,7 @@ import { Argument, Command } from 'commander'
 import { build, type Plugin } from 'esbuild'
 import { positive } from '../../../support/flags.js'
 import { fuzz } from '../fuzz/fuzz-run.js'
-import { type Mutant, mutants, mutatedSource, pathOf } from './mutants.js'
+import { type Mutant, mutants, mutatedSources } from './mutants.js'
 
 const program = new Command('npm run fuzz:mutants --')
   .description('Switches off one rule of the core at a time, and reports how soon the fault simulations notice that.')
@@ -17,13 +17,14 @@ const { from, seconds } = program.opts<{ from: number; seconds: number }>()
 /** Bundles the fuzz run with the mutant, so no file of the checkout changes. */
 const fuzzWith = async (mutant: Mutant): Promise<typeof fuzz> => {
   const outfile = resolve(`node_modules/.cache/mutants/${mutant.name}.mjs`)
-  const contents = mutatedSource(mutant)
+  const sources = mutatedSources(mutant)
   const mutate: Plugin = {
     name: 'mutate',
     setup: (bundler) =>
-      bundler.onLoad({ filter: /\.ts$/ }, ({ path }) =>
-        path === resolve(pathOf(mutant)) ? { contents, loader: 'ts' } : undefined,
-      ),
+      bundler.onLoad({ filter: /\.ts$/ }, ({ path }) => {
+        const contents = sources.get(path)
+        return contents === undefined ? undefined : { contents, loader: 'ts' }
+      }),
   }
   await build({
     entryPoints: ['test/system/fault-simulation/fuzz/fuzz-run.ts'],

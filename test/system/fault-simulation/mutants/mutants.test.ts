@@ -1,5 +1,5 @@
-import { mutants, mutatedSource } from './mutants.js'
+import { mutants, mutatedSources } from './mutants.js'
 
 test.each(mutants)('the mutant $name still fits the code', (mutant) => {
-  expect(() => mutatedSource(mutant)).not.toThrow()
+  expect(() => mutatedSources(mutant)).not.toThrow()
 })

@@ -1,23 +1,35 @@
 import { readFileSync } from 'node:fs'
+import { resolve } from 'node:path'
 import type { Generator } from '../fuzz/fuzz-run.js'
 
-/** Switches off one rule of the core by replacing a text, which must occur exactly once in its file. */
-export interface Mutant {
-  readonly name: string
+/** Replaces a text, which must occur exactly once in its file. */
+interface Edit {
   /** Below `src/gossip/core`. */
   readonly file: string
   readonly text: string
   readonly replacement: string
+}
+
+/** Switches off one rule of the core. */
+export interface Mutant extends Edit {
+  readonly name: string
+  /** Switches off a second rule, in another file, that would hide most of the fault. */
+  readonly also?: Edit
   /** Default `tiny`. */
   readonly generator?: Generator
 }
 
-export const pathOf = ({ file }: Mutant): string => `src/gossip/core/${file}`
-
-export const mutatedSource = (mutant: Mutant): string => {
-  const parts = readFileSync(pathOf(mutant), 'utf8').split(mutant.text)
-  if (parts.length === 2) return parts.join(mutant.replacement)
-  throw new Error(`${pathOf(mutant)} has "${mutant.text}" ${parts.length - 1} times; rewrite the mutant ${mutant.name}`)
+/** The sources that a mutant changes, by their paths. */
+export const mutatedSources = (mutant: Mutant): Map<string, string> => {
+  const sources = new Map<string, string>()
+  for (const { file, text, replacement } of mutant.also === undefined ? [mutant] : [mutant, mutant.also]) {
+    const path = resolve('src/gossip/core', file)
+    const parts = readFileSync(path, 'utf8').split(text)
+    if (parts.length !== 2)
+      throw new Error(`${path} has "${text}" ${parts.length - 1} times; rewrite the mutant ${mutant.name}`)
+    sources.set(path, parts.join(replacement))
+  }
+  return sources
 }
 
 const replication: Mutant[] = [
@@ -148,6 +160,7 @@ const joining: Mutant[] = [
     file: 'state/digests/comparison.ts',
     text: 'isStatusNewer(peer, row) || isDeclined',
     replacement: 'isStatusNewer(peer, row) || (isDeclined && peer === own)',
+    also: { file: 'replication/answers.ts', text: '!joining.awaits(peers, delta.peer.name)', replacement: 'true' },
   },
   {
     name: 'join-holds-no-values',
