@@ -83,7 +83,7 @@ export class ConnectionPool<Connection extends Pooled> {
 
   /**
    * Whether the node reports that the other side has closed the connection. The probe that follows opens it again. Peers and proxies close
-   * idle connections, so each of those would last for ever if all were watched.
+   * idle connections, so a node that watched all of them would keep reopening them.
    */
   isWatched(connection: Connection, nowMs: number): boolean {
     const isInUse = nowMs - (this.#usedMs.get(connection) ?? -Infinity) < this.limits.idleTimeoutMs
