@@ -81,8 +81,8 @@ export class StoreSync implements DurableStorage {
   readonly #saveRequests = new Subject<void>()
   /** Emits the reason when the database refuses a row with a write of this node. */
   readonly #refusals = new Subject<string>()
-  /** The buckets that the initial load still lacks. `undefined` until the store has listed them. */
-  #unloaded: Set<number> | undefined
+  /** The buckets that no worker has loaded yet, and that may have a row. */
+  readonly #unloaded = new Set(allBuckets)
   readonly #isLoaded = new BehaviorSubject(false)
   /** Emits when `isLoaded` becomes true, also to later subscribers. */
   readonly loaded$: Observable<unknown> = this.#isLoaded.pipe(filter(Boolean), take(1))
@@ -158,8 +158,7 @@ export class StoreSync implements DurableStorage {
   #polls$(): Observable<readonly number[]> {
     return this.#retried$(this.#poller, this.#rows.list$()).pipe(
       tap((stored) => {
-        this.#unloaded ??= new Set(stored)
-        this.#recordLoad([])
+        this.#recordList(new Set(stored))
         this.#rows.markExpiredAsDirty()
         if (this.#uncommitted.size > 0) this.#saveRequests.next()
       }),
@@ -226,9 +225,14 @@ export class StoreSync implements DurableStorage {
     )
   }
 
+  /** A bucket without a row needs no load. */
+  #recordList(stored: ReadonlySet<number>): void {
+    this.#recordLoad([...this.#unloaded].filter((bucket) => !stored.has(bucket)))
+  }
+
   #recordLoad(buckets: readonly number[]): void {
-    for (const bucket of buckets) this.#unloaded?.delete(bucket)
-    if (this.#unloaded?.size === 0) this.markLoaded()
+    for (const bucket of buckets) this.#unloaded.delete(bucket)
+    if (this.#unloaded.size === 0) this.markLoaded()
   }
 
   /** The save has included all writes up to `lastWrite`. Later writes were made during the save. */

@@ -295,6 +295,22 @@ describe('a shared map with a store', () => {
     }
   })
 
+  it('is ready after the first list, although it has loaded a row before that list and is still saving it', async () => {
+    const a = join('a')
+    a.set('x', 1)
+    await cluster.settle(a.replicated())
+    cluster.crash('a')
+    const roundTripsMs = { load: 2, list: 1000, save: 2000 }
+    database.fateOf = (call) => (call.type === type ? { requestMs: 0, replyMs: roundTripsMs[call.method] } : undefined)
+    const next = open('next')
+    cluster.advanceBy(100)
+    next.set('x', 2)
+    cluster.advanceBy(800)
+    expect(next.isReady).toBe(false)
+    cluster.advanceBy(200)
+    expect(next.isReady).toBe(true)
+  })
+
   it('saves each row of a burst once although a poll falls into the saves [slow]', async () => {
     const a = join('a')
     const saved: string[] = []
