@@ -1,5 +1,6 @@
 import pg from 'pg'
 import { createGossip } from '../../../src/gossip/index.js'
+import { bucketOf } from '../../../src/features/shared-map/entry-table.js'
 import { createSharedMap, type SharedMap } from '../../../src/features/shared-map/index.js'
 import { postgresStore } from '../../../src/features/storage/index.js'
 import { usePostgres } from '../../support/postgres.js'
@@ -33,4 +34,26 @@ test('PostgreSQL keeps the concurrent writes of three nodes to the same rows, wi
   expect(await withMap((map) => Object.fromEntries(map.entries()))).toEqual(
     Object.fromEntries(writers.flatMap(entriesOf)),
   )
+}, 60_000)
+
+test('a locked row delays neither the other saves of its writer nor its own save after the lock has ended', async () => {
+  const operator = new pg.Client({ connectionString })
+  await operator.connect()
+  try {
+    await withMap(async (map) => {
+      map.set('locked', 1)
+      await map.replicated()
+      await operator.query('BEGIN')
+      await operator.query('SELECT FROM grapevine.rows WHERE id = $1 FOR UPDATE', [String(bucketOf('locked'))])
+      map.set('locked', 2)
+      map.set('free', 2)
+      await expect(map.replicated({ timeoutMs: 2000 })).rejects.toThrow('the store has not committed them')
+      expect(await withMap((reader) => [reader.get('locked'), reader.get('free')])).toEqual([1, 2])
+      await operator.query('ROLLBACK')
+      await map.replicated({ timeoutMs: 2000 })
+      expect(await withMap((reader) => reader.get('locked'))).toBe(2)
+    })
+  } finally {
+    await operator.end()
+  }
 }, 60_000)
