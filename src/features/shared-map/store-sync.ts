@@ -57,6 +57,8 @@ interface Worker {
   readonly queue: Set<number>
   /** Each bucket belongs to one worker at a time, or both would save it. */
   readonly owns: (bucket: number) => boolean
+  /** Halves when a batch fails, and doubles when one succeeds. A row that always fails thus ends up alone, and the others pass. */
+  maxBatchSize: number
   /** Why its last call of the store has failed. */
   failure?: string | undefined
 }
@@ -72,8 +74,8 @@ interface Worker {
 export class StoreSync implements DurableStorage {
   readonly #rows: BucketRows
   readonly #uncommitted = new Map<number, UncommittedWrites>()
-  readonly #writer: Worker = { queue: new Set(), owns: (bucket) => this.#uncommitted.has(bucket) }
-  readonly #poller: Worker = { queue: new Set(), owns: (bucket) => !this.#uncommitted.has(bucket) }
+  readonly #writer = workerFor((bucket) => this.#uncommitted.has(bucket))
+  readonly #poller = workerFor((bucket) => !this.#uncommitted.has(bucket))
   /** The sequence number of the last write. */
   #lastWrite = 0
   /** All writes up to this sequence number are committed. */
@@ -185,6 +187,7 @@ export class StoreSync implements DurableStorage {
     return this.#retried$(worker, batch$).pipe(
       tap((conflicts) => {
         worker.failure = undefined
+        worker.maxBatchSize *= 2
         enqueue(worker, conflicts)
         consecutiveConflicts = conflicts.length === 0 ? 0 : consecutiveConflicts + 1
       }),
@@ -199,19 +202,23 @@ export class StoreSync implements DurableStorage {
    * would leave its rivals no time between their load and their save.
    */
   #syncNextBatch$(worker: Worker): Observable<readonly number[]> {
-    const batch = takeBatch(worker, this.#batchSizeOf(worker))
+    const batch = takeBatch(worker, Math.min(this.#batchSize, worker.maxBatchSize))
     if (batch.length === 0) return of([])
+    const putBack = (): void => {
+      enqueue(worker, batch)
+      worker.maxBatchSize = Math.ceil(batch.length / 2)
+    }
     return this.#rows.load$(batch).pipe(
       map(() => batch.filter((bucket) => !this.#rows.unreadable.has(bucket))),
       tap((loaded) => this.#recordLoad(loaded)),
       switchMap((loaded) => this.#save$(loaded.filter(worker.owns))),
-      tap({ error: () => enqueue(worker, batch) }),
+      tap({ error: putBack }),
     )
   }
 
   /** While all is saved, the rows are about as large as the buckets. The poll of a small map then needs only one load. */
-  #batchSizeOf({ failure }: Worker): number {
-    if (!this.isLoaded || !this.isSaved || failure !== undefined) return rowsPerBatch
+  get #batchSize(): number {
+    if (!this.isLoaded || !this.isSaved) return rowsPerBatch
     const rowBytes = this.context.table.sums.allBytes / allBuckets.length
     return Math.max(rowsPerBatch, Math.floor(maxBatchBytes / rowBytes))
   }
@@ -257,6 +264,8 @@ export class StoreSync implements DurableStorage {
     return call$.pipe(tap({ error: noteFailure }), retry(withBackoff(outageBackoff, this.context.namespace)))
   }
 }
+
+const workerFor = (owns: Worker['owns']): Worker => ({ queue: new Set(), owns, maxBatchSize: Infinity })
 
 const enqueue = ({ queue }: Worker, buckets: Iterable<number>): void => {
   for (const bucket of buckets) queue.add(bucket)

@@ -295,6 +295,23 @@ describe('a shared map with a store', () => {
     }
   })
 
+  it.each([
+    { method: 'load', fate: 'refused', withinMs: 3000 },
+    { method: 'save', fate: 'refused', withinMs: 3000 },
+    { method: 'save', fate: 'hangs', withinMs: 40_000 },
+  ] as const)('saves the other writes of a process although one of its rows fails ($method, $fate)', (problem) => {
+    const a = join('a')
+    database.fateOf = ({ method, ids }) =>
+      method === problem.method && ids.includes(String(bucketOf('stuck'))) ? problem.fate : undefined
+    const others = ['v', 'w', 'x', 'y', 'z']
+    for (const key of ['stuck', ...others]) a.set(key, 1)
+    cluster.advanceBy(problem.withinMs)
+    expect(['stuck', ...others].filter((key) => rowOf(key) === undefined)).toEqual(['stuck'])
+    setFate()
+    cluster.advanceBy(6100)
+    expect(rowOf('stuck')).toBeDefined()
+  })
+
   it('is ready after the first list, although it has loaded a row before that list and is still saving it', async () => {
     const a = join('a')
     a.set('x', 1)
