@@ -23,6 +23,13 @@ describe.each([true, false])('a node that drains (with a store: %s)', (hasStore)
     expect(fleet.calls).toMatchObject([{ node: 'a', attempt: 1 }])
   })
 
+  test('does not abort a once at the timeout of a drain that has already ended', async () => {
+    const { fleet, cluster, a } = setUp()
+    await cluster.settle(a.gossip.drain({ timeoutMs: 5000 }), 1000)
+    await cluster.settle(a.jobs.once('order', a.work(6000)), 7000)
+    expect(fleet.calls).toMatchObject([{ node: 'a', attempt: 1 }])
+  })
+
   test('leaves a once to a ready peer that has called it, too', async () => {
     const { fleet, cluster, a, b } = setUp()
     await cluster.settle(a.gossip.drain())
