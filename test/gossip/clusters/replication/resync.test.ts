@@ -93,7 +93,7 @@ describe('a resync that waits for rewritten keys', () => {
   })
 })
 
-describe('a resync near maxStateBytes', () => {
+describe('a resync near a limit', () => {
   const large = (version: number, key: string, remainingMs?: number) =>
     set(version, key, String(version).padEnd(15_000), remainingMs)
   /** A node that has room for six large values, and holds these. */
@@ -143,6 +143,18 @@ describe('a resync near maxStateBytes', () => {
       delta({ gcVersion: 300, entries: [large(301, 'x'), large(302, 'y')], toVersion: 302, senderMaxVersion: 400 }),
     )
     expect([Object.keys(a.valuesOf('p')!), earlyEndsOf(a)]).toEqual([['a', 'b', 'x', 'y'], []])
+  })
+
+  it.each([
+    { kind: 'tombstone', old: deleted(2, 'old') },
+    { kind: 'value', old: set(2, 'old') },
+  ])('drops an old $kind later if the rewrite of its key did not fit, and has been collected since', ({ old }) => {
+    const a = new RecordedCluster({ maxKeysPerPeer: 1 }).add('a')
+    a.tell(delta({ entries: [set(1, 'kept'), old] }))
+    a.tell(delta({ gcVersion: 3, entries: [set(1, 'kept'), set(4, 'new'), deleted(5, 'old')] }))
+    expect(a.valuesOf('p')).not.toHaveProperty('new')
+    a.tell(delta({ gcVersion: 5, fromVersion: 3, entries: [set(4, 'new')], toVersion: 5 }))
+    expect(a.valuesOf('p')).toEqual({ kept: 1, new: 4 })
   })
 
   it('forgets a peer that has left before it ends a value early', () => {

@@ -127,6 +127,7 @@ export class MutableReplica extends PeerRecord implements PeerState {
    * the node tries whether the state fits now, as TCP probes a closed window (RFC 9293, section 3.8.6.1).
    */
   decline(): void {
+    this.copy.old?.restartEviction()
     const { settings, now } = this.environment
     this.backPressure ??= new Backoff(settings.roundIntervalMs, maxDeclinedRounds * settings.roundIntervalMs)
     if (!this.isDeclined) this.backPressure.failed(now.monotonicMs)
