@@ -97,10 +97,10 @@ export class Load {
     return String(this.#ids++).padStart(9, '0')
   }
 
-  /** The key shares its bucket, and so its row in the store, with the busy key. */
-  #newIdBesideBusyKey(): string {
+  /** The key of the id shares its bucket, and so its row in the store, with the busy key. */
+  #newIdBesideBusyKey(keyOf = (id: string) => id): string {
     let id = this.#newId()
-    while (bucketOf(id) !== bucketOf(busyKey)) id = this.#newId()
+    while (bucketOf(keyOf(id)) !== bucketOf(busyKey)) id = this.#newId()
     return id
   }
 
@@ -203,9 +203,9 @@ export class Load {
     if (totalHits !== 2) this.events.saw(wholeCluster, ['wrong count', client], `${totalHits} of 2 hits`)
   }
 
-  /** The record of the job expires. */
+  /** The record of the job expires. Each bucket keeps some expired records, so all use one bucket, whose room is full at once. */
   #runOnce(): void {
-    const name = this.#newId()
+    const name = this.#newIdBesideBusyKey((id) => `once:${id}`)
     this.events.expect(['run', name], [wholeCluster], { withinMs: recoveryMs })
     const work = (): void => this.events.saw(wholeCluster, ['run', name])
     for (const pod of this.deployment.pods) {
