@@ -37,6 +37,8 @@ export class Deployment {
   readonly #freeHosts = Array.from({ length: addresses }, (_, i) => `host-${i}`)
   /** The crashed pods that some node may still remember. */
   readonly #crashed = new Set<string>()
+  /** The last pod that has lost its machine, and the time by which all nodes have reported it. */
+  #vanished: { readonly name: string; readonly detectedMs: number } | undefined
   readonly #hosts = new WeakMap<Gossip, string>()
   readonly counts = { processes: 0, visitors: 0, replacements: 0, crashes: 0 }
 
@@ -97,8 +99,10 @@ export class Deployment {
       const host = this.#hosts.get(pod.gossip)!
       this.#expectCrash(pod)
       this.events.mute(pod.name)
-      if (losesMachine) this.cluster.switchOff(host)
-      else this.cluster.crash(host)
+      if (losesMachine) {
+        this.#vanished = { name: pod.name, detectedMs: this.time.nowMs + detectionMs }
+        this.cluster.switchOff(host)
+      } else this.cluster.crash(host)
       this.time.after(this.time.between(0, 30_000), () => this.startPod())
     })
   }
@@ -149,10 +153,23 @@ export class Deployment {
 
   #leave({ name, gossip }: Member): void {
     const { events, podNames } = this
-    events.expect(['peer left', name], podNames, { withinMs: spreadMs })
-    events.expect(['peer forgotten', name], podNames, { afterMs: leftGraceMs, withinMs: leftGraceMs + 3 * roundMs })
-    events.allow(['lost message', name], { withinMs: spreadMs })
+    const waitMs = this.#allowWaitForSilentPod(gossip)
+    events.expect(['peer left', name], podNames, { withinMs: waitMs + spreadMs })
+    events.expect(['peer forgotten', name], podNames, {
+      afterMs: leftGraceMs,
+      withinMs: waitMs + leftGraceMs + 3 * roundMs,
+    })
+    events.allow(['lost message', name], { withinMs: waitMs + spreadMs })
     void gossip.leave()
+  }
+
+  /** A node that leaves waits for a silent peer until it reports that peer, and may then emit a gap. Returns the longest wait. */
+  #allowWaitForSilentPod({ peers }: Gossip): number {
+    const vanished = this.#vanished
+    if (vanished === undefined || peers.get(vanished.name)?.status !== 'alive') return 0
+    const waitMs = Math.max(0, vanished.detectedMs - this.time.nowMs)
+    this.events.allow(['gap', vanished.name], { withinMs: waitMs })
+    return waitMs
   }
 
   #expectCrash({ name, gossip }: Pod): void {
