@@ -45,8 +45,12 @@ export const gossiperSource = ({ gossip, host, name, time }: Process, isStrict: 
   })
   // An exception to the laws, as in the old package: when a peer restarts or is forgotten, `peerValue` loses its values at once. But a
   // lasting value gets no event, and any other gets its `expire` only at its expiry.
-  const outlastsItsProcess = ({ peer, generation, expiresAt = Infinity }: Announced): boolean =>
-    gossip.peers.get(peer)?.generation !== generation && nowMs() < Math.max(expiresAt, resumedAt) + expireWithinMs
+  const outlastsItsProcess = ({ peer, generation, expiresAt = Infinity }: Announced): boolean => {
+    const current = gossip.peers.get(peer)
+    // After a step of the clock, the expiry may already have passed when the peer restarts.
+    const dueAt = Math.max(expiresAt, resumedAt, current?.since ?? -Infinity)
+    return current?.generation !== generation && nowMs() < dueAt + expireWithinMs
+  }
   const read = (): State => {
     const excused = [...announced].filter(([, value]) => outlastsItsProcess(value))
     return new Map([...excused.map(([key, { item }]) => [key, item] as const), ...valuesOf(gossiper.allPeers(), value)])
