@@ -118,7 +118,7 @@ export class Values {
   }
 
   #currentSnapshot(): ReadonlyMap<string, Json> {
-    this.#expireDue(Infinity)
+    for (let key = this.#alarms.takeDue(); key !== undefined; key = this.#alarms.takeDue()) this.#expire(key)
     this.#requestDelivery()
     return comparable(this.#snapshot.all)
   }
@@ -144,22 +144,20 @@ export class Values {
     this.#decoded.reportRefusal(entry)
   }
 
+  /** One at a time, because a pipe that subscribes again, as `retry` does, gets only the changes that are recorded later. */
   #deliverExpiries(): void {
-    this.#expireDue(entriesPerTurn)
     this.#timeline.deliver(entriesPerTurn)
+    for (let count = 0; count < entriesPerTurn && !this.#timeline.hasUndelivered; count++) {
+      const key = this.#alarms.takeDue()
+      if (key === undefined) return
+      this.#expire(key)
+      this.#timeline.deliver()
+    }
     this.#requestDelivery()
   }
 
   #requestDelivery(): void {
     if (this.#timeline.hasUndelivered) this.#deliverLater.next()
-  }
-
-  #expireDue(maxCount: number): void {
-    for (let count = 0; count < maxCount; count++) {
-      const key = this.#alarms.takeDue()
-      if (key === undefined) return
-      this.#expire(key)
-    }
   }
 
   #expire(key: string): void {

@@ -1,7 +1,7 @@
 import * as t from 'io-ts'
-import { map, type Observable, skip, Subject, switchMap, take, withLatestFrom } from 'rxjs'
+import { map, type Observable, retry, skip, Subject, switchMap, take, tap, withLatestFrom } from 'rxjs'
 import { z } from 'zod'
-import type { SharedMap } from '../../../src/features/shared-map/index.js'
+import type { SharedMap, SharedMapChange } from '../../../src/features/shared-map/index.js'
 import type { SimulatedCluster } from '../../../src/tools/testing/index.js'
 import { countPerTurn } from '../../support/turns.js'
 import { contentOf, MapDeployment } from './support.js'
@@ -151,6 +151,30 @@ it('emits the expiries that one read has found over several turns', async () => 
   const turns = countPerTurn(a.changes$)
   await cluster.advanceByAsync(1100)
   expect(turns).toEqual([1000, 1000, 100])
+})
+
+it('emits the expiries that its timer has found over several turns', async () => {
+  const a = deployment.join('a')
+  for (let i = 0; i < 1100; i++) a.set(`k${i}`, 1, { ttlMs: 1000 })
+  const turns = countPerTurn(a.changes$)
+  await cluster.advanceByAsync(1100)
+  expect(turns).toEqual([1000, 100])
+})
+
+it.each(['set', 'deleted', 'expired'])('gives a pipe that retries the other keys that are %s together', (kind) => {
+  const [a, b] = [deployment.join('a'), deployment.join('b')]
+  const keys = ['x', 'y', 'z']
+  const seen: string[] = []
+  const fail = (change: SharedMapChange): void => {
+    if (change.kind === kind) seen.push(change.key)
+    throw new Error('the cleanup has failed')
+  }
+  b.changes$.pipe(tap(fail), retry()).subscribe()
+  for (const key of keys) a.set(key, 1, { ttlMs: 1000 })
+  cluster.advanceBy(500)
+  if (kind === 'deleted') for (const key of keys) a.delete(key)
+  cluster.advanceBy(1000)
+  expect(seen).toEqual(keys)
 })
 
 describe('a value that fails validation', () => {
