@@ -77,6 +77,7 @@ export function createSharedMap(gossip: Gossip, name: string, options: SharedMap
   const storeClient = store && new StoreClient(gossip, store, `the shared map "${name}"`)
   const replica = new MapReplica(gossip, name, { ...options, storeClient, syncsWithStore: true })
   const values = new Values(replica, codecs)
+  replica.storeGuard.start() // a store may answer at once, and `values` must see each entry
   if (options.delaysReady !== false) replica.gateReadiness(`the shared map ${name}`)
 
   return {

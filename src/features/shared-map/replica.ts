@@ -69,7 +69,7 @@ interface MapReplicaOptions extends Pick<SharedMapOptions, 'file' | 'maxMapBytes
  *
  * `EntryTable` holds the entries, `MapReplicaSet` tracks the other replicas, and `MapRpc` talks to them. `OwnWrites` pushes the writes
  * of this node, `CatchUp` pulls what this node has missed, and `DurableStorage` saves the entries. `Values` and the records of jobs
- * build on this class.
+ * build on this class. The creator calls `storeGuard.start()` when it is prepared for the entries of the store.
  */
 export class MapReplica implements MapContext {
   readonly namespace: Namespace
@@ -126,7 +126,6 @@ export class MapReplica implements MapContext {
     concat(untilCurrent$, maintenance$).pipe(takeUntil(this.closed$)).subscribe()
     this.#endWithNode()
     this.#endAtRefusal()
-    this.storeGuard.start()
   }
 
   /** Whether this node has caught up with all live replicas since its start and its last pause. See `CatchUp`. */

@@ -57,7 +57,10 @@ interface Worker {
   readonly queue: Set<number>
   /** Each bucket belongs to one worker at a time, or both would save it. */
   readonly owns: (bucket: number) => boolean
-  /** Halves when a batch fails, and doubles when one succeeds. A row that always fails thus ends up alone, and the others pass. */
+  /**
+   * Halves with each batch that fails, so a row that always fails ends up alone, and the others pass. A success lifts the limit at once,
+   * or a store that fails at random would keep it near one row.
+   */
   maxBatchSize: number
   /** Why its last call of the store has failed. */
   failure?: string | undefined
@@ -187,7 +190,7 @@ export class StoreSync implements DurableStorage {
     return this.#retried$(worker, batch$).pipe(
       tap((conflicts) => {
         worker.failure = undefined
-        worker.maxBatchSize *= 2
+        worker.maxBatchSize = Infinity
         enqueue(worker, conflicts)
         consecutiveConflicts = conflicts.length === 0 ? 0 : consecutiveConflicts + 1
       }),

@@ -1,4 +1,5 @@
 import { EMPTY, firstValueFrom } from 'rxjs'
+import { z } from 'zod'
 import { ConfigError } from '../../../src/gossip/index.js'
 import { createMessages } from '../../../src/features/messages/index.js'
 import { rowTypeOf } from '../../../src/features/shared-map/bucket-rows.js'
@@ -63,6 +64,17 @@ describe('a shared map with a store', () => {
     expect(survivors()).toEqual({ '\0': '\ud800', expires: 1 })
     cluster.time('next').step(60_000)
     expect(deployment.on('next').get('expires')).toBeUndefined()
+  })
+
+  it('shows the stored values through its schema if the node runs already and the store answers at once', async () => {
+    const options = { store: memoryStore(), schema: z.string().transform((text) => text.split(',')) }
+    const a = createSharedMap(cluster.start('a'), 'bans', options)
+    a.set('lasting', 'chat,forum')
+    a.set('expiring', 'chat', { ttlMs: 60_000 })
+    await cluster.settle(a.replicated())
+    const b = createSharedMap(cluster.start('b'), 'bans', options)
+    await cluster.settle(b.ready())
+    expect(Object.fromEntries(b.entries())).toEqual({ lasting: ['chat', 'forum'], expiring: ['chat'] })
   })
 
   it('erases an expired value from an idle row, once, and its entry still defeats an older write', async () => {
@@ -298,7 +310,7 @@ describe('a shared map with a store', () => {
   it.each([
     { method: 'load', fate: 'refused', withinMs: 3000 },
     { method: 'save', fate: 'refused', withinMs: 3000 },
-    { method: 'save', fate: 'hangs', withinMs: 40_000 },
+    { method: 'save', fate: 'hangs', withinMs: 45_000 },
   ] as const)('saves the other writes of a process although one of its rows fails ($method, $fate)', (problem) => {
     const a = join('a')
     database.fateOf = ({ method, ids }) =>
@@ -310,6 +322,19 @@ describe('a shared map with a store', () => {
     setFate()
     cluster.advanceBy(6100)
     expect(rowOf('stuck')).toBeDefined()
+  })
+
+  it.each([
+    { saves: 'two of three saves', isRefused: (_rows: number, count: number) => count % 3 !== 0 },
+    { saves: 'each save of over 16 rows', isRefused: (rows: number) => rows > 16 },
+  ])('saves a burst within seconds although the store refuses $saves', ({ isRefused }) => {
+    const a = join('a')
+    let count = 0
+    database.fateOf = ({ method, ids }) => (method === 'save' && isRefused(ids.length, ++count) ? 'refused' : undefined)
+    const keys = Array.from({ length: 100 }, (_, i) => `k${i}`)
+    for (const key of keys) a.set(key, 1)
+    cluster.advanceBy(5000)
+    expect(keys.filter((key) => rowOf(key) === undefined)).toHaveLength(0)
   })
 
   it('is ready after the first list, although it has loaded a row before that list and is still saving it', async () => {
