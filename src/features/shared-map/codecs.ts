@@ -3,7 +3,7 @@ import { copyJson, freezeDecoded } from '../../lib/pure/json.js'
 import { type Json, type Schema, UnknownKeyError, ValueError } from '../../gossip/index.js'
 import { isFamily } from '../../lib/key-family.js'
 import { reasonOf, show } from '../../lib/show.js'
-import { maxDepth } from './entries.js'
+import { maxDepth } from './table/entries.js'
 import type { SharedMapOptions } from './types.js'
 
 export const isSchemaByKey = (schema: unknown): schema is Schema =>

@@ -1,6 +1,6 @@
 import type { Observable } from 'rxjs'
 import type { Gossip, Namespace } from '../../gossip/index.js'
-import type { EntryTable } from './entry-table.js'
+import type { EntryTable } from './table/entry-table.js'
 
 /** The state that all parts of a replica share. */
 export interface MapContext {

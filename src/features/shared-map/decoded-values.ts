@@ -3,7 +3,7 @@ import { type Json, type Namespace, UnknownKeyError } from '../../gossip/index.j
 import { messageOf, show } from '../../lib/show.js'
 import type { Codecs } from './codecs.js'
 import type { MapContext } from './context.js'
-import type { MapEntry } from './entries.js'
+import type { MapEntry } from './table/entries.js'
 
 /** The value of each entry after validation. The schema runs once for an entry, and not at each read. */
 export class DecodedValues {

@@ -1,3 +1,3 @@
 // All that other features may import from this one. It is not published.
-export { type MapEntry, maxDepth } from './entries.js'
+export { type MapEntry, maxDepth } from './table/entries.js'
 export { MapReplica } from './replica.js'

@@ -2,7 +2,7 @@ import { catchError, EMPTY, Observable } from 'rxjs'
 import { type Channel, type ChannelEvents, hostFor } from '../../gossip/for-features.js'
 import { ConfigError } from '../../gossip/index.js'
 import type { MapContext } from './context.js'
-import { takeSlice, stringifyEntries } from './entries.js'
+import { takeSlice, stringifyEntries } from './table/entries.js'
 
 export const readerService = (name: string): string => `map-reader:${name}`
 

@@ -16,7 +16,7 @@ import { versionOf } from '../../gossip/node/contract/format.js'
 import type { Channels } from '../../gossip/network/channels/channel.js'
 import { wireLimits } from '../../gossip/network/wire/bytes.js'
 import { mapNamespaceOf } from '../../features/shared-map/context.js'
-import { entriesOf, valueAt } from '../../features/shared-map/entries.js'
+import { entriesOf, valueAt } from '../../features/shared-map/table/entries.js'
 import { replicaKey, isMapRegistration, mapFormat } from '../../features/shared-map/format.js'
 import { readerService } from '../../features/shared-map/readers.js'
 

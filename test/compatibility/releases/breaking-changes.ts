@@ -44,13 +44,21 @@ export const breakingChanges: readonly BreakingChange[] = [
     edits: [
       { file: 'features/shared-map/format.ts', before: "'map-file', 1", after: "'map-file', 2" },
       // The changed build still reads version 1, so only the rollback meets a file that it cannot read.
-      { file: 'features/shared-map/map-file.ts', before: 't.literal(fileFormat.version)', after: 't.number' },
       {
-        file: 'features/shared-map/map-file.ts',
+        file: 'features/shared-map/persistence/map-file.ts',
+        before: 't.literal(fileFormat.version)',
+        after: 't.number',
+      },
+      {
+        file: 'features/shared-map/persistence/map-file.ts',
         before: 'version !== fileFormat.version',
         after: 'version > fileFormat.version',
       },
-      { file: 'features/shared-map/map-file.ts', before: 'const appends = ', after: 'const appends = false && ' },
+      {
+        file: 'features/shared-map/persistence/map-file.ts',
+        before: 'const appends = ',
+        after: 'const appends = false && ',
+      },
     ],
     stage: 'rollback of a',
     feature: 'start',

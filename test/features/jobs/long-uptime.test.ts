@@ -1,7 +1,7 @@
 // What jobs do after hours and days. The tests skip the idle time, so that they need little CPU time.
 import type { JobStatus } from 'grapevine-rx/jobs'
 import { memoryStore } from 'grapevine-rx/testing'
-import { bucketOf } from '../../../src/features/shared-map/entry-table.js'
+import { bucketOf } from '../../../src/features/shared-map/table/entry-table.js'
 import { MapReplica } from '../../../src/features/shared-map/replica.js'
 import { recordsName, type RunRecord } from '../../../src/features/jobs/record.js'
 import { SimulatedDatabase } from '../storage/simulated-database.js'

@@ -1,6 +1,6 @@
 import pg from 'pg'
 import { createGossip } from '../../../src/gossip/index.js'
-import { bucketOf } from '../../../src/features/shared-map/entry-table.js'
+import { bucketOf } from '../../../src/features/shared-map/table/entry-table.js'
 import { createSharedMap, type SharedMap } from '../../../src/features/shared-map/index.js'
 import { postgresStore } from '../../../src/features/storage/index.js'
 import { usePostgres } from '../../support/postgres.js'

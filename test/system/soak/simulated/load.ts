@@ -1,5 +1,5 @@
 import { Subscription } from 'rxjs'
-import { bucketOf, buckets } from '../../../../src/features/shared-map/entry-table.js'
+import { bucketOf, buckets } from '../../../../src/features/shared-map/table/entry-table.js'
 import type { SharedMap } from '../../../../src/features/shared-map/index.js'
 import { clusterFeed } from '../../../../src/gossip/index.js'
 import type { NodeTime } from '../../../../src/tools/testing/node-time.js'

@@ -18,8 +18,8 @@ export const keptPerBucket = 1
 export const smallTables: readonly Table[] = [
   { path: 'src/features/messages/delivery/directory.ts', constant: 'maxRememberedEndpoints', size: 64 },
   { path: 'src/features/rate-limit/limiter.ts', constant: 'maxCachedKeys', size: 8 },
-  { path: 'src/features/shared-map/entry-table.ts', constant: 'keptPerBucket', size: keptPerBucket },
-  { path: 'src/features/shared-map/own-writes.ts', constant: 'logLength', size: 32 },
+  { path: 'src/features/shared-map/table/entry-table.ts', constant: 'keptPerBucket', size: keptPerBucket },
+  { path: 'src/features/shared-map/replication/own-writes.ts', constant: 'logLength', size: 32 },
   { path: 'src/gossip/core/state/tuning.ts', constant: 'maxRequested', size: 32 },
   { path: 'src/gossip/core/state/peers/forgotten-peers.ts', constant: 'minForgottenPeers', size: 16 },
 ]

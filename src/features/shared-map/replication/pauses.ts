@@ -1,9 +1,9 @@
 import { type Observable, tap } from 'rxjs'
-import { hostFor } from '../../gossip/for-features.js'
-import type { PeerName } from '../../gossip/index.js'
-import type { Instant } from '../../lib/pure/clock.js'
-import { msBetween, PauseDetector } from '../common/pause-detector.js'
-import type { MapContext } from './context.js'
+import { hostFor } from '../../../gossip/for-features.js'
+import type { PeerName } from '../../../gossip/index.js'
+import type { Instant } from '../../../lib/pure/clock.js'
+import { msBetween, PauseDetector } from '../../common/pause-detector.js'
+import type { MapContext } from '../context.js'
 
 /**
  * The pauses of this process, and the messages that have waited for their end. An expiry travels as a duration, so a message that has

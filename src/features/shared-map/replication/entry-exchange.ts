@@ -22,21 +22,21 @@ import {
   timeInterval,
   timer,
 } from 'rxjs'
-import type { PeerName } from '../../gossip/index.js'
-import { BoundedMap } from '../../lib/pure/bounded-map.js'
-import { show } from '../../lib/show.js'
-import { clockToleranceMs } from '../common/cluster-clock.js'
-import { nextTurn$ } from '../common/slices.js'
-import { createFeatureMessages, type RequestOptions, type TypedMessages } from '../messages/for-features.js'
-import { handoverSaveMs } from './durable-storage.js'
-import { afterWait, entriesCodecOf, type MapEntry, takeSlice, valueAt } from './entries.js'
+import type { PeerName } from '../../../gossip/index.js'
+import { BoundedMap } from '../../../lib/pure/bounded-map.js'
+import { show } from '../../../lib/show.js'
+import { clockToleranceMs } from '../../common/cluster-clock.js'
+import { nextTurn$ } from '../../common/slices.js'
+import { createFeatureMessages, type RequestOptions, type TypedMessages } from '../../messages/for-features.js'
+import { handoverSaveMs } from '../persistence/durable-storage.js'
+import { afterWait, entriesCodecOf, type MapEntry, takeSlice, valueAt } from '../table/entries.js'
 import type { RemoteReplica, MapReplicaSet, JoinerSource } from './replica-set.js'
 import { completeBuckets, pageFor, type WantedBucket } from './pages.js'
 import type { Pauses } from './pauses.js'
 import { type MapRequests, requestSchemaOf, type Responder } from './requests.js'
-import { type Hashes, hashIn, horizonAt, limitedHorizon } from './entry-sums.js'
-import { buckets } from './entry-table.js'
-import type { MapStoreContext } from './store-sync.js'
+import { type Hashes, hashIn, horizonAt, limitedHorizon } from '../table/entry-sums.js'
+import { buckets } from '../table/entry-table.js'
+import type { MapStoreContext } from '../persistence/store-sync.js'
 
 /** With 1,024 buckets, a full copy has up to 8 pulls in flight. */
 const bucketsPerPull = 128

@@ -11,9 +11,9 @@ import {
   takeUntil,
   timer,
 } from 'rxjs'
-import { ConfigError, type PeerName } from '../../gossip/index.js'
-import type { IdentityVerdict, StoreClient } from '../storage/for-features.js'
-import type { MapContext } from './context.js'
+import { ConfigError, type PeerName } from '../../../gossip/index.js'
+import type { IdentityVerdict, StoreClient } from '../../storage/for-features.js'
+import type { MapContext } from '../context.js'
 
 /**
  * Keeps replicas with different stores from exchanging entries. A replica without a store is compatible with all others, so that a

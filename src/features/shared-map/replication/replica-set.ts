@@ -17,13 +17,13 @@ import {
   takeWhile,
   tap,
 } from 'rxjs'
-import { liveUpdatesOf$, versionOf, written$ } from '../../gossip/for-features.js'
-import { exhaustMapBy, mapToMany } from '../../lib/pure/operators.js'
-import type { PeerName } from '../../gossip/index.js'
-import { mixed } from '../../lib/pure/hash.js'
-import { withBackoff } from '../common/waits.js'
-import { replicaKey, mapRegistrationOf, isMapRegistration, mapFormat } from './format.js'
-import type { MapStoreContext } from './store-sync.js'
+import { liveUpdatesOf$, versionOf, written$ } from '../../../gossip/for-features.js'
+import { exhaustMapBy, mapToMany } from '../../../lib/pure/operators.js'
+import type { PeerName } from '../../../gossip/index.js'
+import { mixed } from '../../../lib/pure/hash.js'
+import { withBackoff } from '../../common/waits.js'
+import { replicaKey, mapRegistrationOf, isMapRegistration, mapFormat } from '../format.js'
+import type { MapStoreContext } from '../persistence/store-sync.js'
 
 /** The replica of a peer. Its random id distinguishes it from earlier and later processes with the same name. */
 export interface RemoteReplica {

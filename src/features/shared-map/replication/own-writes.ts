@@ -12,10 +12,10 @@ import {
   takeUntil,
   tap,
 } from 'rxjs'
-import { takeSlice } from './entries.js'
-import type { MapRpc } from './rpc.js'
+import { takeSlice } from '../table/entries.js'
+import type { MapRpc } from './entry-exchange.js'
 import type { RemoteReplica, MapReplicaSet } from './replica-set.js'
-import type { MapStoreContext } from './store-sync.js'
+import type { MapStoreContext } from '../persistence/store-sync.js'
 
 /** The log keeps the keys of at least this many writes, and of at most twice as many. */
 const logLength = 10_000

@@ -1,8 +1,8 @@
 import * as t from 'io-ts'
-import type { TopicsOf } from '../messages/for-features.js'
-import { listOf } from '../common/guards.js'
-import type { entriesCodecOf } from './entries.js'
-import { buckets } from './entry-table.js'
+import type { TopicsOf } from '../../messages/for-features.js'
+import { listOf } from '../../common/guards.js'
+import type { entriesCodecOf } from '../table/entries.js'
+import { buckets } from '../table/entry-table.js'
 
 type EntriesCodec = ReturnType<typeof entriesCodecOf>
 

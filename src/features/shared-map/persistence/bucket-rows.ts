@@ -1,9 +1,9 @@
 import { isRight } from 'fp-ts/lib/Either.js'
 import * as t from 'io-ts'
 import { concat, concatAll, defer, map, type Observable, of, switchMap, takeLast, tap, toArray } from 'rxjs'
-import { versionOf } from '../../gossip/for-features.js'
-import { parseJson } from '../../lib/pure/json.js'
-import { slices$ } from '../common/slices.js'
+import { versionOf } from '../../../gossip/for-features.js'
+import { parseJson } from '../../../lib/pure/json.js'
+import { slices$ } from '../../common/slices.js'
 import {
   type LoadedRows,
   type StoreClient,
@@ -11,12 +11,12 @@ import {
   type StoreRow,
   type StoreWrite,
   valueOf,
-} from '../storage/for-features.js'
-import type { MapContext } from './context.js'
-import { entriesCodecOf, type MapEntry, storageEpochMs, valueAt, withoutExpiredValue } from './entries.js'
-import { limitedHorizon } from './entry-sums.js'
-import { bucketOf, buckets } from './entry-table.js'
-import { rowFormat } from './format.js'
+} from '../../storage/for-features.js'
+import type { MapContext } from '../context.js'
+import { entriesCodecOf, type MapEntry, storageEpochMs, valueAt, withoutExpiredValue } from '../table/entries.js'
+import { limitedHorizon } from '../table/entry-sums.js'
+import { bucketOf, buckets } from '../table/entry-table.js'
+import { rowFormat } from '../format.js'
 
 /** In a map of 128 MiB, this many rows hold about 1 MiB. */
 const rowsPerTurn = 8

@@ -20,13 +20,13 @@ import {
   tap,
   toArray,
 } from 'rxjs'
-import { hostFor } from '../../gossip/for-features.js'
-import { exhaustMapBy, filterMap, perform } from '../../lib/pure/operators.js'
-import type { PeerName } from '../../gossip/index.js'
+import { hostFor } from '../../../gossip/for-features.js'
+import { exhaustMapBy, filterMap, perform } from '../../../lib/pure/operators.js'
+import type { PeerName } from '../../../gossip/index.js'
 import type { Pauses } from './pauses.js'
-import type { MapRpc } from './rpc.js'
+import type { MapRpc } from './entry-exchange.js'
 import type { RemoteReplica, MapReplicaSet } from './replica-set.js'
-import type { MapStoreContext } from './store-sync.js'
+import type { MapStoreContext } from '../persistence/store-sync.js'
 
 const parallelExchanges = 4
 /** After each change or difference, a replica compares at this many ticks: once with each partner. Then it is at rest. */

@@ -1,8 +1,8 @@
 // A pull fetches buckets in pages of one slice each. The responder keeps no state between two pages.
-import { type MapEntry, takeSlice } from './entries.js'
+import { type MapEntry, takeSlice } from '../table/entries.js'
 import type { MapRequests } from './requests.js'
-import { type Hashes, hashIn } from './entry-sums.js'
-import { bucketOf, type EntryTable } from './entry-table.js'
+import { type Hashes, hashIn } from '../table/entry-sums.js'
+import { bucketOf, type EntryTable } from '../table/entry-table.js'
 
 /** `next` is the first key that did not fit. The last page has none. */
 export const pageFor = (

@@ -1,4 +1,4 @@
-import { fnv, mixed } from '../../lib/pure/hash.js'
+import { fnv, mixed } from '../../../lib/pure/hash.js'
 import { bytesOf, type MapEntry } from './entries.js'
 
 export const bucketCount = 1024

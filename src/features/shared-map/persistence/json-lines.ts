@@ -1,6 +1,6 @@
 import { closeSync, openSync, readSync } from 'node:fs'
-import { parseJson } from '../../lib/pure/json.js'
-import { sliceBytes } from './entries.js'
+import { parseJson } from '../../../lib/pure/json.js'
+import { sliceBytes } from '../table/entries.js'
 
 export interface Line {
   /** `undefined` if the line is no JSON. */

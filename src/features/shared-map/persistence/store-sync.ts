@@ -21,14 +21,14 @@ import {
   throwError,
   timer,
 } from 'rxjs'
-import { backoffMs } from '../../lib/pure/backoff.js'
-import { messageOf } from '../../lib/show.js'
-import type { StoreClient } from '../storage/for-features.js'
-import { withBackoff } from '../common/waits.js'
+import { backoffMs } from '../../../lib/pure/backoff.js'
+import { messageOf } from '../../../lib/show.js'
+import type { StoreClient } from '../../storage/for-features.js'
+import { withBackoff } from '../../common/waits.js'
 import { BucketRows, type SaveOutcome } from './bucket-rows.js'
-import type { MapContext } from './context.js'
+import type { MapContext } from '../context.js'
 import { type DurableStorage, saveDelayMs } from './durable-storage.js'
-import { bucketOf, buckets as allBuckets } from './entry-table.js'
+import { bucketOf, buckets as allBuckets } from '../table/entry-table.js'
 import type { StoreGuard } from './store-guard.js'
 
 /** The context of those parts of a replica that depend on its store. */

@@ -1,8 +1,8 @@
 import * as t from 'io-ts'
-import { defaults, type Json } from '../../gossip/index.js'
-import { isWithinDepth } from '../../lib/pure/json.js'
-import { takeUpTo } from '../common/slices.js'
-import { isCount } from '../common/guards.js'
+import { defaults, type Json } from '../../../gossip/index.js'
+import { isWithinDepth } from '../../../lib/pure/json.js'
+import { takeUpTo } from '../../common/slices.js'
+import { isCount } from '../../common/guards.js'
 
 /**
  * The latest write of a key: a last-writer-wins register. A deletion or an expired value is a tombstone. Entries are immutable, so
