@@ -2,7 +2,7 @@ import { chain } from 'fp-ts/lib/Either.js'
 import { pipe } from 'fp-ts/lib/function.js'
 import type { Message } from '../../src/gossip/core/state/messages/message.js'
 import { protocolVersions } from '../../src/gossip/core/state/messages/codec.js'
-import { fromLine } from '../../src/gossip/network/transport/tcp/gossip-connection.js'
+import { fromLine } from '../../src/gossip/network/transport/tcp/lines.js'
 import { jsonCodec } from '../../src/gossip/network/wire/codec.js'
 import { read, rowsUnder } from './support.js'
 

@@ -3,7 +3,7 @@ import { randomBelow } from '../../lib/pure/random.js'
 import type { Links } from './link.js'
 
 /** The payload of a full TCP packet on Ethernet. */
-const packetBytes = 1460
+export const packetBytes = 1460
 
 // The retransmission timeouts of Linux. Each timeout in a row doubles the next one.
 const handshakeTimeoutMs = 1000

@@ -24,7 +24,7 @@ export interface SocketEvents {
   readonly receiving?: () => void
   /** There is room again after `write` has returned `false`. */
   readonly drained?: () => void
-  /** The other end has closed the connection, or it has failed. It does not follow `end`, `close` or `destroy`. */
+  /** The other end has closed the connection, or it has failed. It does not follow `close` or `destroy`. */
   readonly closed: (detail: string) => void
 }
 
@@ -112,6 +112,11 @@ export class SimulatedSocket {
       other.#isQueued = true
       listener.queue.add(() => (findListener() === listener ? other.#acceptBy(listener) : other.destroy()))
     })
+  }
+
+  /** The bytes that would not fit into the buffers of the two kernels. */
+  get queuedBytes(): number {
+    return Math.max(0, this.#unreadBytes - windowBytes)
   }
 
   /** Tells the limits of an inbound connection that it has sent a valid message. */
@@ -205,7 +210,7 @@ export class SimulatedSocket {
       on: (_event: 'close', listener: () => void): void => {
         this.#onClose = listener
       },
-      destroy: () => this.#lose('too many connections are open'),
+      destroy: () => this.#lose('a limit for inbound connections has closed it'),
     }
     this.#onProof = () => limits.prove(inbound)
     if (this.#stage === 'open') limits.add(inbound)
@@ -254,7 +259,7 @@ export class SimulatedSocket {
 
   #lose(detail: string): void {
     this.#whenReading(() => {
-      const events = this.#stage === 'open' ? this.#events : undefined
+      const events = this.#events
       this.close()
       events?.closed(detail)
     })

@@ -494,6 +494,7 @@ test('keep-alive probes end an idle connection 25 s after the machine at its oth
   const { scheduler, ends } = make()
   const closes: string[] = []
   await ends.get('b')!.connections!.listen((connection) => {
+    scheduler.schedule(() => connection.prove(0))
     connection.events = { ...connection.events, closed: (detail) => closes.push(`${scheduler.now()} ${detail}`) }
   })
   ends.get('a')!.connections!.dial$({ host: 'b', port }).subscribe()

@@ -18,6 +18,7 @@ const make = async () => {
     const entry: (typeof queue)[number] = { connection, isClosed: false }
     const received = (salt: Buffer) => Object.assign(entry, { salt })
     connection.events = { ...ignored, received, closed: () => Object.assign(entry, { isClosed: true }) }
+    scheduler.schedule(() => connection.prove(0)) // a connection in the queue of a kernel has no timeout
     queue.push(entry)
   })
   const clock = new LoadAwareClock({ awakeMs: () => scheduler.now(), roundTripMs: () => 0 }, scheduler)

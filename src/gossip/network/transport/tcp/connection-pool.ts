@@ -19,7 +19,7 @@ export interface Pooled {
 
 type Limits = Pick<NssocketTransportOptions, 'maxOutboundConnections' | 'idleTimeoutMs' | 'inboundIdleTimeoutMs'>
 
-/** The connections that a node opens for gossip: how many, and for how long. It does no I/O, so the simulator uses it, too. */
+/** The connections that a node opens for gossip: how many, and for how long. */
 export class ConnectionPool<Connection extends Pooled> {
   /** One for each address, used for all its messages. `set` keeps them in order of use, the longest unused first. */
   readonly #byAddress = new BoundedMap<string, Connection>(Infinity)

@@ -1,99 +1,74 @@
-import { type Either, isRight, left, right } from 'fp-ts/lib/Either.js'
-import { EventEmitter } from 'node:events'
-import nssocket from 'nssocket'
+import { type Either, isRight, left } from 'fp-ts/lib/Either.js'
 import type { Address } from '../../../../lib/pure/address.js'
 import type { Message } from '../../../core/state/messages/message.js'
-import { asBuffer } from '../../../../lib/as-buffer.js'
-import { toSlot } from '../../../../lib/schedulers.js'
 import { messageOf } from '../../../../lib/show.js'
-import type { Encoded, Received, Session, Sessions, WireError } from '../transport.js'
-import type { TcpConnection, ConnectionHandler } from './connection.js'
-import { isBinary } from './frame.js'
-import { emptyLine, KeepAlive } from './keep-alive.js'
+import type { Received, Session, SessionConnection, WireError } from '../transport.js'
+import type { Connection, ConnectionHandler } from './connection.js'
 
-/** The nssocket event of all gossip. A line is `["grapevine",{...}]`, or `["grapevine","base64"]` for a record. */
-const event = ['grapevine'] as const
-const prefix = `["${event[0]}",`
+export const emptyLine = '\n'
 
-/** The longest line that can contain a valid message. */
-export const maxLineBytes = ({ maxFrameBytes }: Sessions): number =>
-  `${prefix}""]\n`.length + 4 * Math.ceil(maxFrameBytes / 3)
-
-/** JSON text stays as it is. The default encoder of nssocket would encode it a second time, as a string. */
-export const toLine = (message: Encoded): string =>
-  typeof message === 'string' ? `${prefix}${message}]` : `${prefix}"${asBuffer(message).toString('base64')}"]`
-
-/** Extracts the message from a line without parsing it. */
-export const fromLine = (line: string): Either<WireError, Encoded> => {
-  const payload = line.slice(prefix.length, -1)
-  if (!line.startsWith(prefix) || !line.endsWith(']') || payload === '') return left(notGossip)
-  return right(payload.startsWith('"') ? Buffer.from(payload.slice(1, -1), 'base64') : payload)
+/** Turns messages into the frames of a connection, and back. */
+export interface Framing<Frame> {
+  readonly maxFrameBytes: number
+  readonly open: (end: FramedEnd<Frame>) => Framed<Frame>
 }
 
-const notGossip: WireError = { kind: 'wrong-shape', detail: `a line that is not ${prefix} message]` }
-
-const nssocketOptions: nssocket.NsSocketOptions<Encoded, Either<WireError, Encoded>> = {
-  type: 'tcp4',
-  connected: true,
-  encode: ([, message]) => toLine(message),
-  // The event is fixed, so that a sender cannot choose which listeners run.
-  decode: (line) => [event[0], fromLine(line)],
+/** What a framing needs of its connection. */
+interface FramedEnd<Frame> extends Omit<SessionConnection, 'write'> {
+  readonly write: (frame: Frame) => boolean
+  readonly refuse: (error: WireError) => void
 }
 
-/** After so many bytes a connection waits for the next turn of the event loop. Node would read up to 2 MB in one turn. */
+/** The framing of one connection. */
+interface Framed<Frame> {
+  readonly session: Session
+  readonly send: (message: Message) => void
+  readonly receive: (frame: Frame) => void
+}
+
+/** Node would read up to 2 MB of one connection in one turn, and delay all timers meanwhile. */
 const bytesPerTurn = 65_536
 
-/** Gossip over one connection. An `NsSocket` sends and receives each frame of its session. */
-export class GossipConnection {
-  readonly handler: ConnectionHandler
-  readonly #session: Session
-  /** Only the side that has accepted the connection has one. */
-  readonly #keepAlive: KeepAlive | undefined
-  #bytesSincePause = 0
+/** Gossip over one real or simulated connection. */
+export class GossipConnection<Frame> {
+  readonly handler: ConnectionHandler<Frame>
+  readonly #framed: Framed<Frame>
+  #cancelKeepAlive: (() => void) | undefined
 
   constructor(
-    readonly connection: TcpConnection,
-    sessions: Sessions,
+    readonly connection: Connection<Frame>,
+    framing: Framing<Frame>,
     private readonly emit: (received: Received) => void,
     dialled?: Address,
   ) {
-    const { options } = connection.context
-    if (dialled === undefined) this.#keepAlive = new KeepAlive(options.idleTimeoutMs, (ms) => this.#answerIn(ms))
-    // nssocket sees only complete lines within the size limit. Errors and closing stay with `TcpConnection`.
-    const socket = Object.assign(new EventEmitter(), { write: (line: Buffer) => this.#write(line) })
-    const lines = new nssocket.NsSocket(socket, nssocketOptions)
-    this.#session = sessions.open({
+    this.#framed = framing.open({
       dialled,
-      write: (frame) => lines.send(event, frame),
+      write: this.#write,
       received: (content) => this.#take(content),
+      refuse: (error) => this.#refuse(error),
       close: () => connection.end('muted'),
     })
-    lines.data(event, (frame) => (isRight(frame) ? this.#session.receive(frame.right) : this.#refuse(frame.left)))
+    const { session, receive } = this.#framed
     this.handler = {
-      maxFrameBytes: maxLineBytes(sessions),
-      idleTimeoutMs: options[dialled === undefined ? 'inboundIdleTimeoutMs' : 'idleTimeoutMs'],
-      received: (line) => {
-        const isKeepAlive = dialled !== undefined && line.length === emptyLine.length
-        if (!isBinary(line) && line.length > prefix.length) socket.emit('data', line)
-        else if (!isKeepAlive) return this.#refuse(notGossip)
-        this.#bytesSincePause += line.length
-        if (this.#bytesSincePause >= bytesPerTurn) this.#pauseForThisTurn()
-      },
-      waitsLonger: () => this.#session.dropWaiting(),
-      stop: () => this.#session.end(),
-      closed: () => this.#keepAlive?.cancel(),
+      maxFrameBytes: framing.maxFrameBytes,
+      bytesPerTurn,
+      idleTimeoutMs: connection.context.options[dialled === undefined ? 'inboundIdleTimeoutMs' : 'idleTimeoutMs'],
+      received: receive,
+      waitsLonger: () => session.dropWaiting(),
+      stop: () => session.end(),
+      closed: () => this.#cancelKeepAlive?.(),
     }
   }
 
   get isDrained(): boolean {
-    return this.#session.waitingBytes + this.connection.socket.stream.writableLength === 0
+    return this.#framed.session.waitingBytes + this.connection.queuedBytes === 0
   }
 
   readonly send = (message: Message): void => {
     const { connection } = this
-    const { waitingBytes } = this.#session
+    const { waitingBytes } = this.#framed.session
     try {
-      if (waitingBytes <= connection.context.options.maxQueuedBytes) this.#session.send(message)
+      if (waitingBytes <= connection.context.options.maxQueuedBytes) this.#framed.send(message)
       else connection.drop('slow-reader', `${waitingBytes} bytes wait for the handshake`)
     } catch (cause) {
       connection.report(cause instanceof RangeError ? 'oversized' : 'not-sent', messageOf(cause))
@@ -102,30 +77,30 @@ export class GossipConnection {
 
   readonly #isOpen = (): boolean => this.connection.isOpen
 
-  #write(line: Buffer | string): boolean {
-    this.#keepAlive?.cancel()
-    return this.connection.write(line)
+  readonly #write = (frame: Frame | string): boolean => {
+    this.#cancelKeepAlive?.()
+    this.#cancelKeepAlive = undefined
+    return this.connection.write(frame)
   }
 
-  #answerIn(ms: number): () => void {
-    const timer = setTimeout(() => this.#write(emptyLine), toSlot(ms)).unref()
-    return () => clearTimeout(timer)
-  }
-
-  #pauseForThisTurn(): void {
-    const { stream } = this.connection.socket
-    this.#bytesSincePause = 0
-    stream.pause()
-    setImmediate(() => stream.resume())
+  /**
+   * Answers the messages that have no reply, such as pushes. Their sender would otherwise take the connection for a stuck one.
+   *
+   * The receiver sends one empty line for all messages within a third of `idleTimeoutMs`. That is before the probe that follows a large
+   * push: a later line would pass for the answer to that probe, and hide that the push is stuck.
+   */
+  #keepAlive(): void {
+    const { options, time } = this.connection.context
+    this.#cancelKeepAlive ??= time.later(options.idleTimeoutMs / 3, () => this.#write(emptyLine))
   }
 
   #take(content: Either<WireError, Message>): void {
-    const fault = this.connection.socket.certificate?.fault
+    const fault = this.connection.otherEnd.certificate?.fault
     if (fault !== undefined) {
       const refusal = { reason: 'certificate', expected: 'a valid certificate', received: fault } as const
       return this.#refuse({ kind: 'not-admitted', detail: fault, refusal })
     }
-    this.#keepAlive?.received()
+    if (this.connection.otherEnd.dialled === undefined) this.#keepAlive()
     this.#emit(content)
     if (isRight(content)) this.connection.prove()
   }
@@ -136,7 +111,7 @@ export class GossipConnection {
   }
 
   #emit(content: Either<WireError, Message>): void {
-    const { remote, dialled = remote, certificate } = this.connection.socket
+    const { remote, dialled = remote, certificate } = this.connection.otherEnd
     this.emit({ from: dialled, remote, content, names: certificate?.names, reply: this.send, isOpen: this.#isOpen })
   }
 }

@@ -3,49 +3,53 @@ import { noop } from 'rxjs'
 import { type Address, formatAddress, isDialable } from '../../../../lib/pure/address.js'
 import type { Message } from '../../../core/state/messages/message.js'
 import { lastDigestOf } from '../../security/session.js'
-import type { Received, Route, Sessions, TransportProblem } from '../transport.js'
+import type { Received, Route, TransportProblem } from '../transport.js'
 import { ConnectionPool, type Pooled } from './connection-pool.js'
-import type { TcpConnection } from './connection.js'
+import type { Connection, ConnectionContext } from './connection.js'
 import type { DialFailure } from './dial.js'
-import { GossipConnection } from './gossip-connection.js'
-import type { TcpPort } from './tcp-port.js'
-import { setIoTimeout } from './timeouts.js'
+import { type Framing, GossipConnection } from './gossip-connection.js'
+import type { DialEvents } from './tcp-port.js'
 
 const maxWaitingMessages = 1024
 
-interface SenderContext {
-  readonly port: TcpPort
-  readonly sessions: Sessions
+/** A real or a simulated port. */
+interface Port<Frame> extends ConnectionContext {
+  readonly dial: (to: Address, events: DialEvents<Connection<Frame>>) => () => void
+}
+
+interface SenderContext<Frame> {
+  readonly port: Port<Frame>
+  readonly framing: Framing<Frame>
   readonly emit: (received: Received) => void
-  readonly pool: ConnectionPool<Outbound>
+  readonly pool: ConnectionPool<Outbound<Frame>>
 }
 
 /** Sends gossip, and opens the connections for it. */
-export class GossipSender {
-  readonly #context: SenderContext
+export class GossipSender<Frame> {
+  readonly #context: SenderContext<Frame>
 
-  constructor(port: TcpPort, sessions: Sessions, emit: (received: Received) => void) {
-    this.#context = { port, sessions, emit, pool: new ConnectionPool(port.options) }
+  constructor(port: Port<Frame>, framing: Framing<Frame>, emit: (received: Received) => void) {
+    this.#context = { port, framing, emit, pool: new ConnectionPool(port.options) }
   }
 
   send(to: Address, message: Message, route: Route): void {
-    const pooled = this.#context.pool.use(formatAddress(to), route, performance.now())
+    const pooled = this.#context.pool.use(formatAddress(to), route, this.#context.port.time.now())
     if (pooled === undefined) new Outbound(this.#context, to, route).open(message)
     else pooled.send(message)
   }
 }
 
 /** One connection that this node opens, from the dial to the close. The pool decides how long it stays. */
-class Outbound implements Pooled {
+class Outbound<Frame> implements Pooled {
   readonly address: string
   /** The messages that wait for the dial and for the TLS handshake. */
   #waiting: Message[] = []
-  #gossip: GossipConnection | undefined
+  #gossip: GossipConnection<Frame> | undefined
   #cancelDial = noop
   #cancelTlsTimeout = noop
 
   constructor(
-    private readonly context: SenderContext,
+    private readonly context: SenderContext<Frame>,
     private readonly to: Address,
     readonly route: Route,
   ) {
@@ -55,12 +59,12 @@ class Outbound implements Pooled {
   open(first: Message): void {
     const { port, pool } = this.context
     if (!isDialable(this.to)) return this.#report('unreachable', 'not an address that can be dialled')
-    const { refusal } = pool.add(this, performance.now())
+    const { refusal } = pool.add(this, port.time.now())
     if (refusal !== undefined) return this.#report('not-sent', refusal)
     this.#waiting.push(first)
     this.#cancelDial = port.dial(this.to, {
       securing: () => {
-        pool.established(this, performance.now())
+        pool.established(this, port.time.now())
         this.#awaitTls()
       },
       connected: (connection) => this.#connected(connection),
@@ -90,31 +94,32 @@ class Outbound implements Pooled {
     const overdue = (): void => {
       this.#report('stalled', `no TLS handshake in ${connectTimeoutMs} ms`)
       this.#waiting = lastDigestOf(this.#waiting)
-      if (pool.isKept(this, true, performance.now())) return this.#awaitTls()
+      if (pool.isKept(this, true, port.time.now())) return this.#awaitTls()
       pool.retire(this)
       this.destroy()
     }
-    this.#cancelTlsTimeout = setIoTimeout(connectTimeoutMs, overdue, { keepsAlive: false })
+    this.#cancelTlsTimeout = port.time.timeout(connectTimeoutMs, overdue)
   }
 
-  #connected(connection: TcpConnection): void {
-    const { port, pool, sessions } = this.context
+  #connected(connection: Connection<Frame>): void {
+    const { port, pool, framing } = this.context
     this.#cancelTlsTimeout()
     pool.reached(this.address)
-    if (port.tls === undefined) pool.established(this, performance.now())
+    if (connection.otherEnd.certificate === undefined) pool.established(this, port.time.now())
     else pool.answered(this)
-    const gossip = new GossipConnection(connection, sessions, (one) => this.#received(one, connection), this.to)
+    const gossip = new GossipConnection(connection, framing, (one) => this.#received(one, connection), this.to)
     this.#gossip = gossip
     connection.use({
       ...gossip.handler,
-      received: (line) => {
+      received: (frame) => {
         pool.answered(this)
-        gossip.handler.received(line)
+        gossip.handler.received(frame)
       },
-      isKept: (awaitsAnswer) => pool.isKept(this, awaitsAnswer, performance.now()),
+      isKept: (awaitsAnswer) => pool.isKept(this, awaitsAnswer, port.time.now()),
       ended: (lost) => {
-        if (lost !== undefined && pool.isWatched(this, performance.now())) connection.report('disconnected', lost)
-        pool.retire(this)
+        const isReported = lost !== undefined && pool.isWatched(this, port.time.now())
+        pool.retire(this) // first, because the report may cause a probe, which needs a new connection
+        if (isReported) connection.report('disconnected', lost)
       },
       closed: () => pool.remove(this),
     })
@@ -123,11 +128,11 @@ class Outbound implements Pooled {
     for (const message of this.#waiting.splice(0)) gossip.send(message)
   }
 
-  #received(received: Received, connection: TcpConnection): void {
+  #received(received: Received, connection: Connection<Frame>): void {
     this.context.pool.received(this.address, received.content)
     this.context.emit(received)
     // A new route serves one exchange. Otherwise a seed would hold a connection for each node that has just started.
-    if (this.route === 'new') setImmediate(() => connection.end('listening'))
+    if (this.route === 'new') this.context.port.time.later(0, () => connection.end('listening'))
   }
 
   #failed({ kind, refused, detail }: DialFailure): void {

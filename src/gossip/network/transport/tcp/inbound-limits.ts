@@ -1,7 +1,6 @@
 import type { Socket as TcpSocket } from 'node:net'
-import { noop } from 'rxjs'
 import { formatAddress, hostOf } from '../../../../lib/pure/address.js'
-import { setIoTimeout } from './timeouts.js'
+import { realTime } from './timeouts.js'
 import { withoutMapping } from '../../../../lib/hosts.js'
 import type { TransportProblem } from '../transport.js'
 import type { NssocketTransportOptions } from './options.js'
@@ -64,15 +63,13 @@ export class InboundLimits {
   constructor(
     private readonly limits: InboundLimitOptions,
     private readonly dropped?: (address: string, kind: TransportProblem['kind'], detail: string) => void,
+    private readonly time = realTime,
   ) {}
 
   add(socket: Socket): void {
     const { maxUnprovenConnections, stallTimeoutMs } = this.limits
     const expire = (): void => this.#drop(socket, `connected, and no valid message for ${stallTimeoutMs} ms`, 'stalled')
-    const cancelTimeout =
-      stallTimeoutMs === Infinity
-        ? noop
-        : setIoTimeout(stallTimeoutMs, expire, { keepsAlive: false, steps: handshakeTurns })
+    const cancelTimeout = this.time.timeout(stallTimeoutMs, expire, handshakeTurns)
     this.#unproven.sockets.set(socket, { socket, host: hostOf(remoteOf(socket)), cancelTimeout, bytes: 0 })
     socket.on('close', () => this.#remove(socket))
     if (this.#unproven.sockets.size <= maxUnprovenConnections) return

@@ -8,14 +8,15 @@ import { BindError } from '../../../../lib/errors.js'
 import { bindError } from '../../../../lib/ports.js'
 import { messageOf } from '../../../../lib/show.js'
 import type { TransportProblem } from '../transport.js'
-import { TcpConnection, type ConnectionContext, type Established, type ConnectionHandler } from './connection.js'
+import type { ConnectionHandler } from './connection.js'
 import { dial, type DialFailure } from './dial.js'
 import { isBinary } from './frame.js'
 import { HostNames } from './host-names.js'
 import { InboundLimits, remoteOf } from './inbound-limits.js'
 import type { NssocketTransportOptions } from './options.js'
 import { checkPortIsFree } from './port-probe.js'
-import { isSettledIn, setIoTimeout, Watchdog } from './timeouts.js'
+import { type Established, TcpConnection, type TcpContext } from './tcp-connection.js'
+import { isSettledIn, realTime, setIoTimeout, Watchdog } from './timeouts.js'
 import type { Tls } from './tls.js'
 
 /** A protocol that shares the port with others. */
@@ -27,11 +28,11 @@ export interface PortProtocol {
 }
 
 /** The outcome of `dial`. It never comes in the same turn. */
-export interface DialEvents {
+export interface DialEvents<Dialled = TcpConnection> {
   /** The machine has accepted the connection, and the TLS handshake begins. A caller that takes this event limits that handshake itself. */
   readonly securing?: (() => void) | undefined
   /** Must give the connection its handler. */
-  readonly connected: (connection: TcpConnection) => void
+  readonly connected: (connection: Dialled) => void
   readonly failed: (failure: DialFailure) => void
 }
 
@@ -47,7 +48,8 @@ export const boundPorts = new WeakMap<Address, TcpPort>()
  * Gossip, channels and the protocol of npm `grapevine` 1.x share its name lookups, certificates, keep-alive, limits and reports. Each
  * has its own connections, so a large message cannot delay a probe. The first frame of an inbound connection chooses the protocol.
  */
-export class TcpPort implements ConnectionContext {
+export class TcpPort implements TcpContext {
+  readonly time = realTime
   readonly #connections = new Set<TcpConnection>()
   readonly watchdog = new Watchdog(this.#connections)
   readonly limits: InboundLimits

@@ -4,8 +4,9 @@ import { BindError } from '../../../../lib/errors.js'
 import type { Overrides } from '../../../../lib/arguments.js'
 import type { Received, Sessions, Transport, TransportProblem } from '../transport.js'
 import { isBinary } from './frame.js'
-import { GossipConnection, maxLineBytes } from './gossip-connection.js'
+import { GossipConnection } from './gossip-connection.js'
 import { GossipSender } from './gossip-sender.js'
+import { linesOf } from './lines.js'
 import { completeNssocketOptions, type NssocketTransportOptions } from './options.js'
 import { Tls, type TlsCredentials } from './tls.js'
 import { TcpPort } from './tcp-port.js'
@@ -37,7 +38,7 @@ export const nssocketTransport = (options: Overrides<NssocketTransportOptions> &
   }
   const port = new TcpPort(settings, report, options.tls === undefined ? undefined : new Tls(options.tls))
   /** Exists from the call of `listen` on, unless that fails. */
-  let sender: GossipSender | undefined
+  let sender: GossipSender<Buffer> | undefined
   let closing: Promise<void> | undefined
 
   const listen = async (sessions: Sessions, bind: Address): Promise<Address> => {
@@ -46,13 +47,14 @@ export const nssocketTransport = (options: Overrides<NssocketTransportOptions> &
     if (sender !== undefined) throw refusal('this transport listens already; make another one')
     if (!isAddress(bind)) throw refusal('no host with a port from 0 to 65535')
     const emit = (one: Received): void => received.next(one)
+    const lines = linesOf(sessions)
     const stopServing = port.serve({
-      maxFirstFrameBytes: maxLineBytes(sessions),
+      maxFirstFrameBytes: lines.maxFrameBytes,
       // Gossip takes every line that no other protocol claims, so that the node reports the invalid ones.
       matches: (frame) => !isBinary(frame),
-      accept: (connection) => new GossipConnection(connection, sessions, emit).handler,
+      accept: (connection) => new GossipConnection(connection, lines, emit).handler,
     })
-    sender = new GossipSender(port, sessions, emit)
+    sender = new GossipSender(port, lines, emit)
     return port.listen(bind).catch((error: unknown) => {
       stopServing()
       sender = undefined
