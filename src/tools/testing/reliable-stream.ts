@@ -54,6 +54,12 @@ export class ReliableStream {
     return this.#isAborted || this.#undelivered.length === 0
   }
 
+  /** For how long the oldest frame has waited for bandwidth. */
+  get backlogMs(): number {
+    const oldest = this.#unsent[0]
+    return oldest === undefined || oldest.bytes === 0 ? 0 : this.links.scheduler.now() - oldest.sentMs
+  }
+
   send(bytes: number, deliver: () => void, deliverPart?: () => void): void {
     const { links, from, to } = this
     const segment = {

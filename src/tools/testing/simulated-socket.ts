@@ -3,6 +3,7 @@ import type { Address } from '../../lib/pure/address.js'
 import type { Encoded } from '../../gossip/core/state/messages/codec.js'
 import type { Message } from '../../gossip/core/state/messages/message.js'
 import type { InboundLimits } from '../../gossip/network/transport/tcp/inbound-limits.js'
+import { nssocketDefaults } from '../../gossip/network/transport/tcp/options.js'
 import type { AcceptQueue } from './accept-queue.js'
 import type { Links } from './link.js'
 import type { NodeTime } from './node-time.js'
@@ -49,6 +50,7 @@ export interface Listener extends SocketOwner {
 /** A writer is asked to wait while the other process has not read this many bytes. */
 const windowBytes = 1024 * 1024
 
+const wasClosed = 'the other side closed the connection'
 const wasReset = 'the connection was reset'
 const timedOut = 'the connection timed out'
 
@@ -131,10 +133,11 @@ export class SimulatedSocket {
     this.#unreadBytes += bytes
     const hasRoom = this.#unreadBytes < windowBytes
     const deliverPart = (): void => {
+      other.#resetIfClosed()
       if (other.#events?.receiving !== undefined) other.#whenReading(() => other.#events?.receiving?.())
     }
     const deliver = (): void => {
-      if (other.#stage === 'closed' && other.#outgoing.isIdle) other.#sendReset()
+      other.#resetIfClosed()
       other.#whenReading(() => {
         this.#unreadBytes -= bytes
         if (!hasRoom) this.#drainSoon()
@@ -155,7 +158,8 @@ export class SimulatedSocket {
     if (this.#stage === 'connecting') return this.destroy()
     if (this.#stage !== 'open') return
     this.#stopWriting()
-    this.#sendEnd('the other side closed the connection')
+    const other = this.#other
+    if (other !== undefined && other.#stage !== 'closed') this.#outgoing.send(0, () => other.#lose(wasClosed))
   }
 
   /** Like `end`, but receives nothing more. This also happens to the sockets of a process that is killed. */
@@ -244,17 +248,23 @@ export class SimulatedSocket {
     this.owner.sockets.delete(this)
   }
 
+  /** A packet makes a closed socket drop its queue. Its last frames first get the time for which a real connection lingers. */
+  #resetIfClosed(): void {
+    if (this.#stage !== 'closed') return
+    if (this.#outgoing.isIdle || this.#outgoing.backlogMs > nssocketDefaults.lingerMs) this.#sendReset()
+  }
+
   /** A real reset is sent only once, and keep-alive probes make up for a lost one. Here it is repeated instead. */
   #sendReset(): void {
     this.#outgoing.abort()
     this.#outgoing = this.#newStream()
     this.#outgoing.isOrphan = true
-    this.#sendEnd(wasReset)
-  }
-
-  #sendEnd(detail: string): void {
     const other = this.#other
-    if (other !== undefined && other.#stage !== 'closed') this.#outgoing.send(0, () => other.#lose(detail))
+    if (other === undefined || (other.#stage === 'closed' && other.#outgoing.backlogMs === 0)) return
+    this.#outgoing.send(0, () => {
+      other.#outgoing.abort()
+      other.#lose(wasReset)
+    })
   }
 
   #lose(detail: string): void {

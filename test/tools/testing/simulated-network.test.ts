@@ -556,3 +556,17 @@ describe('the queue of connections', () => {
     expect(problems.map(({ detail }) => detail)).toEqual(Array<string>(3).fill('no answer in 2000 ms'))
   })
 })
+
+describe('a closed socket with a backlog of 30 s', () => {
+  it.each([
+    { when: 'the other end answers', closing: ['a'] },
+    { when: 'the other end is closed, too', closing: ['a', 'b'] },
+  ])('frees the link when $when', ({ closing }) => {
+    const { scheduler, network, ends, send, connect } = make({ bytesPerSecond: 10_000 })
+    connect('ab')
+    for (let i = 0; i < 100; i++) send('a', 'b', large)
+    for (const host of closing) void ends.get(host)!.close(0)
+    scheduler.advanceTo(60_000)
+    expect(network.traffic.slowestMs).toBeLessThan(5000)
+  })
+})
