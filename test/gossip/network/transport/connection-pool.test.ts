@@ -1,4 +1,4 @@
-import { ConnectionPool, type Pooled } from '../../../../src/gossip/network/transport/tcp/connection-pool.js'
+import { ConnectionPool, type Pooled } from '../../../../src/gossip/network/transport/connections/connection-pool.js'
 import { nssocketDefaults } from '../../../../src/gossip/network/transport/tcp/options.js'
 import type { Route } from '../../../../src/gossip/network/transport/transport.js'
 

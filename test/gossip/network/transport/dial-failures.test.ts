@@ -1,7 +1,8 @@
 import { isLeft } from 'fp-ts/lib/Either.js'
 import net, { Socket } from 'node:net'
 import { HostNames } from '../../../../src/gossip/network/transport/tcp/host-names.js'
-import { dial, type DialFailure } from '../../../../src/gossip/network/transport/tcp/dial.js'
+import type { DialFailure } from '../../../../src/gossip/network/transport/connections/port.js'
+import { dial } from '../../../../src/gossip/network/transport/tcp/dial.js'
 
 afterEach(() => jest.restoreAllMocks())
 

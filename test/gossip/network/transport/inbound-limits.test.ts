@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { Socket } from 'node:net'
-import { InboundLimits } from '../../../../src/gossip/network/transport/tcp/inbound-limits.js'
+import { InboundLimits } from '../../../../src/gossip/network/transport/connections/inbound-limits.js'
 import { nssocketDefaults } from '../../../../src/gossip/network/transport/tcp/options.js'
 import { toLine } from '../../../../src/gossip/network/transport/tcp/lines.js'
 import { jsonCodec } from './json-codec.js'

@@ -1,6 +1,6 @@
 import { left, right } from 'fp-ts/lib/Either.js'
 import { filter, take, toArray } from 'rxjs'
-import { ConnectionPool, type Pooled } from '../../../../src/gossip/network/transport/tcp/connection-pool.js'
+import { ConnectionPool, type Pooled } from '../../../../src/gossip/network/transport/connections/connection-pool.js'
 import { nssocketDefaults } from '../../../../src/gossip/network/transport/tcp/options.js'
 import { message } from './messages.js'
 import { closeAll, listening, next } from './sockets.js'

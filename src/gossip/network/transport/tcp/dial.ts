@@ -5,19 +5,12 @@ import { noop } from 'rxjs'
 import { type Address, formatAddress } from '../../../../lib/pure/address.js'
 import { pickSome } from '../../../../lib/pure/random.js'
 import { withoutMapping } from '../../../../lib/hosts.js'
+import type { DialFailure } from '../connections/port.js'
 import { type Established, keepAliveMs } from './tcp-connection.js'
 import type { HostNames } from './host-names.js'
 import type { NssocketTransportOptions } from './options.js'
-import { isSettledIn, setIoTimeout } from './timeouts.js'
+import { isSettledIn, setIoTimeout } from '../connections/timeouts.js'
 import type { Tls } from './tls.js'
-
-export interface DialFailure {
-  /** Whether all addresses of the host were tried and refused the connection. */
-  readonly refused: boolean
-  /** Only `unreachable` is evidence of a crash. `certificate` means that this node does not accept the other's. */
-  readonly kind: 'unreachable' | 'not-sent' | 'stalled' | 'certificate' | 'cancelled'
-  readonly detail: string
-}
 
 // A name may stand for hundreds of nodes. A few of them show whether it can be reached now.
 const maxAttempts = 3

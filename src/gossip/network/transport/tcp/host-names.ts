@@ -4,7 +4,7 @@ import { isIP } from 'node:net'
 import { defer, firstValueFrom, fromEvent, takeUntil } from 'rxjs'
 import { BoundedMap } from '../../../../lib/pure/bounded-map.js'
 import { messageOf } from '../../../../lib/show.js'
-import { isSettledIn } from './timeouts.js'
+import { isSettledIn } from '../connections/timeouts.js'
 
 /**
  * Returns all IP addresses of a host name.

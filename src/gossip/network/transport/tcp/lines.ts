@@ -4,7 +4,7 @@ import nssocket from 'nssocket'
 import { asBuffer } from '../../../../lib/as-buffer.js'
 import type { Encoded, Sessions, WireError } from '../transport.js'
 import { isBinary } from './frame.js'
-import { emptyLine, type Framing } from './gossip-connection.js'
+import { emptyLine, type Framing } from '../connections/gossip-connection.js'
 
 /** The nssocket event of all gossip. A line is `["grapevine",{...}]`, or `["grapevine","base64"]` for a record. */
 const event = ['grapevine'] as const

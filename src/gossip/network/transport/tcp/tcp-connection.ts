@@ -1,9 +1,10 @@
 import type { Socket } from 'node:net'
 import { messageOf } from '../../../../lib/show.js'
-import { Connection, type ConnectionContext, type ConnectionHandler, type OtherEnd } from './connection.js'
+import { Connection, type ConnectionHandler, type OtherEnd } from '../connections/connection.js'
+import type { ConnectionContext } from '../connections/port.js'
 import { FrameReader } from './frame.js'
-import type { InboundLimits } from './inbound-limits.js'
-import type { Watchdog } from './timeouts.js'
+import type { InboundLimits } from '../connections/inbound-limits.js'
+import type { Watchdog } from '../connections/timeouts.js'
 
 export interface Established extends OtherEnd {
   readonly tcp: Socket

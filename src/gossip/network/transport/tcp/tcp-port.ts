@@ -8,15 +8,16 @@ import { BindError } from '../../../../lib/errors.js'
 import { bindError } from '../../../../lib/ports.js'
 import { messageOf } from '../../../../lib/show.js'
 import type { TransportProblem } from '../transport.js'
-import type { ConnectionHandler } from './connection.js'
-import { dial, type DialFailure } from './dial.js'
+import type { ConnectionHandler } from '../connections/connection.js'
+import type { DialEvents, DialFailure } from '../connections/port.js'
+import { dial } from './dial.js'
 import { isBinary } from './frame.js'
 import { HostNames } from './host-names.js'
-import { InboundLimits, remoteOf } from './inbound-limits.js'
+import { InboundLimits, remoteOf } from '../connections/inbound-limits.js'
 import type { NssocketTransportOptions } from './options.js'
 import { checkPortIsFree } from './port-probe.js'
 import { type Established, TcpConnection, type TcpContext } from './tcp-connection.js'
-import { isSettledIn, realTime, setIoTimeout, Watchdog } from './timeouts.js'
+import { isSettledIn, realTime, setIoTimeout, Watchdog } from '../connections/timeouts.js'
 import type { Tls } from './tls.js'
 
 /** A protocol that shares the port with others. */
@@ -25,15 +26,6 @@ export interface PortProtocol {
   readonly matches: (firstFrame: Buffer) => boolean
   /** The handler receives the first frame, too. */
   readonly accept: (connection: TcpConnection) => ConnectionHandler
-}
-
-/** The outcome of `dial`. It never comes in the same turn. */
-export interface DialEvents<Dialled = TcpConnection> {
-  /** The machine has accepted the connection, and the TLS handshake begins. A caller that takes this event limits that handshake itself. */
-  readonly securing?: (() => void) | undefined
-  /** Must give the connection its handler. */
-  readonly connected: (connection: Dialled) => void
-  readonly failed: (failure: DialFailure) => void
 }
 
 /**
@@ -88,7 +80,7 @@ export class TcpPort implements TcpContext {
   }
 
   /** Opens a connection. Until it is connected, the returned function may cancel the attempt, which then fails as `cancelled`. */
-  dial(to: Address, { securing, connected, failed }: DialEvents): () => void {
+  dial(to: Address, { securing, connected, failed }: DialEvents<TcpConnection>): () => void {
     const attempt = new AbortController()
     this.#dials.add(attempt)
     if (this.#stage === 'closed') attempt.abort()

@@ -4,7 +4,8 @@ import { connect, createSecureContext, createServer, type TLSSocket } from 'node
 import { isObservable, type Observable, of, Subscription } from 'rxjs'
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { BindError, ConfigError } from '../../../../lib/errors.js'
-import { remoteOf } from './inbound-limits.js'
+import type { PeerCertificate } from '../connections/connection.js'
+import { remoteOf } from '../connections/inbound-limits.js'
 
 /** PEM text, or the bytes of a file that holds it. */
 export type Pem = string | Uint8Array
@@ -53,13 +54,6 @@ const attempt = <T>(fault: string, make: () => T): T => {
     const { code } = cause as NodeJS.ErrnoException
     throw new ConfigError(`option "tls": ${fault}${code === undefined ? '' : ` (${code})`}`)
   }
-}
-
-export interface PeerCertificate {
-  /** The DNS names, IP addresses and URIs that it was issued for (its subject alternative names). */
-  readonly names: readonly string[]
-  /** Why it is not accepted now. Read it for each message, because a connection may outlast its certificate. */
-  readonly fault: string | undefined
 }
 
 /**

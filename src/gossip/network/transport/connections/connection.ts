@@ -1,7 +1,12 @@
 import type { TransportProblem } from '../transport.js'
-import type { NssocketTransportOptions } from './options.js'
-import type { PeerCertificate } from './tls.js'
-import type { PortTime } from './timeouts.js'
+import type { ConnectionContext } from './port.js'
+
+export interface PeerCertificate {
+  /** The DNS names, IP addresses and URIs that it was issued for (its subject alternative names). */
+  readonly names: readonly string[]
+  /** Why it is not accepted now. Read it for each message, because a connection may outlast its certificate. */
+  readonly fault: string | undefined
+}
 
 export interface OtherEnd {
   readonly remote: string
@@ -34,12 +39,6 @@ export interface ConnectionHandler<Frame = Buffer> {
   readonly ended?: (lost: string | undefined) => void
   /** Called once and last, when the socket is closed. */
   readonly closed?: () => void
-}
-
-export interface ConnectionContext {
-  readonly options: NssocketTransportOptions
-  readonly time: PortTime
-  readonly report: (problem: TransportProblem) => void
 }
 
 /** A large frame gets `stallTimeoutMs` for each part of this size, so that it can cross a slow link. */

@@ -1,9 +1,9 @@
 import type { Socket as TcpSocket } from 'node:net'
 import { formatAddress, hostOf } from '../../../../lib/pure/address.js'
-import { realTime } from './timeouts.js'
 import { withoutMapping } from '../../../../lib/hosts.js'
 import type { TransportProblem } from '../transport.js'
-import type { NssocketTransportOptions } from './options.js'
+import type { PortLimits } from './port.js'
+import { realTime } from './timeouts.js'
 
 /**
  * The bytes of incomplete frames that all unproven connections of a port may hold together. A member's first frame is usually a
@@ -17,10 +17,7 @@ const maxProvenBytes = 256 * 1024 * 1024
 /** A handshake takes several round trips, so it gets this many turns of the event loop, however long they take. */
 const handshakeTurns = 20
 
-type InboundLimitOptions = Pick<
-  NssocketTransportOptions,
-  'maxInboundConnections' | 'maxUnprovenConnections' | 'stallTimeoutMs'
->
+type InboundLimitOptions = Pick<PortLimits, 'maxInboundConnections' | 'maxUnprovenConnections' | 'stallTimeoutMs'>
 
 /** What the limits need of a real or a simulated socket. */
 interface Socket extends Pick<TcpSocket, 'remoteAddress' | 'remotePort' | 'writable'> {

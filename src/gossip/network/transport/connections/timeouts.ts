@@ -1,4 +1,5 @@
 import { toSlot } from '../../../../lib/schedulers.js'
+import type { PortTime } from './port.js'
 
 /**
  * Like `setTimeout`, but handles pending I/O before the callback. Returns a function that cancels it.
@@ -23,15 +24,6 @@ export const setIoTimeout = (
     clearTimeout(timer)
     clearImmediate(soon)
   }
-}
-
-/** The clock and the timers of a real or a simulated port. Both timers return a function that cancels them. */
-export interface PortTime {
-  readonly now: () => number
-  /** Without a delay, the work runs at the end of this turn. */
-  readonly later: (ms: number, work: () => void) => () => void
-  /** See `setIoTimeout`. */
-  readonly timeout: (ms: number, work: () => void, steps?: number) => () => void
 }
 
 export const realTime: PortTime = {

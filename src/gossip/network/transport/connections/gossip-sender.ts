@@ -5,10 +5,9 @@ import type { Message } from '../../../core/state/messages/message.js'
 import { lastDigestOf } from '../../security/session.js'
 import type { Received, Route, TransportProblem } from '../transport.js'
 import { ConnectionPool, type Pooled } from './connection-pool.js'
-import type { Connection, ConnectionContext } from './connection.js'
-import type { DialFailure } from './dial.js'
+import type { Connection } from './connection.js'
 import { type Framing, GossipConnection } from './gossip-connection.js'
-import type { DialEvents } from './tcp-port.js'
+import type { ConnectionContext, DialEvents, DialFailure } from './port.js'
 
 const maxWaitingMessages = 1024
 

@@ -1,7 +1,7 @@
 import { isRight } from 'fp-ts/lib/Either.js'
 import { BoundedMap } from '../../../../lib/pure/bounded-map.js'
 import type { Received, Route } from '../transport.js'
-import type { NssocketTransportOptions } from './options.js'
+import type { PortLimits } from './port.js'
 import { QueuedConnections } from './queued-connections.js'
 import { minBurst, perSecond, UnknownAddresses } from './unknown-addresses.js'
 
@@ -17,7 +17,7 @@ export interface Pooled {
   readonly destroy: () => void
 }
 
-type Limits = Pick<NssocketTransportOptions, 'maxOutboundConnections' | 'idleTimeoutMs' | 'inboundIdleTimeoutMs'>
+type Limits = Pick<PortLimits, 'maxOutboundConnections' | 'idleTimeoutMs' | 'inboundIdleTimeoutMs'>
 
 /** The connections that a node opens for gossip: how many, and for how long. */
 export class ConnectionPool<Connection extends Pooled> {
