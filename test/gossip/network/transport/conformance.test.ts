@@ -1,5 +1,5 @@
 // What the TCP transport and the network in memory must both do, so that a simulation says something about real sockets.
-import { lastValueFrom, merge, toArray } from 'rxjs'
+import { lastValueFrom, merge, noop, toArray } from 'rxjs'
 import {
   type Address,
   BindError,
@@ -12,6 +12,7 @@ import { SimulatedNetwork } from '../../../../src/tools/testing/simulated-networ
 import { makeAuthority } from '../security/certificates.js'
 import { jsonCodec, keyring, testSessions } from './json-codec.js'
 import { message } from './messages.js'
+import { slowProxy } from './proxies.js'
 import { cleanUp, closeAll, next, problem, several } from './sockets.js'
 
 afterEach(closeAll)
@@ -64,6 +65,14 @@ describe.each<[string, () => Transport, Keyring | undefined]>([
     expect(isOpen?.()).toBe(true)
     await Promise.all([problem(a, 'disconnected'), b.transport.close()])
     expect(isOpen?.()).toBe(false)
+  })
+
+  test('gives all messages of a connection the same function for replies', async () => {
+    const a = await listening()
+    const b = await listening()
+    for (const route of ['any', 'any', 'new'] as const) a.transport.send(b.address, message(1), route)
+    const received = await several(b.transport.received$, 3)
+    expect(new Set(received.map(({ reply }) => reply)).size).toBe(2)
   })
 
   test('delivers a message to its own address', async () => {
@@ -119,5 +128,52 @@ describe.each<[string, () => Transport, Keyring | undefined]>([
     const events = lastValueFrom(merge(transport.received$, transport.problems$).pipe(toArray()))
     await Promise.all([transport.close(), transport.close(), create().close()])
     expect(await events).toEqual([])
+  })
+})
+
+describe.each(['TCP', 'the network in memory'])('on a slow link, %s', (kind) => {
+  const sessions = testSessions()
+  const linked = async ({ bytesPerSecond = 10_000, idleTimeoutMs = 6000, sessionsOfA = sessions } = {}) => {
+    const limits = { idleTimeoutMs, stallTimeoutMs: 2000 }
+    const network = new SimulatedNetwork({ encode: true, link: { bytesPerSecond } })
+    Object.assign(network.connectionLimits, limits)
+    const listening = async (name: string, ownSessions = sessions) => {
+      const transport = kind === 'TCP' ? nssocketTransport(limits) : network.transport()
+      cleanUp(() => transport.close(0))
+      return {
+        transport,
+        address: await transport.listen(ownSessions, { host: kind === 'TCP' ? host : name, port: 0 }),
+      }
+    }
+    const a = await listening('a', sessionsOfA)
+    const b = await listening('b')
+    return { a, b, toB: kind === 'TCP' ? await slowProxy(b.address, bytesPerSecond) : b.address }
+  }
+
+  test('delivers a second reply that arrives steadily for longer than each timeout [slow]', async () => {
+    const { a, b, toB } = await linked({ bytesPerSecond: 100_000, idleTimeoutMs: 1000 })
+    for (const answer of [message(1), message(2, 'x'.repeat(250_000))]) {
+      a.transport.send(toB, message(0))
+      const { reply } = await next(b.transport.received$)
+      reply(answer)
+      expect((await next(a.transport.received$)).content).toMatchObject({ right: answer })
+    }
+  })
+
+  test('gives up a frame of 60 kB that needs longer than the stall timeout [slow]', async () => {
+    const { a, b, toB } = await linked({ bytesPerSecond: 20_000 })
+    a.transport.send(toB, message(1))
+    await next(b.transport.received$)
+    a.transport.send(toB, message(2, 'x'.repeat(60_000)))
+    const event = await next(merge(b.transport.received$, b.transport.problems$))
+    expect(event).toMatchObject({ kind: 'stalled', detail: 'no end of a message for 2000 ms' })
+  })
+
+  test('closes a connection that sends nothing [slow]', async () => {
+    const open: typeof sessions.open = (end) => Object.assign(sessions.open(end), { send: noop })
+    const { a, b, toB } = await linked({ sessionsOfA: { ...sessions, open } })
+    a.transport.send(toB, message(1))
+    const [stalled] = await Promise.all([problem(b, 'stalled'), problem(a, 'disconnected')])
+    expect(stalled.detail).toBe('connected, and no valid message for 2000 ms')
   })
 })

@@ -1,5 +1,8 @@
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer } from 'node:net'
+import { pipeline } from 'node:stream'
+import { setTimeout as delay } from 'node:timers/promises'
+import { noop } from 'rxjs'
 import type { Address } from '../../../../src/lib/pure/address.js'
 import { cleanUp } from './sockets.js'
 
@@ -24,6 +27,28 @@ export const tcpProxy: Proxy = async (backend) => {
   await once(server.listen(0, host), 'listening')
   cleanUp(() => server.close())
   return { address: `${host}:${(server.address() as AddressInfo).port}`, heard: () => withoutBase64(heard) }
+}
+
+/** Forwards each flow to `backend` at no more than this rate in each direction. */
+export const slowProxy = async (backend: Address, bytesPerSecond: number): Promise<Address> => {
+  const partBytes = bytesPerSecond / 10
+  async function* throttled(chunks: AsyncIterable<Buffer>): AsyncIterable<Buffer> {
+    for await (const chunk of chunks) {
+      for (let offset = 0; offset < chunk.length; offset += partBytes) {
+        const part = chunk.subarray(offset, offset + partBytes)
+        yield await delay((1000 * part.length) / bytesPerSecond, part, { ref: false })
+      }
+    }
+  }
+  const server = createServer((outside) => {
+    const inside = connect(backend)
+    cleanUp(() => [outside, inside].map((socket) => socket.destroy()))
+    pipeline(outside, throttled, inside, noop)
+    pipeline(inside, throttled, outside, noop)
+  })
+  await once(server.listen(0, host), 'listening')
+  cleanUp(() => server.close())
+  return { host, port: (server.address() as AddressInfo).port }
 }
 
 /** Base64 alone would hide a text from the tests, but not from an eavesdropper. */
