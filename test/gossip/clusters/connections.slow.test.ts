@@ -21,6 +21,27 @@ test('a write after 10 s of rest reaches its readers in one trip', () => {
   }
 })
 
+test.each([1, 2, 3])('writes are fast again 8 s after a cut that met new plain connections (seed %i)', (seed) => {
+  const cluster = new SimulatedCluster({ seed })
+  const readers = cluster.startMany(hosts(15))
+  cluster.advanceBy(1000)
+  const writer = cluster.start('writer')
+  cluster.advanceBy(200)
+  writer.set('before', 0)
+  cluster.advanceBy(300)
+  cluster.network.partition(['writer'])
+  writer.set('during', 0)
+  cluster.advanceBy(30_000)
+  cluster.network.heal()
+  cluster.advanceBy(8000)
+  for (const key of ['first', 'second', 'third']) {
+    writer.set(key, 0)
+    cluster.advanceBy(100)
+    expect(readers.filter((reader) => reader.value(writer.name, key) === undefined).length).toBe(0)
+    cluster.advanceBy(4000)
+  }
+})
+
 test('a cluster at rest does not collect connections', () => {
   const size = 26
   const cluster = new SimulatedCluster({ link: { latencyMs: 1 } })

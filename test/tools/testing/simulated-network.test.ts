@@ -527,7 +527,7 @@ describe('the queue of connections', () => {
       time.schedule(work)
     }
     time.schedule(work, 2)
-    scheduler.advanceTo(1200)
+    scheduler.advanceTo(2000)
     const senders = told.map((line) => /(\w)>/.exec(line)?.[1] ?? '.')
     expect(senders.join('')).toMatch(/a\.*b\.+c\.+d/)
   })

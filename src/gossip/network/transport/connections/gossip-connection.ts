@@ -34,6 +34,7 @@ export class GossipConnection<Frame> {
   readonly handler: ConnectionHandler<Frame>
   readonly #framed: Framed<Frame>
   #cancelKeepAlive: (() => void) | undefined
+  #hasWritten = false
 
   constructor(
     readonly connection: Connection<Frame>,
@@ -80,6 +81,7 @@ export class GossipConnection<Frame> {
   readonly #write = (frame: Frame | string): boolean => {
     this.#cancelKeepAlive?.()
     this.#cancelKeepAlive = undefined
+    this.#hasWritten = true
     return this.connection.write(frame)
   }
 
@@ -87,11 +89,12 @@ export class GossipConnection<Frame> {
    * Answers the messages that have no reply, such as pushes. Their sender would otherwise take the connection for a stuck one.
    *
    * The receiver sends one empty line for all messages within a third of `idleTimeoutMs`. That is before the probe that follows a large
-   * push: a later line would pass for the answer to that probe, and hide that the push is stuck.
+   * push: a later line would pass for the answer to that probe, and hide that the push is stuck. The first answer does not wait: until it
+   * arrives, the dialler cannot tell a cut link from the queue of a busy peer.
    */
   #keepAlive(): void {
     const { options, time } = this.connection.context
-    this.#cancelKeepAlive ??= time.later(options.idleTimeoutMs / 3, () => this.#write(emptyLine))
+    this.#cancelKeepAlive ??= time.later(this.#hasWritten ? options.idleTimeoutMs / 3 : 0, () => this.#write(emptyLine))
   }
 
   #take(content: Either<WireError, Message>): void {
