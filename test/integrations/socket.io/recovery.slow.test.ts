@@ -432,8 +432,7 @@ test.each([
 )
 
 describe('a client recovers', () => {
-  // With a few seeds, such as 1, all dials of the server still wait for a retransmission when it stops, so its goodbye is lost.
-  test.each([2, 3, 4])('if its server begins to leave during a partition (seed %i)', async (seed) => {
+  test.each([1, 2, 3])('if its server begins to leave during a partition (seed %i)', async (seed) => {
     const { client, a, b } = await start({ seed })
     site.cluster.network.partition(['a'])
     await site.advance(12_000)

@@ -1,5 +1,7 @@
 import { merge } from 'rxjs'
 import type { FlatOptions } from '../../../../src/gossip/node/options/config.js'
+import { generateKey } from '../../../../src/gossip/network/security/keyring.js'
+import { SimulatedCluster } from '../../../../src/tools/testing/simulated-cluster.js'
 import { delta, set } from '../../core/support/make.js'
 import { deltasIn, RecordedCluster } from '../recorded-cluster.js'
 import { hosts } from '../support.js'
@@ -101,8 +103,9 @@ describe('a goodbye', () => {
     cluster.leave('n5')
     cluster.advanceBy(100)
     const told = sent.filter((each) => each.from === 'n5' && deltasIn([each]).some(({ status }) => status === 'left'))
-    expect([2, 3]).toContain(told.length)
-    expect(new Set(told.map(({ to }) => to)).size).toBe(told.length)
+    const targets = new Set(told.map(({ to }) => to))
+    expect([2, 3]).toContain(targets.size)
+    expect(told).toHaveLength(2 * targets.size) // over the open connection, and over a new one
   })
 
   it.each([
@@ -176,4 +179,47 @@ test('the repetition of batched writes does not delay a goodbye on a slow link',
   cluster.leave('a')
   cluster.advanceBy(500)
   expect(readers.map((reader) => reader.eventsOf('a'))).toEqual(readers.map(() => ['joined', 'left']))
+})
+
+test.each([
+  { peers: 'its only peer', size: 1 },
+  { peers: 'its only peer with keys', size: 1, encryptionKeys: [generateKey()] },
+  { peers: 'a peer beside two that hang', size: 3, hanging: 2 },
+  { peers: '15 peers [slow]', size: 15 },
+])(
+  'just after a short cut, the last write and the goodbye of a node reach $peers',
+  ({ size, hanging = 0, encryptionKeys }) => {
+    const cluster = new SimulatedCluster({ options: { encryptionKeys } })
+    const readers = cluster.startMany(hosts(size)).slice(hanging)
+    const pod = cluster.start('pod', { machine: 'machine' })
+    cluster.advanceBy(1000)
+    pod.set('step', 'before')
+    cluster.advanceBy(3000)
+    cluster.network.isolate('machine')
+    pod.set('step', 'during')
+    cluster.advanceBy(1800)
+    cluster.network.heal()
+    for (const host of hosts(hanging)) cluster.pause(host)
+    pod.set('step', 'last')
+    cluster.leave('pod')
+    cluster.advanceBy(500)
+    cluster.network.isolate('machine') // the network of a container ends with it
+    cluster.advanceBy(2000)
+    for (const reader of readers) {
+      expect(reader.peers.get(pod.name)?.status).toBe('left')
+      expect(reader.value(pod.name, 'step')).toBe('last')
+    }
+  },
+)
+
+test('on a slow link, the goodbye of a large map does not overtake its last writes', () => {
+  const cluster = new SimulatedCluster({ link: { bytesPerSecond: 1_000_000 } })
+  const [reader, writer] = cluster.startMany(['reader', 'writer'])
+  cluster.advanceBy(1000)
+  const kinds: string[] = []
+  merge(reader.updates$, reader.membership$).subscribe(({ kind }) => kinds.push(kind))
+  for (const key of hosts(200, 'k')) writer.set(key, 'x'.repeat(1000))
+  cluster.leave('writer')
+  cluster.advanceBy(1000)
+  expect(kinds.indexOf('left')).toBe(200)
 })

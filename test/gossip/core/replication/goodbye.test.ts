@@ -34,7 +34,7 @@ describe('a node that leaves', () => {
     inVirtualTime((time) => {
       const initiators = '-x-y-    '
       const leaves = '    -----l   '
-      const sent = '      -----(ay)'
+      const sent = '      -----(ayay)'
       const state = node(time)
       state.writes.limitPerSecond = 1
       write(state, 20, 100)
@@ -57,7 +57,7 @@ describe('a node that leaves', () => {
     inVirtualTime((time) => {
       const departures = '-xy----'
       const leaves = '    ------l'
-      const sent = '      ------g'
+      const sent = '      ------(gg)'
       const state = node(time)
       time.hot(departures).subscribe((name) => meet(state, name, { status: 'left' }))
       time
