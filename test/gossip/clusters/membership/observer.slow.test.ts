@@ -141,3 +141,36 @@ describe('an observer', () => {
     expect(small.traffic.sent.messages).toBeLessThan(20)
   })
 })
+
+test.each([1, 2, 3])('an observer reads 600 kB over links of 20 kB/s with few repeated pages (seed %i)', (seed) => {
+  const cluster = new SimulatedCluster({ seed })
+  const hosts = ['a', 'b', 'c']
+  const members = cluster.startMany(hosts)
+  for (const member of members) for (let i = 0; i < 200; i++) member.set(`item:${i}`, 'x'.repeat(1000))
+  cluster.advanceBy(5000)
+  const observer = cluster.start('observer', { options: { observer: true } })
+  for (const host of hosts) cluster.network.setLink(host, 'observer', { latencyMs: 20, bytesPerSecond: 20_000 })
+  const bytesBefore = cluster.network.traffic.bytes
+  const hasAll = () => members.every(({ name }) => observer.entries(name).size === 200)
+  expect(cluster.runUntil(hasAll, 90_000)).toBeDefined()
+  expect(cluster.network.traffic.bytes - bytesBefore).toBeLessThan(3 * 600_000)
+})
+
+describe.each([
+  { source: 'its seed', host: 'n0', other: 'n1' },
+  { source: 'a member that is no seed', host: 'n1', other: 'n0' },
+])('an observer whose only source is $source', ({ host, other }) => {
+  it.each(['resetConnections', 'restart'] as const)('asks again within 3 s if %s loses its requests', (fault) => {
+    const { cluster, observer } = watched(2)
+    cluster.advanceBy(1000)
+    cluster.leave(other)
+    cluster.advanceBy(8000)
+    cluster.pause(host)
+    cluster.advanceBy(4000)
+    cluster[fault](host)
+    cluster.resume(host)
+    const member = cluster.gossip(host)
+    member.set('flag', true)
+    expect(cluster.runUntil(() => observer.value(member.name, 'flag') === true, 3000)).toBeDefined()
+  })
+})

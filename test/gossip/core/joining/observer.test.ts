@@ -28,14 +28,14 @@ test('an observer reads page after page, and reports `joined` once, after the pe
     see(merge(peers$, observe(hot(rounds), ask, state).pipe(map(() => 'j'))), expected)
   }))
 
-test('an observer asks its source in each round, and also its seeds and a peer after two rounds without a reply', () =>
+test('an observer asks its source once for each page, and also its seeds and a peer after two rounds without a reply', () =>
   inFramesOf(250, ({ state, hot, act, network, see }) => {
     state.seeds.replace([addressOf('s')], 0)
     const answers = { s: '-1' }
     const { ask, asked$ } = network(answers, { 1: page('p') })
     const rounds = '  r---r---r---r---r----'
     const silence = ' ------s--------------'
-    const expected = 's---s---s---s---(sp)-'
+    const expected = 's---s---s-------(sp)-'
 
     act(silence, {
       s: () => {
