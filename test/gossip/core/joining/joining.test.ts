@@ -1,7 +1,7 @@
 import { ignoreElements, map, merge, NEVER, tap } from 'rxjs'
 import { joining, joinRequests, recordJoinProgress } from '../../../../src/gossip/core/joining/joining.js'
 import { seedResults, seedSearch } from '../../../../src/gossip/core/joining/seed-search.js'
-import type { SeedAddress } from '../../../../src/lib/pure/address.js'
+import { formatAddress, type SeedAddress } from '../../../../src/lib/pure/address.js'
 import type { Delta } from '../../../../src/gossip/core/state/messages/message.js'
 import { addressOf, delta, set } from '../support/make.js'
 import { inFramesOf, reply, rumor } from '../support/scene.js'
@@ -27,6 +27,24 @@ test.each<[string, SeedAddress[], string, string]>([
       '-'.repeat(20),
     )
     see(joining(NEVER, hot('s'.repeat(20)), state, scheduler), expected, joined)
+  }),
+)
+
+// The columns: when a certificate is refused, and when the node joins. The next attempt always begins before a failed dial is reported.
+test.each([
+  ['never while each of its dials fails at a certificate', 'xxxxxxxxxxxxxxxxxxxx', '--------------------'],
+  ['10 s after the last refusal of an unreachable seed', '  xxxxx', '               ---------------(j|)'],
+])('a busy node bootstraps a cluster %s', (_, refusals, expected) =>
+  inFramesOf(1000, ({ state, scheduler, hot, act, network, see }) => {
+    state.seeds.replace([own, addressOf('s')], 0)
+    const { ask, outcomes$ } = network({ s: 'u' })
+    const steps$ = hot('s'.repeat(20))
+    act(refusals, { x: () => state.seeds.refused(formatAddress(addressOf('s')), false) })
+    see(
+      merge(seedSearch(hot('x'), NEVER, ask, state, scheduler), seedResults(outcomes$, state)).pipe(ignoreElements()),
+      '-'.repeat(20),
+    )
+    see(joining(NEVER, steps$, state, scheduler), expected, joined)
   }),
 )
 

@@ -65,9 +65,9 @@ export class Seed {
     this.result = result
     this.failedMs = this.askedMs
     this.failingSinceMs = Math.min(this.failingSinceMs, this.askedMs)
-    // The node that refused is gone, unless the refusal ended this very attempt, as that of a certificate does.
-    if (result !== 'silent' && this.refusal !== undefined && this.refusal.lastMs < this.askedMs)
-      this.refusal = undefined
+    // The node that refused is gone. But a refused certificate also fails its dial, and a retry may have begun before that is reported.
+    const isRefusalOld = this.refusal !== undefined && this.askedMs - this.refusal.lastMs >= silentSeedMs
+    if (result === 'closed' || (result === 'unreachable' && isRefusalOld)) this.refusal = undefined
   }
 
   takeReport(): boolean {
