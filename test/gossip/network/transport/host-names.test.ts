@@ -128,15 +128,17 @@ describe('lookups', () => {
       return made
     }
     const never = new AbortController().signal
-    await expect(expectResponse('peer.test', never, resolver())).rejects.toThrow('no name server responds')
+    await expect(expectResponse('peer.test', never, [], resolver())).rejects.toThrow('no name server responds')
     const slow = resolver({ timeout: 60_000 })
-    await expect(expectResponse('peer.test', AbortSignal.timeout(20), slow)).rejects.toThrow('no name server responds')
+    await expect(expectResponse('peer.test', AbortSignal.timeout(20), [], slow)).rejects.toThrow(
+      'no name server responds',
+    )
     // the same query, as "no such name"
     server.on('message', (query, { port }) => {
       query.writeUInt16BE(0x8183, 2)
       server.send(query, port, '127.0.0.1')
     })
-    await expectResponse('peer.test', never, resolver({ timeout: 10_000 }))
+    await expectResponse('peer.test', never, [], resolver({ timeout: 10_000 }))
   })
 })
 
@@ -144,4 +146,54 @@ test('localhost resolves without a name server, although the hosts file of Windo
   jest.spyOn(fs, 'readFile').mockResolvedValue('# 127.0.0.1 localhost')
   jest.spyOn(Resolver.prototype, 'resolve4').mockRejectedValue(Object.assign(new Error(), { code: 'ETIMEOUT' }))
   expect(await lookUp('localhost', new AbortController().signal)).toContain('127.0.0.1')
+})
+
+describe('if only the names inside a cluster get a response', () => {
+  const domains = ['other.local', 'shop.local']
+  const ipv4 = { type: 1, bytes: 4 }
+  const ipv6 = { type: 28, bytes: 16 }
+  const never = new AbortController().signal
+
+  /** Asks a name server that knows `peer.shop.local`, and whose upstream is silent. */
+  const resolverOf = async ({ type, bytes }: typeof ipv4, timeout: number): Promise<Resolver> => {
+    const server = createSocket('udp4', (query, { port }) => {
+      if (!query.includes('local')) return
+      const typeOffset = query.indexOf(0, 12) + 1
+      const exists = /peer.shop.local/.test(query.toString('latin1'))
+      const record = Buffer.concat([Buffer.of(0xc0, 12, 0, type, 0, 1, 0, 0, 0, 0, 0, bytes), Buffer.alloc(bytes, 1)])
+      const records = exists && query.readUInt16BE(typeOffset) === type ? [record] : []
+      const flagsAndCounts = Buffer.of(0x81, exists ? 0x80 : 0x83, 0, 1, 0, records.length, 0, 0, 0, 0)
+      const question = query.subarray(12, typeOffset + 4)
+      server.send([query.subarray(0, 2), flagsAndCounts, question, ...records], port, '127.0.0.1')
+    })
+    cleanUp(() => server.close())
+    await once(server.bind(0, '127.0.0.1'), 'listening')
+    const resolver = new Resolver({ timeout, tries: 1 })
+    resolver.setServers([`127.0.0.1:${server.address().port}`])
+    return resolver
+  }
+
+  test.each([ipv4, ipv6])(
+    'a lookup starts for a name with an address of $bytes bytes in a search domain',
+    async (kind) => {
+      await expect(expectResponse('peer', never, domains, await resolverOf(kind, 10_000))).resolves.toBeUndefined()
+    },
+  )
+
+  test.each(['unknown', 'peer.'])('no lookup starts for "%s", because the system would wait [slow]', async (host) => {
+    const response = expectResponse(host, never, domains, await resolverOf(ipv4, 100))
+    await expect(response).rejects.toThrow('no name server responds')
+  })
+})
+
+test.each([
+  ['search a.local\tb.local\noptions ndots:5', ['peer', 'peer.a.local', 'peer.b.local']],
+  ['search a.local\ndomain b.local\n# search c.local', ['peer', 'peer.b.local']],
+  ['nameserver 127.0.0.1', ['peer']],
+])('with %j in resolv.conf, a lookup asks for %j', async (text, names) => {
+  jest.spyOn(fs, 'readFile').mockResolvedValue(text)
+  const timeout = Object.assign(new Error(), { code: 'ETIMEOUT' })
+  const query = jest.spyOn(Resolver.prototype, 'resolve4').mockRejectedValue(timeout)
+  await expect(lookUp('peer', new AbortController().signal)).rejects.toThrow('no name server responds')
+  expect(query.mock.calls.flat()).toEqual(names)
 })

@@ -1,4 +1,4 @@
-import { lookup as systemLookup, Resolver, TIMEOUT, CANCELLED } from 'node:dns/promises'
+import { lookup as systemLookup, Resolver, TIMEOUT, CANCELLED, NODATA } from 'node:dns/promises'
 import { readFile } from 'node:fs/promises'
 import { isIP } from 'node:net'
 import { defer, firstValueFrom, fromEvent, takeUntil } from 'rxjs'
@@ -23,27 +23,54 @@ export type Lookup = (host: string, signal: AbortSignal) => Promise<readonly str
 export const lookUp: Lookup = async (host, signal) => {
   // Windows resolves `localhost` although its hosts file does not list it.
   const isLocalName = host.toLowerCase() === 'localhost' || (await isInHostsFile(host))
-  if (!isLocalName) await expectResponse(host, signal)
+  if (!isLocalName) await expectResponse(host, signal, await searchDomains())
   return (await systemLookup(host, { all: true, verbatim: true })).map(({ address }) => address)
 }
 
-/** Rejects if no name server responds in time or `signal` aborts. Any response will do, also that there is no such name. */
+/**
+ * Rejects if no name server responds in time or `signal` aborts. Any response will do, also that there is no such name. So will an address
+ * in a search domain: the name server of a cluster passes a short name on to its upstream, which may be silent.
+ */
 export const expectResponse = async (
   host: string,
   signal: AbortSignal,
+  domains: readonly string[],
   resolver = new Resolver({ timeout: 2000, tries: 2 }),
 ): Promise<void> => {
   signal.throwIfAborted()
   const cancel = (): void => resolver.cancel()
   signal.addEventListener('abort', cancel)
   try {
-    await resolver.resolve4(host)
+    const bare = resolver.resolve4(host)
+    const fullNames = host.endsWith('.') ? [] : domains.map((domain) => `${host}.${domain}`)
+    // If no search domain has the name, the system would wait for the bare one.
+    const completed = Promise.any(fullNames.map((name) => addressesOf(name, resolver))).catch(() => bare)
+    await Promise.race([bare, completed])
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException
     if (code === TIMEOUT || code === CANCELLED) throw new Error(`no name server responds to ${host}`, { cause: error })
   } finally {
     signal.removeEventListener('abort', cancel)
+    cancel()
   }
+}
+
+/** A cluster may have only IPv6. */
+const addressesOf = (name: string, resolver: Resolver): Promise<string[]> =>
+  resolver.resolve4(name).catch((error: unknown) => {
+    if ((error as NodeJS.ErrnoException).code !== NODATA) throw error
+    return resolver.resolve6(name)
+  })
+
+/** Like the system, this takes the last line that sets them. */
+const searchDomains = async (): Promise<readonly string[]> => {
+  const text = await readFile('/etc/resolv.conf', 'utf8').catch(() => '')
+  return (
+    text
+      .match(/(?<=^(search|domain)[ \t]).*/gm)
+      ?.at(-1)
+      ?.match(/\S+/g) ?? []
+  )
 }
 
 const hostsFile =
