@@ -42,6 +42,10 @@ export interface Process {
   readonly overflowingHosts: Set<string>
   /** The hosts to which it has not sent its last writes when it left, because it considered them failed. */
   skippedHosts: readonly string[]
+  /** The hosts that must get its goodbye over a new connection: all its live peers, if it has at most three and a small map. */
+  redialledHosts: readonly string[]
+  /** The events `left` of its `membership$`. */
+  readonly seenLeaves: { readonly host: string; readonly atMs: number }[]
 }
 
 export interface Lease {
@@ -80,6 +84,8 @@ export const newProcess = (host: string, startedMs: number): Process => ({
   copiedUntilMs: new Map(),
   overflowingHosts: new Set(),
   skippedHosts: [],
+  redialledHosts: [],
+  seenLeaves: [],
 })
 
 export const knows = ({ knownHosts }: Process, { host }: Process): boolean => knownHosts.has(host)

@@ -189,3 +189,28 @@ export const joinBesideFailedWriter: Scenario = (dice) => {
     endsMs: resumeMs + 2200,
   }
 }
+
+/** A node leaves just after a short cut, while its open connections still wait for a retransmission. One of its peers may hang. */
+export const leaveAfterShortCut: Scenario = (dice) => {
+  const nodes = hosts(dice.between(2, 4))
+  const [leaver, ...peers] = dice.some(nodes, nodes.length) as [string, ...string[]]
+  const cutMs = dice.between(1500, 3000)
+  const healMs = cutMs + dice.between(500, 3500)
+  const leaveMs = healMs + dice.magnitude(1, 1000)
+  const hang = peers.length > 1 && dice.chance(0.5) ? pause(dice.one(peers), healMs, leaveMs + 1000) : []
+  const actions: Action[] = [
+    ...peers.map((to): Action => ({ atMs: cutMs, kind: 'cut', from: leaver, to })),
+    { atMs: healMs, kind: 'heal' },
+    { atMs: leaveMs, kind: 'leave', node: leaver },
+    ...hang,
+  ]
+  return {
+    nodes,
+    seeds: ['n1'],
+    options: dice.chance(0.5) ? forcedBatching : {},
+    own: { n1: quickStart },
+    leases: { jobsEach: 2, lifetimesMs: [3000, dice.between(5000, 10_000)], bulk: undefined, raceChance: 0.5 },
+    actions: actions.sort((a, b) => a.atMs - b.atMs),
+    endsMs: leaveMs + 3200,
+  }
+}

@@ -81,6 +81,7 @@ export const logLeave = (
   isEncrypted: boolean,
 ): void => {
   const isMapSmall = own.entries.bytes <= settings.maxMessageBytes / 4
+  if (isMapSmall && peers.live.size <= 3) process.redialledHosts = Array.from(peers.live, ({ address }) => address.host)
   if (peers.size === 1 && isMapSmall && !isEncrypted) return
   process.skippedHosts = Array.from(peers.failed, ({ address }) => address.host)
 }

@@ -6,6 +6,7 @@ import { clockStep, cutLink, type Episode, pause, replace, seedsRestart } from '
 import {
   joinBesideFailedWriter,
   leaveAfterBatches,
+  leaveAfterShortCut,
   newSeedsStartTogether,
   oneLinkLeft,
   resyncAtTheLimit,
@@ -92,6 +93,7 @@ const scenarios = Object.entries({
   writerFillsLink,
   resyncAtTheLimit,
   joinBesideFailedWriter,
+  leaveAfterShortCut,
 })
 
 export const drawTinySimulation = (seed: number): FaultSimulation => {

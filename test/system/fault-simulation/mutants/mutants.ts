@@ -40,6 +40,12 @@ const replication: Mutant[] = [
     replacement: 'false',
   },
   {
+    name: 'goodbye-takes-no-new-connection',
+    file: 'replication/pushes.ts',
+    text: 'newRouteGoodbyes = 3',
+    replacement: 'newRouteGoodbyes = 0',
+  },
+  {
     name: 'leave-ignores-the-gc-version',
     file: 'replication/pushes.ts',
     text: 'fromVersion < gcVersion ? packSeries(state, 0, maxMessages) : []',

@@ -1,0 +1,37 @@
+import type { Violation } from '../checkers/index.js'
+import { transitMs } from './conditions.js'
+import { type Log, overlaps, type Process, runsThroughout } from './log.js'
+
+/**
+ * Checks that each peer reports `left` at once if its link to the leaving process works, however recently that link was cut. A goodbye
+ * that waits for a retransmission would end with the network of its container.
+ */
+export const checkGoodbyes = (log: Log, nowMs: number) => {
+  const pairs = log.processes
+    .filter(({ endedMs }) => endedMs + transitMs <= nowMs)
+    .flatMap((leaver) =>
+      log.processes.filter((peer) => mustReport(log, peer, leaver)).map((peer) => ({ peer, leaver })),
+    )
+  const violations = pairs
+    .filter(({ peer, leaver }) => !hasReported(peer, leaver))
+    .map(({ peer, leaver }): Violation => ({
+      rule: 'a leave is reported as left',
+      detail: `${leaver.host} left at ${Math.round(leaver.endedMs)} ms, and ${peer.host} did not report that in ${transitMs} ms`,
+    }))
+  return { violations, census: { 'goodbyes demanded': pairs.length } }
+}
+
+const mustReport = ({ cuts, losses }: Log, peer: Process, leaver: Process): boolean => {
+  const period = { fromMs: leaver.endedMs, toMs: leaver.endedMs + transitMs }
+  const cutsBetween = cuts.filter(({ hosts }) => hosts.includes(peer.host) && hosts.includes(leaver.host))
+  return (
+    leaver.redialledHosts.includes(peer.host) &&
+    runsThroughout(peer, period) &&
+    !overlaps([...cutsBetween, ...losses], period)
+  )
+}
+
+const hasReported = ({ seenLeaves }: Process, leaver: Process): boolean =>
+  seenLeaves.some(
+    ({ host, atMs }) => host === leaver.host && leaver.endedMs <= atMs && atMs <= leaver.endedMs + transitMs,
+  )
