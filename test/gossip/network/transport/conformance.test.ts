@@ -8,6 +8,8 @@ import {
   type Transport,
 } from '../../../../src/gossip/index.js'
 import type { Keyring } from '../../../../src/gossip/network/security/keyring.js'
+import { nssocketDefaults } from '../../../../src/gossip/network/transport/tcp/options.js'
+import { SimulatedCluster } from '../../../../src/tools/testing/simulated-cluster.js'
 import { SimulatedNetwork } from '../../../../src/tools/testing/simulated-network.js'
 import { makeAuthority } from '../security/certificates.js'
 import { jsonCodec, keyring, testSessions } from './json-codec.js'
@@ -131,49 +133,78 @@ describe.each<[string, () => Transport, Keyring | undefined]>([
   })
 })
 
-describe.each(['TCP', 'the network in memory'])('on a slow link, %s', (kind) => {
+interface SlowLink {
+  readonly create: () => Transport
+  readonly hostOf: (name: string) => string
+  /** The address at which the link leads to this one. */
+  readonly wayTo: (address: Address) => Promise<Address>
+  readonly settle: <T>(work: Promise<T>) => Promise<T>
+}
+
+/** Both the link and the timeouts are five times as fast, to save real time. */
+const tcpLink = (bytesPerSecond: number): SlowLink => ({
+  create: () =>
+    nssocketTransport({
+      idleTimeoutMs: nssocketDefaults.idleTimeoutMs / 5,
+      stallTimeoutMs: nssocketDefaults.stallTimeoutMs / 5,
+    }),
+  hostOf: () => host,
+  wayTo: (address) => slowProxy(address, 5 * bytesPerSecond),
+  settle: (work) => work,
+})
+
+const simulatedLink = (bytesPerSecond: number): SlowLink => {
+  const cluster = new SimulatedCluster({ encode: true, link: { bytesPerSecond } })
+  return {
+    create: () => cluster.network.transport(),
+    hostOf: (name) => name,
+    wayTo: (address) => Promise.resolve(address),
+    settle: (work) => cluster.settle(work),
+  }
+}
+
+describe.each([
+  ['TCP [slow]', tcpLink],
+  ['the simulator', simulatedLink],
+])('on a slow link of %s', (_, linkOf) => {
   const sessions = testSessions()
-  const linked = async ({ bytesPerSecond = 10_000, idleTimeoutMs = 6000, sessionsOfA = sessions } = {}) => {
-    const limits = { idleTimeoutMs, stallTimeoutMs: 2000 }
-    const network = new SimulatedNetwork({ encode: true, link: { bytesPerSecond } })
-    Object.assign(network.connectionLimits, limits)
+  const linked = async (bytesPerSecond: number, sessionsOfA = sessions) => {
+    const { create, hostOf, wayTo, settle } = linkOf(bytesPerSecond)
     const listening = async (name: string, ownSessions = sessions) => {
-      const transport = kind === 'TCP' ? nssocketTransport(limits) : network.transport()
+      const transport = create()
       cleanUp(() => transport.close(0))
-      return {
-        transport,
-        address: await transport.listen(ownSessions, { host: kind === 'TCP' ? host : name, port: 0 }),
-      }
+      return { transport, address: await transport.listen(ownSessions, { host: hostOf(name), port: 0 }) }
     }
     const a = await listening('a', sessionsOfA)
     const b = await listening('b')
-    return { a, b, toB: kind === 'TCP' ? await slowProxy(b.address, bytesPerSecond) : b.address }
+    return { a, b, toB: await wayTo(b.address), settle }
   }
 
-  test('delivers a second reply that arrives steadily for longer than each timeout [slow]', async () => {
-    const { a, b, toB } = await linked({ bytesPerSecond: 100_000, idleTimeoutMs: 1000 })
+  test('a second reply arrives if it makes steady progress for longer than each timeout', async () => {
+    const { a, b, toB, settle } = await linked(20_000)
     for (const answer of [message(1), message(2, 'x'.repeat(250_000))]) {
       a.transport.send(toB, message(0))
-      const { reply } = await next(b.transport.received$)
+      const { reply } = await settle(next(b.transport.received$))
       reply(answer)
-      expect((await next(a.transport.received$)).content).toMatchObject({ right: answer })
+      expect(await settle(next(a.transport.received$))).toMatchObject({ content: { right: answer } })
     }
   })
 
-  test('gives up a frame of 60 kB that needs longer than the stall timeout [slow]', async () => {
-    const { a, b, toB } = await linked({ bytesPerSecond: 20_000 })
+  test('a frame of 60 kB that needs longer than the stall timeout is reported instead of delivered', async () => {
+    const { a, b, toB, settle } = await linked(4000)
+    b.transport.received$.subscribe(({ reply }) => reply(message(2)))
     a.transport.send(toB, message(1))
-    await next(b.transport.received$)
-    a.transport.send(toB, message(2, 'x'.repeat(60_000)))
-    const event = await next(merge(b.transport.received$, b.transport.problems$))
-    expect(event).toMatchObject({ kind: 'stalled', detail: 'no end of a message for 2000 ms' })
+    await settle(next(a.transport.received$))
+    a.transport.send(toB, message(3, 'x'.repeat(60_000)))
+    const event = await settle(next(merge(b.transport.received$, b.transport.problems$)))
+    expect(event).toMatchObject({ kind: 'stalled', detail: expect.stringContaining('no end of a message') as string })
   })
 
-  test('closes a connection that sends nothing [slow]', async () => {
+  test('a connection that sends nothing is reported and closed', async () => {
     const open: typeof sessions.open = (end) => Object.assign(sessions.open(end), { send: noop })
-    const { a, b, toB } = await linked({ sessionsOfA: { ...sessions, open } })
+    const { a, b, toB, settle } = await linked(4000, { ...sessions, open })
     a.transport.send(toB, message(1))
-    const [stalled] = await Promise.all([problem(b, 'stalled'), problem(a, 'disconnected')])
-    expect(stalled.detail).toBe('connected, and no valid message for 2000 ms')
+    const [stalled] = await settle(Promise.all([problem(b, 'stalled'), problem(a, 'disconnected')]))
+    expect(stalled.detail).toContain('connected, and no valid message')
   })
 })
