@@ -565,7 +565,7 @@ describe('a closed socket with a backlog of 30 s', () => {
     const { scheduler, network, ends, send, connect } = make({ bytesPerSecond: 10_000 })
     connect('ab')
     for (let i = 0; i < 100; i++) send('a', 'b', large)
-    for (const host of closing) void ends.get(host)!.close(0)
+    for (const host of closing) void ends.get(host)!.close()
     scheduler.advanceTo(60_000)
     expect(network.traffic.slowestMs).toBeLessThan(5000)
   })
