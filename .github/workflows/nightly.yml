@@ -33,6 +33,10 @@ jobs:
           - fuzz -- --encrypted --seeds 100
           - histories -- --seeds 50
           - histories -- --workload streams --seeds 300
+          - histories -- --together --seeds 50
+          - histories -- --fault peak partition --seeds 10
+          - histories -- --overload --workload values --seeds 20
+          - histories -- --overload --workload calls presence map --together --seeds 10
     steps:
       - uses: actions/checkout@fbc6f3992d24b796d5a048ff273f7fcc4a7b6c09 # v5.1.0
         with:
@@ -44,6 +48,21 @@ jobs:
         if: startsWith(matrix.command, 'histories')
       # Each day has 10,000 seeds of its own. A failure prints the command that repeats it.
       - run: npm run ${{ matrix.command }} --from "$(($(date +%s) / 86400 * 10000))"
+
+  mutants:
+    name: Mutants of the core
+    if: github.workflow == 'Nightly'
+    runs-on: ubuntu-latest
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@fbc6f3992d24b796d5a048ff273f7fcc4a7b6c09 # v5.1.0
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@a0853c24544627f65ddf259abe73b1d18a591444 # v5.0.0
+        with: { node-version-file: .nvmrc, cache: npm }
+      - run: npm ci --no-audit --no-fund
+      # The seeds are fixed and the time is generous, so a survivor means that a generator or a checker has become weaker.
+      - run: npm run fuzz:mutants -- --seconds 300
 
   soak:
     name: A simulated day ${{ matrix.flags }}

@@ -1,9 +1,28 @@
 import { Command, Option } from 'commander'
 import { positive } from '../../support/flags.js'
 import { type FaultKind, faultKinds } from './plan.js'
-import { workloads } from './workloads/index.js'
+import { together, type Workload } from './workload.js'
+import { combinable, workloads } from './workloads/index.js'
 
-export const parseFlags = (argv: readonly string[], program = new Command('npm run histories --')) =>
+/** The bounds of the other workloads assume short turns of the event loop. */
+const overloadable = ['values', 'calls map presence --together']
+
+const namesOf = (some: readonly Workload[]): string => some.map(({ name }) => name).join(' ')
+
+/** The flags, and the workloads that they select. It refuses a combination whose checks do not hold. */
+export const parseFlags = (argv: readonly string[], program = new Command('npm run histories --')) => {
+  const flags = readFlags(argv, program)
+  const candidates = flags.together === true ? combinable : workloads
+  const named = workloads.filter((one) => flags.workload?.includes(one.name) ?? candidates.includes(one))
+  if (!named.every((one) => candidates.includes(one)))
+    program.error(`error: --together takes only these workloads: ${namesOf(combinable)}; run the others alone`)
+  const chosen = flags.together === true ? [together(named)] : named
+  if (flags.overload === true && !overloadable.includes(namesOf(chosen)))
+    program.error(`error: --overload needs ${overloadable.map((name) => `"--workload ${name}"`).join(' or ')}`)
+  return { ...flags, chosen }
+}
+
+const readFlags = (argv: readonly string[], program: Command) =>
   program
     .description('Takes applications through a rolling deploy and one more fault, and checks what each process saw.')
     .addOption(new Option('--workload <names...>', 'default: all').choices(workloads.map(({ name }) => name)))
@@ -11,10 +30,7 @@ export const parseFlags = (argv: readonly string[], program = new Command('npm r
     .addOption(new Option('--overload', 'in place of the deploy, overload a larger cluster').conflicts('fault'))
     .option('--seeds <number>', 'how many histories of each workload', positive, 200)
     .option('--from <number>', 'the first seed', positive, 1)
-    .option(
-      '--together',
-      'run the workloads in the same processes; skips their afterDeploy (restart loops, isolation, resets), seedsOf and optionsOf',
-    )
+    .option('--together', `run these workloads, or some of them, in the same processes: ${namesOf(combinable)}`)
     .option('--verbose', 'print each history, with all that its processes did')
     .parse(argv, { from: 'user' })
     .opts<{

@@ -2,7 +2,7 @@ import { drawOverloadPlan, drawPlan, faultKinds } from './plan.js'
 import { brokenRules, describeHistory } from './report.js'
 import { runHistory } from './run.js'
 import { together, type Workload } from './workload.js'
-import { workloads } from './workloads/index.js'
+import { combinable } from './workloads/index.js'
 import { calls } from './workloads/calls.js'
 import { map } from './workloads/map.js'
 import { presence } from './workloads/presence.js'
@@ -14,11 +14,7 @@ import { storedSeeds } from './workloads/stored-seeds.js'
 import { streams } from './workloads/streams/index.js'
 import { values } from './workloads/values.js'
 
-// The workloads with a store add faults of their own, such as a kill of all processes, so they have histories of their own.
-// The one for rate limits adds a partition, and the one for streams has pauses and schemas.
-const all = together(
-  workloads.filter((one) => !one.name.startsWith('stored-') && one !== rateLimits && one !== streams),
-)
+const all = together(combinable)
 
 // `npm run histories` runs more seeds, and each workload alone. In seed 5, the only relay takes an offer that its peer has withdrawn.
 test.each(faultKinds.map((_, i) => drawPlan(i + 1)))(

@@ -4,8 +4,7 @@ import { parseFlags } from './flags.js'
 import { drawOverloadPlan, drawPlan } from './plan.js'
 import { brokenRules, describeHistory, describePlan } from './report.js'
 import { runHistory } from './run.js'
-import { together, type Workload } from './workload.js'
-import { workloads } from './workloads/index.js'
+import type { Workload } from './workload.js'
 
 const flags = parseFlags(process.argv.slice(2))
 const { seeds, from, verbose = false } = flags
@@ -41,5 +40,4 @@ const fuzz = async (workload: Workload): Promise<void> => {
   if (failed > 0) process.exitCode = 1
 }
 
-const chosen = workloads.filter(({ name }) => flags.workload?.includes(name) ?? true)
-for (const workload of flags.together === true ? [together(chosen)] : chosen) await fuzz(workload)
+for (const workload of flags.chosen) await fuzz(workload)

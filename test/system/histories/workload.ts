@@ -43,7 +43,7 @@ export interface Application {
 
 /**
  * Runs several workloads in the same processes. That costs less than running each alone, and shows whether they disturb each other.
- * It skips `afterDeploy`, `seedsOf` and `optionsOf`, because no checker expects the faults or the options of another workload.
+ * They must be `combinable`, because it skips `afterDeploy`, `seedsOf` and `optionsOf`.
  */
 export const together = (workloads: readonly Workload[]): Workload => {
   const actsPerMs = workloads.reduce((sum, { actEveryMs }) => sum + 1 / actEveryMs, 0)

@@ -26,3 +26,6 @@ export const workloads: readonly Workload[] = [
   storedSeeds,
   streams,
 ]
+
+/** The workloads that can run `together`. The others add faults or options of their own, which no other checker expects. */
+export const combinable: readonly Workload[] = [values, broadcasts, calls, map, jobs, presence, socketIo]

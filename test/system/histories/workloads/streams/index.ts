@@ -1,10 +1,12 @@
-import { clusterFeed } from 'grapevine-rx'
-import { delay, takeUntil } from 'rxjs'
+import { type AnyValues, clusterFeed, type Gossip } from 'grapevine-rx'
+import { delay, last, takeUntil } from 'rxjs'
 import type { History, Process } from '../../history.js'
 import type { Application, Run, Workload } from '../../workload.js'
 import { type Copy, disagreements, laws } from './laws.js'
+import { startRestartingGossiper } from './restarting-gossiper.js'
+import { type Sessions, startSessions } from './sessions.js'
 import { isKey, type State, strictItem, type Subject } from './source.js'
-import { gossiperSource } from './sources/gossiper.js'
+import { createGossiper, gossiperSource } from './sources/gossiper.js'
 import { nodeSource } from './sources/node.js'
 import { createRoom, presenceSource, topic } from './sources/presence.js'
 import { createItems, sharedMapSource, withReadHook } from './sources/shared-map.js'
@@ -17,6 +19,7 @@ const subjects: readonly Subject[] = ['the values of the live members', 'the sha
 interface Member extends Server {
   readonly process: Process
   readonly users: readonly User[]
+  readonly sessions: Sessions
 }
 
 /** Holds the six sources of keyed state to the same laws: a node, a shared map, presence, a `Gossiper`, an observer and a page. */
@@ -41,6 +44,9 @@ class StreamsRun implements Run {
     this.#graceMs = dice.one([0, 500])
     this.#visitors.push(openPage(history, () => this.#running.filter(({ process }) => process.readyMs < Infinity)))
     cluster.scheduler.schedule(() => this.#startObserver('observer'), dice.between(1000, 12_000))
+    // A member that outlasts the deploy can pass on what the others miss, so half of the histories have none.
+    const startGossiper = (): void => void this.#visitors.push(startRestartingGossiper(history))
+    if (dice.chance(0.5)) cluster.scheduler.schedule(startGossiper, dice.between(1000, 6000))
   }
 
   readonly optionsOf = (host: string) => {
@@ -57,9 +63,11 @@ class StreamsRun implements Run {
     if (isStrict) history.note(`${id} has the strict schema`)
     const items = createItems(gossip, isStrict)
     const room = createRoom(gossip, isStrict, this.#graceMs)
+    const gossiper = createGossiper(process.host, time, () => gossip as Gossip<AnyValues>)
+    const sessions = startSessions(history, process)
     const sources = [
       nodeSource('node', gossip, isStrict),
-      gossiperSource(process, isStrict),
+      gossiperSource(gossiper, { time, isStrict, ended$: gossip.status$.pipe(last()) }),
       sharedMapSource(items, isStrict),
       presenceSource(room, isStrict),
     ]
@@ -73,7 +81,7 @@ class StreamsRun implements Run {
       maps: { items: { from, keys: 'all' } },
       presence: { from: room, url: `/?topic=${topic}`, allow: () => true, select: 'all' },
     }).pipe(takeUntil(ended$))
-    this.#members.push({ id, process, users, isStrict, feed$ })
+    this.#members.push({ id, process, users, sessions, isStrict, feed$ })
 
     gossip.diagnostics$.subscribe(({ key }) => {
       if (isKey(key)) for (const user of users) user.react(key)
@@ -82,8 +90,11 @@ class StreamsRun implements Run {
     // A killed node stops after its process has ended.
     ended$.pipe(delay(1, history.cluster.scheduler)).subscribe(() => users.forEach((user) => user.end()))
     return {
-      ready: Promise.all([items.ready(), room.ready()]),
-      act: () => history.dice.one([...users, history.dice.one(this.#visitors).user]).act(),
+      ready: Promise.all([items.ready(), room.ready(), sessions.ready]),
+      act: () => {
+        history.dice.one([...users, history.dice.one(this.#visitors).user]).act()
+        if (!isEnding() && history.dice.chance(0.15)) sessions.act()
+      },
     }
   }
 
@@ -93,6 +104,7 @@ class StreamsRun implements Run {
       ...this.#visitors.map(({ user, isStrict }) => ({ user, isStrict: isStrict() })),
     ]
     for (const { user } of holders) user.compareAtRest()
+    for (const { sessions } of this.#members) sessions.check()
     for (const subject of subjects) {
       const copies = holders.flatMap(({ user: { place, source }, isStrict }): Copy[] => {
         const state = source.copies[subject]?.()

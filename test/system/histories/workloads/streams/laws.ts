@@ -1,4 +1,17 @@
-import { interval, type Observable, type SchedulerLike, Subject, take, takeLast, takeUntil, tap } from 'rxjs'
+import {
+  defer,
+  interval,
+  type Observable,
+  of,
+  retry,
+  type SchedulerLike,
+  Subject,
+  take,
+  takeLast,
+  takeUntil,
+  tap,
+  throwError,
+} from 'rxjs'
 import type { Change, Item, Source, State, Stream } from './source.js'
 
 export const laws = {
@@ -10,9 +23,17 @@ export const laws = {
   immutable: 'changing a value that you got changes no read',
   agreement: 'all copies agree after the faults',
   completion: 'a stream completes when its source ends, and not before',
+  retry: 'a pipe that subscribes again misses no change that no read has shown',
 } as const
 
 export type Law = (typeof laws)[keyof typeof laws]
+
+/** An error that the application throws on purpose inside a pipe. */
+export class PipeError extends Error {}
+
+/** Subscribes again at once after a `PipeError`. Any other error is a fault, and passes. */
+export const retryPipeErrors = <T>() =>
+  retry<T>({ delay: (error: Error) => (error instanceof PipeError ? of('at once') : throwError(() => error)) })
 
 /** What a follower needs from its application. */
 export interface FollowerContext {
@@ -21,7 +42,7 @@ export interface FollowerContext {
   /** Whether the source has begun to shut down. */
   readonly isEnding: () => boolean
   readonly violate: (law: Law, detail: string) => void
-  /** The subscriber of the application. It runs after the checks of an emission, and gets its items. */
+  /** The subscriber of the application. It runs after the checks of an emission, and gets its items. It may throw a `PipeError`. */
   readonly onEmission: (items: readonly Item[]) => void
 }
 
@@ -31,15 +52,17 @@ type Ids = ReadonlyMap<string, string>
 /** A read shows an expiry at once, and a stream at its timer, whose delay is rounded up to a millisecond. */
 const deliveryMs = 2
 
-/** One subscription to a stream, which checks each emission against the reads. */
+/** One pipe on a stream, which checks each emission against the reads. After a `PipeError`, it subscribes again and starts over. */
 export class Follower {
   readonly #unsubscribed = new Subject<void>()
   #hasCompleted = false
   /** The last state that the stream has emitted, or the fold of its changes. */
   #shown = new Map<string, string>()
   #emissions = 0
+  /** Whether the current subscription has got a state. */
+  #hasState = false
   /** For a stream of state: the different results of the reads since the subscription. */
-  readonly #reads: Ids[] = []
+  #reads: Ids[] = []
   /** For each key, the index of the earliest read that a later state may show. */
   readonly #earliestRead = new Map<string, number>()
 
@@ -50,13 +73,8 @@ export class Follower {
 
   subscribe(): void {
     const { stream } = this
-    if ('states$' in stream) {
-      this.noteRead()
-      this.#follow(stream.states$, (state) => this.#takeState(state))
-    } else {
-      if (stream.beginsWith === 'a read') this.#shown = this.#read()
-      this.#follow(stream.changes$, (change) => this.#takeChange(change))
-    }
+    if ('states$' in stream) this.#follow(stream.states$, (state) => this.#takeState(state))
+    else this.#follow(stream.changes$, (change) => this.#takeChange(change))
   }
 
   /** It also works inside the first emission, before `subscribe` has returned. */
@@ -94,12 +112,25 @@ export class Follower {
   }
 
   #follow<T>(stream$: Observable<T>, next: (value: T) => void): void {
-    stream$.pipe(tap({ next, complete: () => this.#complete() }), takeUntil(this.#unsubscribed)).subscribe()
+    const attempt$ = defer(() => {
+      this.#startOver()
+      return stream$.pipe(tap({ next, complete: () => this.#complete() }))
+    })
+    attempt$.pipe(retryPipeErrors(), takeUntil(this.#unsubscribed)).subscribe()
+  }
+
+  #startOver(): void {
+    const beginsWithRead = 'changes$' in this.stream && this.stream.beginsWith === 'a read'
+    this.#shown = beginsWithRead ? this.#read() : new Map<string, string>()
+    this.#hasState = false
+    this.#reads = []
+    this.#earliestRead.clear()
+    this.noteRead()
   }
 
   #lags(): string[] {
     if (this.#hasCompleted || !this.context.source.isReady()) return []
-    if ('states$' in this.stream && this.#emissions === 0) return ['it has emitted nothing']
+    if ('states$' in this.stream && !this.#hasState) return ['it has emitted nothing']
     const read = this.#read()
     return differences(this.#shown, read).map(
       (key) => `it shows ${this.#shown.get(key)} for ${key}, and a read ${read.get(key)}`,
@@ -109,9 +140,10 @@ export class Follower {
   #takeState(state: State): void {
     this.noteRead()
     const ids = this.#idsOf(state)
-    const keys = this.#emissions === 0 ? [...ids.keys(), ...this.#reads[0]!.keys()] : differences(this.#shown, ids)
+    const keys = this.#hasState ? differences(this.#shown, ids) : [...ids.keys(), ...this.#reads[0]!.keys()]
     for (const key of new Set(keys)) this.#expectLaterRead(key, ids.get(key))
     this.#shown = ids
+    this.#hasState = true
     this.#emissions += 1
     this.context.onEmission([...state.values()])
   }

@@ -1,7 +1,7 @@
 import { type SchedulerLike, Subscription } from 'rxjs'
 import type { History } from '../../history.js'
 import { seconds } from '../../report.js'
-import { Follower, type FollowerContext } from './laws.js'
+import { Follower, type FollowerContext, PipeError } from './laws.js'
 import { type Item, type Key, keys, type Source, type Stream } from './source.js'
 
 /** Where a user runs: in a process, in an observer or in a browser. */
@@ -47,7 +47,7 @@ export class User {
       violate: (law, detail) => history.violate(`${source.name}: ${law}`, `${this.#where()} ${detail}`),
       onEmission: (items) => this.#onEmission(items),
     }
-    for (const stream of source.streams) if (this.#canFollow(stream)) this.#follow(stream, this.#lasting)
+    for (const stream of source.streams) if (this.#canFollow(stream)) this.#follow(stream, this.#lasting, this.#context)
   }
 
   act(): void {
@@ -154,7 +154,21 @@ export class User {
     if (this.#passing.length >= maxFollowers) this.#unsubscribe()
     this.noteExpiries()
     this.#trace(`subscribes to ${stream.name}`)
-    this.#follow(stream, this.#passing)
+    this.#follow(stream, this.#passing, this.history.dice.chance(0.5) ? this.#failingContext() : this.#context)
+  }
+
+  /** For a pipe that throws a few times. Without that limit, a stream that begins with many values might never get past them. */
+  #failingContext(): FollowerContext {
+    let errorsLeft = 3
+    const onEmission = (items: readonly Item[]): void => {
+      this.#onEmission(items)
+      if (errorsLeft === 0 || !this.#isActive || !this.history.dice.chance(0.2)) return
+      errorsLeft -= 1
+      this.history.count(`${this.source.name}: pipes that subscribe again`)
+      this.#trace('throws in a pipe, which subscribes again')
+      throw new PipeError()
+    }
+    return { ...this.#context, onEmission }
   }
 
   #unsubscribe(): void {
@@ -168,8 +182,8 @@ export class User {
   }
 
   /** The follower is listed before it subscribes, because its first emission may already cause writes. */
-  #follow(stream: Stream, list: Follower[]): void {
-    const follower = new Follower(stream, this.#context)
+  #follow(stream: Stream, list: Follower[], context: FollowerContext): void {
+    const follower = new Follower(stream, context)
     list.push(follower)
     follower.subscribe()
   }

@@ -8,6 +8,7 @@ import { nodeSource } from './sources/node.js'
 import { pageSource } from './sources/page.js'
 import { User } from './user.js'
 
+/** A user that the deploy does not replace. */
 export interface Visitor {
   readonly user: User
   /** Whether the strict schema applies to its copies at this time. */

@@ -1,8 +1,8 @@
 import type { AnyValues, Gossip } from 'grapevine-rx'
 import { Gossiper } from 'grapevine-rx/gossiper'
-import { filter, fromEvent, map, merge, takeUntil, last } from 'rxjs'
+import { filter, fromEvent, map, merge, type Observable, takeUntil } from 'rxjs'
+import type { NodeTime } from '../../../../../../src/tools/testing/node-time.js'
 import { simulatedPort } from '../../../../../../src/tools/testing/simulated-cluster.js'
-import type { Process } from '../../../history.js'
 import { type Change, isKey, type Item, type Source, type State } from '../source.js'
 import { memberKey, valuesOf } from './node.js'
 
@@ -13,17 +13,31 @@ const expireWithinMs = 300
 interface Announced {
   readonly item: Item
   readonly peer: string
+  /** The node that has received it. Each start of a `Gossiper` has its own. */
+  readonly reader: Gossip<AnyValues>
   readonly generation: number | undefined
   readonly expiresAt: number | undefined
 }
 
-/** A `Gossiper` on the node of a process. Create it before the node starts. */
-export const gossiperSource = ({ gossip, host, name, time }: Process, isStrict: boolean): Source => {
-  const nowMs = (): number => time.clock().wallMs
-  const gossiper = new Gossiper(
+export const createGossiper = (host: string, time: NodeTime, createNode: () => Gossip<AnyValues>): Gossiper =>
+  new Gossiper(
     { address: host, port: simulatedPort },
-    { createNode: () => gossip as Gossip<AnyValues>, nowMs, startTimer: (run, delayMs) => time.schedule(run, delayMs) },
+    { createNode, nowMs: () => time.clock().wallMs, startTimer: (run, delayMs) => time.schedule(run, delayMs) },
   )
+
+interface GossiperContext {
+  readonly time: NodeTime
+  readonly isStrict: boolean
+  readonly ended$: Observable<unknown>
+  /** Since when it knows the members, in Unix ms, if it restarts. From a `stop` until then, this is `Infinity`. */
+  readonly rejoinedAt?: () => number
+}
+
+/** Create it before the node starts. */
+export const gossiperSource = (gossiper: Gossiper, context: GossiperContext): Source => {
+  const { time, isStrict, ended$, rejoinedAt = () => -Infinity } = context
+  const name = gossiper.peer_name
+  const nowMs = (): number => time.clock().wallMs
   const value = (peer: string, key: string): unknown => gossiper.peerValue(peer, key)
   const events$ = (event: 'update' | 'expire') =>
     fromEvent(gossiper, event, (peer: string, key: string, item: Item, expiresAt?: number) => {
@@ -35,21 +49,26 @@ export const gossiperSource = ({ gossip, host, name, time }: Process, isStrict: 
 
   const announced = new Map<string, Announced>()
   events$('update').subscribe(({ key, ...update }) =>
-    announced.set(key, { ...update, generation: gossip.peers.get(update.peer)?.generation }),
+    announced.set(key, {
+      ...update,
+      reader: gossiper.gossip,
+      generation: gossiper.gossip.peers.get(update.peer)?.generation,
+    }),
   )
   events$('expire').subscribe(({ key }) => announced.delete(key))
   // A process that is paused at an expiry can emit its `expire` only when it runs again.
   let resumedAt = -Infinity
-  gossip.diagnostics$.pipe(filter(({ kind }) => kind === 'own-pause')).subscribe(() => {
+  gossiper.gossip.diagnostics$.pipe(filter(({ kind }) => kind === 'own-pause')).subscribe(() => {
     resumedAt = nowMs()
   })
   // An exception to the laws, as in the old package: when a peer restarts or is forgotten, `peerValue` loses its values at once. But a
-  // lasting value gets no event, and any other gets its `expire` only at its expiry.
-  const outlastsItsProcess = ({ peer, generation, expiresAt = Infinity }: Announced): boolean => {
-    const current = gossip.peers.get(peer)
+  // lasting value gets no event, and any other gets its `expire` only at its expiry. A restart of the reader does that to all peers.
+  const outlastsItsProcess = ({ peer, reader, generation, expiresAt = Infinity }: Announced): boolean => {
+    const current = reader.peers.get(peer)
     // After a step of the clock, the expiry may already have passed when the peer restarts.
-    const dueAt = Math.max(expiresAt, resumedAt, current?.since ?? -Infinity)
-    return current?.generation !== generation && nowMs() < dueAt + expireWithinMs
+    const dueAt = Math.max(expiresAt, resumedAt, rejoinedAt(), current?.since ?? -Infinity)
+    const isDropped = reader !== gossiper.gossip || current?.generation !== generation
+    return isDropped && nowMs() < dueAt + expireWithinMs
   }
   const read = (): State => {
     const excused = [...announced].filter(([, value]) => outlastsItsProcess(value))
@@ -70,7 +89,7 @@ export const gossiperSource = ({ gossip, host, name, time }: Process, isStrict: 
         name: 'its events',
         read,
         beginsWith: 'a read',
-        changes$: changes$.pipe(takeUntil(gossip.status$.pipe(last()))),
+        changes$: changes$.pipe(takeUntil(ended$)),
       },
     ],
     copies: { 'the values of the live members': () => valuesOf([name, ...gossiper.livePeers()], value) },
