@@ -1,4 +1,4 @@
-import { BehaviorSubject, EMPTY, filter, NEVER, type Observable, switchMap, take } from 'rxjs'
+import { BehaviorSubject, EMPTY, filter, from, mergeMap, NEVER, type Observable, switchMap, take } from 'rxjs'
 import { LifecycleError } from '../../gossip/index.js'
 import { show } from '../../lib/show.js'
 import { attempt$ } from './attempt.js'
@@ -32,6 +32,17 @@ export class JobRegistry {
     return this.#attempts.has(key)
   }
 
+  /** Completes when some node has claimed each `once` that now waits for its turn on this one. */
+  untilClaimed$(): Observable<unknown> {
+    const isClaimed = (job: Job): boolean => this.hasAttempt(job) || this.records.get(job.key) !== undefined
+    const claimed$ = (job: Job) =>
+      this.records.changesOf$(job.key).pipe(
+        filter(() => isClaimed(job)),
+        take(1),
+      )
+    return from([...this.#jobs.values()].filter((job) => job.mayRunHere && !isClaimed(job))).pipe(mergeMap(claimed$))
+  }
+
   /** Removes all jobs, and aborts their attempts. */
   clear(): void {
     for (const job of this.#jobs.values()) job.unsubscribe()
@@ -57,8 +68,8 @@ export class JobRegistry {
     const controller = new AbortController()
     this.#attempts.set(job.key, controller)
     this.#isIdle.next(false)
-    this.records.touch(job.key) // ends the search for a claim
     const leaveDelay = job.context.gossip.delayLeave('jobs', NEVER)
+    this.records.touch(job.key) // ends the search for a claim, and a shutdown's wait for it
     attempt$(job, claim, controller)
       .subscribe({ complete: () => this.#end(job) })
       .add(leaveDelay)

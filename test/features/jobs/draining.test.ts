@@ -30,11 +30,36 @@ describe.each([true, false])('a node that drains (with a store: %s)', (hasStore)
     expect(fleet.calls).toMatchObject([{ node: 'a', attempt: 1 }])
   })
 
+  test('finishes a once that still waits for its turn before the drain resolves', async () => {
+    const { fleet, cluster, a } = setUp()
+    await cluster.settle(a.gossip.drain())
+    void a.jobs.once('order', a.work(500))
+    await cluster.settle(a.gossip.drain({ timeoutMs: 25_000 }), 3000)
+    expect(kindsOf(fleet.events)).toEqual(['started', 'completed'])
+  })
+
   test('leaves a once to a ready peer that has called it, too', async () => {
     const { fleet, cluster, a, b } = setUp()
     await cluster.settle(a.gossip.drain())
     await cluster.settle(Promise.all([a, b].map(({ jobs, work }) => jobs.once('order', work(500)))))
     expect(fleet.calls).toMatchObject([{ node: 'b' }])
+  })
+
+  test('does not wait for a once that a peer claims', async () => {
+    const { fleet, cluster, a, b } = setUp()
+    await cluster.settle(a.gossip.drain())
+    for (const { jobs, work } of [a, b]) void jobs.once('import', work(600_000)).catch(() => undefined)
+    await cluster.settle(a.gossip.drain({ timeoutMs: 25_000 }), 400)
+    cluster.advanceBy(2000)
+    expect(fleet.calls).toMatchObject([{ node: 'b' }])
+  })
+
+  test('does not delay its leave for a once that has not begun', async () => {
+    const { fleet, cluster, a } = setUp()
+    const result = a.jobs.once('import', a.work(600_000)).catch((error: unknown) => error)
+    await cluster.settle(a.gossip.leave(), 400)
+    expect(await result).toMatchObject({ name: 'LifecycleError' })
+    expect(fleet.calls).toEqual([])
   })
 
   test('waits for a run that it has begun during its leave', async () => {
@@ -93,4 +118,20 @@ test('a node does not claim a once again that it has released before the timeout
   fleet.untilNextCall()
   await fleet.cluster.settle(Promise.all([gossip.leave({ timeoutMs: 10_000 }), result]))
   expect(kindsOf(fleet.events)).toEqual(['started', 'aborted'])
+})
+
+test('a drain waits only 5 s for a once whose store hangs, and a second drain does not wait again', async () => {
+  const cluster = new SimulatedCluster()
+  const gossip = cluster.start('a')
+  const store = memoryStore()
+  const jobs = createJobs(gossip, { store })
+  await cluster.settle(jobs.ready())
+  jest.spyOn(store, 'load').mockReturnValue(NEVER as never)
+  const result = jobs.once('order', () => undefined).catch((error: unknown) => error)
+  const startMs = cluster.now()
+  await cluster.settle(gossip.drain({ timeoutMs: 25_000 }))
+  await cluster.settle(gossip.drain({ timeoutMs: 25_000 }))
+  await cluster.settle(gossip.leave())
+  expect(cluster.now() - startMs).toBeCloseTo(5000, -3)
+  expect(await result).toMatchObject({ name: 'LifecycleError' })
 })
