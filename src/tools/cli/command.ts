@@ -55,14 +55,16 @@ const rejectOverflow = (_key: string, value: unknown): unknown => {
   return value
 }
 
-/** Reads `KEY=VALUE`. A value that is not JSON is a string. So is one whose number overflows, such as the commit hash `12e4567`. */
+/** Reads `KEY=VALUE`. A value that is not JSON is a string. So is a number that would lose digits, such as a long id or the hash `12e4567`. */
 export const parseAssignment = (text: string): { key: string; value: Json } => {
   const end = text.indexOf('=')
   if (end < 1) throw new UsageError(`expected KEY=VALUE, not "${text}"`)
   const key = text.slice(0, end)
   const value = text.slice(end + 1)
   try {
-    return { key, value: JSON.parse(value, rejectOverflow) as Json }
+    const json = JSON.parse(value, rejectOverflow) as Json
+    const mayBeRounded = typeof json === 'number' && Math.abs(json) > Number.MAX_SAFE_INTEGER
+    return { key, value: mayBeRounded ? value : json }
   } catch {
     return { key, value }
   }
