@@ -1,4 +1,4 @@
-# Alerts of Prometheus for a gossip cluster. All nodes of a cluster are expected under one `job`.
+# Alerts of Prometheus for a gossip cluster. All nodes of a cluster are expected under one `job`, and in one `namespace` if they have that label.
 # docs/guides/operations.md says what to do about each.
 groups:
   - name: grapevine
@@ -16,8 +16,8 @@ groups:
       # same size. The highest count of a minute hides that Prometheus scrapes the nodes at different moments of a deploy.
       - alert: GrapevineClusterSplit
         expr: |
-          min by (job) (max_over_time(grapevine_members{status="alive"}[1m]) and ignoring (status) grapevine_ready == 1)
-          < count by (job) (grapevine_ready == 1)
+          min by (job, namespace) (max_over_time(grapevine_members{status="alive"}[1m]) and ignoring (status) grapevine_ready == 1)
+          < count by (job, namespace) (grapevine_ready == 1)
         for: 2m
         labels:
           severity: critical
@@ -29,12 +29,12 @@ groups:
       # missing: a target stays down, or the cluster has become smaller since the failure.
       - alert: GrapevineMemberFailed
         expr: |
-          max by (job) (grapevine_members{status="failed"}) > 0
-          and on (job) (
+          max by (job, namespace) (grapevine_members{status="failed"}) > 0
+          and on (job, namespace) (
             (up == 0 and up offset 1m == 0)
             or (
-              max by (job) (increase(grapevine_membership_events_total{kind="failed"}[10m])) > 0
-              and max by (job) (grapevine_members{status="alive"}) < max by (job) (grapevine_members{status="alive"} offset 10m)
+              max by (job, namespace) (increase(grapevine_membership_events_total{kind="failed"}[10m])) > 0
+              and max by (job, namespace) (grapevine_members{status="alive"}) < max by (job, namespace) (grapevine_members{status="alive"} offset 10m)
             )
           )
         for: 2m
@@ -48,7 +48,7 @@ groups:
       - alert: GrapevineMembersUnstable
         expr: |
           count_over_time(
-            max by (job) (
+            max by (job, namespace) (
               grapevine_membership_events_total{kind="failed"} > grapevine_membership_events_total{kind="failed"} offset 1m
             )[15m:1m]
           ) > 3

@@ -24,7 +24,8 @@ const startHealthy = (names: string, options: Partial<GossipOptions> = {}): void
 const expectInLog = (pattern: RegExp): void => expect(shop.log).toContainEqual(expect.stringMatching(pattern))
 
 describe('no alert fires', () => {
-  test('during a rolling deploy that replaces a pod every 10 s, or after a scale-down', () => {
+  test.each([15, 60] as const)('during a rolling deploy or after a scale-down, with a scrape every %i s', (seconds) => {
+    shop = new MonitoredCluster({ intervalSeconds: seconds })
     startHealthy('abcde')
     shop.cluster.crash('e') // the nodes remember it during the whole deploy
     shop.removeTarget('e')
@@ -42,6 +43,13 @@ describe('no alert fires', () => {
     shop.cluster.leave(pods[0]!)
     shop.run(10)
     shop.removeTarget(pods[0]!)
+    shop.run(4 * minutes)
+    shop.verify()
+  })
+
+  test('for two clusters of one job in different namespaces', () => {
+    shop = new MonitoredCluster({ namespaceOf: (name) => ('ab'.includes(name) ? 'staging' : 'production') })
+    for (const [name, seed] of ['aa', 'ba', 'cc', 'dc']) shop.start(name!, { seeds: [seed!] })
     shop.run(4 * minutes)
     shop.verify()
   })
@@ -110,6 +118,19 @@ describe('GrapevineClusterSplit', () => {
     shop.expectAlerts('ClusterSplit', 'MemberFailed')
     shop.cluster.network.heal()
     shop.run(1 * minutes)
+    shop.expectAlerts()
+    shop.verify()
+  })
+
+  test('fires in a namespace, at the default interval of Prometheus', () => {
+    shop = new MonitoredCluster({ intervalSeconds: 60, namespaceOf: () => 'production' })
+    startHealthy('abc')
+    shop.run(11 * minutes)
+    shop.cluster.network.partition(['a'], ['b', 'c'])
+    shop.run(5 * minutes)
+    shop.expectAlerts('ClusterSplit', 'MemberFailed')
+    shop.cluster.network.heal()
+    shop.run(3 * minutes)
     shop.expectAlerts()
     shop.verify()
   })

@@ -25,9 +25,17 @@ export const promtool = (args: readonly (string | object)[], input = ''): void =
   if (failed) throw new Error(stdout + stderr)
 }
 
-/** Prometheus scrapes each target every 15 s, and different targets at different moments. */
+/** Prometheus scrapes different targets at different moments, which are multiples of this. */
 const stepSeconds = 5
-const stepsPerScrape = 3
+
+interface Monitoring {
+  /** The interval of scrapes and evaluations. The Kubernetes guide sets 15 s, and the default of Prometheus is 60 s. */
+  readonly intervalSeconds?: 15 | 60
+  /** Queries that must have a result at the end. */
+  readonly queries?: readonly string[]
+  /** The label `namespace` of a node. By default there is none. */
+  readonly namespaceOf?: (name: string) => string
+}
 
 interface Target {
   readonly gossip: Gossip
@@ -47,14 +55,20 @@ export class MonitoredCluster {
   readonly #expectations: object[] = []
   readonly #expected = new Set<string>()
   #step = 0
+  readonly #stepsPerScrape: number
+
+  constructor(private readonly monitoring: Monitoring = {}) {
+    this.#stepsPerScrape = (monitoring.intervalSeconds ?? 15) / stepSeconds
+  }
 
   /** Starts a node, and makes it a target. It replaces a target of that name. */
   start(name: string, options?: NodeOptions): Gossip {
     const gossip = this.cluster.prepare(name, options)
-    const metrics = nodeMetrics(gossip).metrics.filter((metric) => rules.includes(prometheusName(metric)))
+    const used = [rules, this.monitoring.queries].join()
+    const metrics = nodeMetrics(gossip).metrics.filter((metric) => used.includes(prometheusName(metric)))
     gossip.diagnostics$.subscribe(({ kind, message }: Diagnostic) => this.log.push(`${name}: ${kind}: ${message}`))
     this.cluster.run(name)
-    const phase = this.#targets.get(name)?.phase ?? this.#targets.size % stepsPerScrape
+    const phase = this.#targets.get(name)?.phase ?? (this.#targets.size * 7) % this.#stepsPerScrape // 7 spreads the phases over both intervals
     this.#targets.set(name, { gossip, metrics, phase, isRemoved: false })
     return gossip
   }
@@ -83,15 +97,21 @@ export class MonitoredCluster {
   verify(): void {
     const ever = this.#expectation('max_over_time(ALERTS{alertstate="firing"}[1d])', [...this.#expected])
     const series = [...this.#series.values()].flatMap((ofInstance) => [...ofInstance])
+    const results = (this.monitoring.queries ?? []).map((query) => ({
+      expr: `group((${query}) >= 0)`,
+      eval_time: `${this.#step * stepSeconds}s`,
+      exp_samples: [{ labels: '{}', value: 1 }],
+    }))
     const test = {
       interval: `${stepSeconds}s`,
       input_series: series.map(([name, values]) => ({
         series: name,
-        values: Array.from(values, (value) => value ?? '_').join(' '),
+        values: Array.from(values, (value) => (value === Infinity ? 'Inf' : (value ?? '_'))).join(' '),
       })),
-      promql_expr_test: [...this.#expectations, ever],
+      promql_expr_test: [...this.#expectations, ever, ...results],
     }
-    promtool(['test', 'rules', { rule_files: [rulesFile], evaluation_interval: '15s', tests: [test] }])
+    const interval = `${this.#stepsPerScrape * stepSeconds}s`
+    promtool(['test', 'rules', { rule_files: [rulesFile], evaluation_interval: interval, tests: [test] }])
   }
 
   #expectation(alerts: string, names: readonly string[]): object {
@@ -105,7 +125,7 @@ export class MonitoredCluster {
   #scrape(): void {
     this.#step += 1
     for (const [instance, target] of this.#targets) {
-      if (this.#step % stepsPerScrape !== target.phase) continue
+      if (this.#step % this.#stepsPerScrape !== target.phase) continue
       const series = this.#series.get(instance) ?? new Map<string, (number | 'stale' | undefined)[]>()
       this.#series.set(instance, series)
       const samples = this.#samplesOf(instance, target)
@@ -119,7 +139,8 @@ export class MonitoredCluster {
 
   #samplesOf(instance: string, { gossip, metrics, isRemoved }: Target): ReadonlyMap<string, number> {
     if (isRemoved) return new Map()
-    const labels = `job="shop",instance="${instance}"`
+    const namespace = this.monitoring.namespaceOf?.(instance)
+    const labels = `job="shop",instance="${instance}"${namespace === undefined ? '' : `,namespace="${namespace}"`}`
     const isUp = gossip.status !== 'stopped' && !this.cluster.time(instance).paused
     const samples = new Map([[`up{${labels}}`, Number(isUp)]])
     for (const metric of isUp ? metrics : []) {

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createGossip } from '../../../src/gossip/index.js'
 import { inspect } from '../../../src/integrations/inspector/index.js'
-import { operations, promtool } from './monitored-cluster.js'
+import { MonitoredCluster, operations, promtool } from './monitored-cluster.js'
 
 test('promtool accepts /metrics', async () => {
   await using gossip = createGossip({ cluster: 'promtool' })
@@ -10,9 +10,15 @@ test('promtool accepts /metrics', async () => {
   promtool(['check', 'metrics'], await (await fetch(`${inspector.url}metrics`)).text())
 })
 
-test('promtool accepts the queries of the Grafana dashboard', () => {
-  const text = readFileSync(join(operations, 'grafana.json'), 'utf8')
-  const { panels } = JSON.parse(text) as { panels: { targets: { expr: string }[] }[] }
-  const rules = panels.flatMap(({ targets }) => targets).map(({ expr }, i) => ({ record: `query${i}`, expr }))
-  promtool(['check', 'rules', { groups: [{ name: 'grafana', rules }] }])
-})
+test.each([15, 60] as const)(
+  'each query of the Grafana dashboard has a result with a scrape every %i s',
+  (intervalSeconds) => {
+    const text = readFileSync(join(operations, 'grafana.json'), 'utf8')
+    const { panels } = JSON.parse(text) as { panels: { targets: { expr: string }[] }[] }
+    const queries = panels.flatMap(({ targets }) => targets).map(({ expr }) => expr.replaceAll('$job', 'shop'))
+    const shop = new MonitoredCluster({ intervalSeconds, queries })
+    for (const name of 'ab') shop.start(name)
+    shop.run(200)
+    shop.verify()
+  },
+)
