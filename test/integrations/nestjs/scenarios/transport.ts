@@ -8,7 +8,15 @@ import {
   UseInterceptors,
 } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
-import { Ctx, EventPattern, MessagePattern, Payload, RpcException, Transport } from '@nestjs/microservices'
+import {
+  ClientProxyFactory,
+  Ctx,
+  EventPattern,
+  MessagePattern,
+  Payload,
+  RpcException,
+  Transport,
+} from '@nestjs/microservices'
 import { AsyncLocalStorage } from 'node:async_hooks'
 import type { Gossip } from 'grapevine-rx'
 import { GossipService, GossipTestingModule } from 'grapevine-rx/nestjs'
@@ -327,3 +335,27 @@ export const patternWithLineBreak = async () => {
   await Promise.all([app.close(), seed.leave()])
   return logged.splice(0)
 }
+
+@Controller()
+class MixedQueues {
+  @EventPattern('paid')
+  clearCache(): void {}
+
+  @EventPattern('paid', { queue: 'mail' })
+  sendMail(): void {}
+}
+
+/** How the start of a service with `MixedQueues` ends, given the options of its transport. */
+export const startWithMixedQueues = async (options: { readonly queue?: string }) => {
+  const seed = await startSeed()
+  const module = moduleOf({ imports: [nodeBeside(seed, 'service')], controllers: [MixedQueues] })
+  const app = await NestFactory.createMicroservice(module, { ...gossipTransport(options), ...quiet })
+  const result = await app.listen().then(() => 'listens', String)
+  await Promise.all([app.close(), seed.leave()])
+  return result
+}
+
+export const clientAsCustomClass = () =>
+  Promise.resolve({ customClass: GossipClient })
+    .then((options) => ClientProxyFactory.create(options))
+    .then(() => 'created', String)
