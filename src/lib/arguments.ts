@@ -2,6 +2,7 @@
 import { types } from 'node:util'
 import * as t from 'io-ts'
 import { ConfigError, LifecycleError } from './errors.js'
+import { schemaAdvice } from './schema.js'
 import { show } from './show.js'
 
 /** Throws a `ConfigError` unless the first argument of `caller` is a node, and a `LifecycleError` if that node has stopped. */
@@ -31,13 +32,14 @@ export const checkOptionNames = (caller: string, options: object, known: readonl
   throw new ConfigError(`${caller} has no option "${unknown}"; ${advice}`)
 }
 
-/** The valid values of an argument. Errors quote its `name`. */
-export type Rule = t.Mixed
+/** The valid values of an argument. Errors quote its `name`, and end with its advice for the invalid value. */
+export type Rule = t.Mixed & { readonly adviceFor?: (value: unknown) => string }
 type Rules<O> = Record<keyof O, Rule>
 
 /** Throws a `ConfigError` that names the subject and its valid values. */
 export const checkValue = (subject: string, value: unknown, rule: Rule): void => {
-  if (!rule.is(value)) throw new ConfigError(`${subject} must be ${rule.name}, not ${show(value)}`)
+  if (!rule.is(value))
+    throw new ConfigError(`${subject} must be ${rule.name}, not ${show(value)}${rule.adviceFor?.(value) ?? ''}`)
 }
 
 /** Throws a `ConfigError` for the first unknown or invalid option. `undefined` is always valid, and selects the default. */
@@ -51,6 +53,9 @@ export const checkOptions = <O extends object>(caller: string, options: O, rules
 
 export const where = (description: string, isValid: (value: unknown) => boolean): Rule =>
   t.refinement(t.unknown, isValid, description)
+
+export const schemaWhere = (description: string, isValid: (schema: unknown) => boolean): Rule =>
+  Object.assign(where(description, isValid), { adviceFor: schemaAdvice })
 
 export const numberIn = (min: number, max = Infinity): Rule =>
   where(`a number ${rangeOf(min, max)}`, (value) => typeof value === 'number' && value >= min && value <= max)

@@ -26,6 +26,17 @@ export const isCodec = (input: unknown): boolean =>
   isStandardSchema(input) ||
   ['is', 'encode', 'decode'].every((method) => typeof Reflect.get(Object(input) as object, method) === 'function')
 
+/** The end of an error about an invalid schema. The experimental modules of io-ts also call their values codecs, but those lack `is`. */
+export const schemaAdvice = (schema: unknown): string =>
+  hasDecoder(schema, 2) ? `; io-ts/Codec and io-ts/Decoder are not supported, so use import * as t from 'io-ts'` : ''
+
+/** The deepest validators are those of a request: `{ topic: { request, response } }`. */
+const hasDecoder = (input: unknown, depth: number): boolean => {
+  if (typeof input !== 'object' || input === null || isCodec(input)) return false
+  if ('decode' in input && typeof input.decode === 'function') return true
+  return depth > 0 && Object.values(input).some((part) => hasDecoder(part, depth - 1))
+}
+
 /** The error for one validator in the place of a {@link Schema}. A validator always describes one value, and never the keys. */
 export const bareValidatorMessage =
   'option "schema" needs a plain object with a validator for each key, like { load: t.number }; of a t.type, pass its .props, and of a z.object, its .shape'

@@ -1,7 +1,7 @@
 import type { Observable } from 'rxjs'
 import { unreserved } from '../../gossip/for-features.js'
 import { type Gossip, ValueError } from '../../gossip/index.js'
-import { checkNode, checkOptions, stringLike, where, wholeNumberIn } from '../../lib/arguments.js'
+import { checkNode, checkOptions, stringLike, schemaWhere, wholeNumberIn } from '../../lib/arguments.js'
 import { inEmptyContext } from '../../lib/async-context.js'
 import { show } from '../../lib/show.js'
 import type { Handler } from './calls/answers.js'
@@ -77,7 +77,7 @@ const openMessages = (gossip: Gossip, options: MessagesOptions, variant?: Partia
   checkNode('createMessages', gossip)
   checkOptions('createMessages', options, {
     namespace: stringLike('1 to 100 characters without "/"', /^[^/]{1,100}$/),
-    schema: where(
+    schema: schemaWhere(
       'an object with a validator or a { request, response } of validators for each topic',
       isMessageSchema,
     ),

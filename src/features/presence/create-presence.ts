@@ -1,7 +1,7 @@
 import { delay, filter, firstValueFrom, merge, mergeMap, Subject, Subscription, take, takeUntil, tap } from 'rxjs'
 import { anyValue, isCodec, valueCodecOf } from '../../gossip/for-features.js'
 import type { Gossip, Json, Schema, TypeOf } from '../../gossip/index.js'
-import { checkNode, checkOptions, numberIn, where } from '../../lib/arguments.js'
+import { checkNode, checkOptions, numberIn, schemaWhere } from '../../lib/arguments.js'
 import { LifecycleError, ValueError } from '../../lib/errors.js'
 import { reasonOf, show } from '../../lib/show.js'
 import { keyOf } from './keys.js'
@@ -32,7 +32,7 @@ export function createPresence<S extends Schema[string]>(
 export function createPresence<M = Json>(gossip: Gossip, options?: PresenceOptions): Presence<M>
 export function createPresence(gossip: Gossip, options: PresenceOptions = {}): Presence<unknown> {
   checkNode('createPresence', gossip)
-  const aSchema = where('one io-ts codec or Standard Schema validator for the whole metadata', isCodec)
+  const aSchema = schemaWhere('one io-ts codec or Standard Schema validator for the whole metadata', isCodec)
   checkOptions('createPresence', options, { schema: aSchema, graceMs: numberIn(0, maxGraceMs) })
   if (inUse.has(gossip)) throw new LifecycleError('this node has a presence already: share it, and use several topics')
   inUse.add(gossip)

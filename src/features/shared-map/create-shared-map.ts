@@ -17,7 +17,7 @@ import {
   checkValue,
   numberIn,
   stringLike,
-  where,
+  schemaWhere,
 } from '../../lib/arguments.js'
 import { ConfigError } from '../../lib/errors.js'
 import { aStore, StoreClient } from '../storage/for-features.js'
@@ -117,7 +117,7 @@ export function createSharedMap(gossip: Gossip, name: string, options: SharedMap
 const aName = stringLike('1 to 64 characters without "/"', /^[^/]{1,64}$/)
 
 const optionRules = {
-  schema: where(
+  schema: schemaWhere(
     'a validator, like z.number(), or an object with a validator for each key',
     (schema) => isCodec(schema) || isSchemaByKey(schema),
   ),

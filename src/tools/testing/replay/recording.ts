@@ -62,6 +62,9 @@ type Step = t.TypeOf<typeof Step>
 /** Throws a `ConfigError` that names the first damaged line. Leaves out empty lines, and a last line that a crash has cut off. */
 export const readRecording = (text: string): Recording => {
   checkValue('a recording', text, where(`a string, as from readFileSync(file, 'utf8')`, t.string.is))
+  // Windows PowerShell writes such files. Read as UTF-8, UTF-16 has a NUL beside each ASCII character.
+  if (text.startsWith('\uFEFF') || text.slice(0, 4).includes('\0'))
+    throw new ConfigError('the recording is in UTF-16, or has a byte order mark; save it as UTF-8 without that mark')
   const texts = text.split('\n')
   const lines = texts.map(parseJson)
   if (lines.at(-1) === undefined) lines.pop()

@@ -80,6 +80,16 @@ test('a failed TLS handshake is reported, but the probe of a node that looks for
   expect(await firstProblem).toMatchObject(expected)
 })
 
+test('a node whose "ca" is only an intermediate certificate says that it needs the root [slow]', async () => {
+  const intermediate = await makeAuthority(authority)
+  const first = node('a', await intermediate.issue('a'))
+  await first.start()
+  const second = node('b', await intermediate.issue('b'), first)
+  const report = next(second.diagnostics$, ({ message }) => message.includes('not accepted'))
+  await second.start()
+  expect((await report).message).toContain('"ca" needs the root certificate, and "cert" the intermediate ones')
+})
+
 describe('is refused, and both sides say why:', () => {
   test.each<[string, () => Promise<TlsCredentials>, RegExp]>([
     ['an expired certificate', () => authority.issue('b', -2), /expired at .*, and the local time is 20/],

@@ -3,17 +3,23 @@ import type { TlsCredentials } from '../../../../src/gossip/index.js'
 
 const dayMs = 86_400_000
 
-/** An authority that issues certificates for tests. */
-export const makeAuthority = async () => {
+/** An authority that issues certificates for tests. With `root`, it is an intermediate one. */
+export const makeAuthority = async (root?: { readonly key: string; readonly cert: string }) => {
   const common = { keyType: 'ec', algorithm: 'sha256' } as const
-  const authority: GenerateResult = await generate([{ name: 'commonName', value: 'test authority' }], {
-    ...common,
-    extensions: [
-      { name: 'basicConstraints', cA: true, critical: true },
-      { name: 'keyUsage', keyCertSign: true, critical: true },
-    ],
-  })
+  const authority: GenerateResult = await generate(
+    [{ name: 'commonName', value: root ? 'test intermediate' : 'test authority' }],
+    {
+      ...common,
+      ...(root && { ca: root }),
+      extensions: [
+        { name: 'basicConstraints', cA: true, critical: true },
+        { name: 'keyUsage', keyCertSign: true, critical: true },
+      ],
+    },
+  )
   return {
+    key: authority.private,
+    cert: authority.cert,
     /** A certificate for a DNS name, valid for two days around now unless moved. */
     issue: async (name: string, movedByDays = 0): Promise<TlsCredentials> => {
       const issued = await generate([{ name: 'commonName', value: 'node' }], {

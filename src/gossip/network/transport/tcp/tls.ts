@@ -14,7 +14,7 @@ const textOf = (pem: Pem): string => (typeof pem === 'string' ? pem : Buffer.fro
 
 /** A node's certificate, and whose certificates it accepts. */
 export interface TlsCredentials {
-  /** The certificates of the authorities whose nodes this node accepts. */
+  /** The root certificates of the authorities whose nodes this node accepts. */
   readonly ca: Pem | readonly Pem[]
   /** This node's certificate, followed by intermediate ones. It must be valid for servers and for clients. */
   readonly cert: Pem
@@ -93,8 +93,13 @@ const iso = (ms: number): string => new Date(ms).toJSON()
 const chainFault = ({ authorized, authorizationError }: TLSSocket): string | undefined => {
   if (authorized) return undefined
   const code = String(authorizationError)
-  const hint = code.includes('PURPOSE') ? ': it must be valid for servers and for clients' : ''
-  return `the certificate is not accepted (${code}${hint})`
+  return `the certificate is not accepted (${code}${hintFor(code)})`
+}
+
+const hintFor = (code: string): string => {
+  if (code.includes('PURPOSE')) return ': it must be valid for servers and for clients'
+  const lacksIssuer = /GET_ISSUER|LEAF_SIGNATURE|SELF_SIGNED/.test(code)
+  return lacksIssuer ? ': "ca" needs the root certificate, and "cert" the intermediate ones' : ''
 }
 
 /** Node writes names as `DNS:a, IP Address:10.0.0.1`, and quotes a name as JSON if it contains special characters. */
