@@ -339,10 +339,14 @@ export const patternWithLineBreak = async () => {
 @Controller()
 class MixedQueues {
   @EventPattern('paid')
-  clearCache(): void {}
+  clearCache(id: number): void {
+    events.push(`cleared ${id}`)
+  }
 
   @EventPattern('paid', { queue: 'mail' })
-  sendMail(): void {}
+  sendMail(id: number): void {
+    events.push(`mailed ${id}`)
+  }
 }
 
 /** How the start of a service with `MixedQueues` ends, given the options of its transport. */
@@ -356,6 +360,6 @@ export const startWithMixedQueues = async (options: { readonly queue?: string })
 }
 
 export const clientAsCustomClass = () =>
-  Promise.resolve({ customClass: GossipClient })
+  Promise.resolve({ customClass: GossipClient as never })
     .then((options) => ClientProxyFactory.create(options))
     .then(() => 'created', String)
