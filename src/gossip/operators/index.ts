@@ -5,7 +5,7 @@
  * @module
  */
 
-export type { ClusterStreams } from '../node/contract/cluster-streams.js'
+export type { ClusterPeer, ClusterStreams } from '../node/contract/cluster-streams.js'
 export type { FamilyValues } from '../../lib/key-family.js'
 export { ofKey, type WithKey } from '../../lib/of-key.js'
 export type { ValuesOf } from '../../lib/schema.js'

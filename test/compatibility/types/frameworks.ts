@@ -1,7 +1,7 @@
 import { type AnyValues, clusterFeed, type Gossip, type Update, type ValuesOf } from 'grapevine-rx'
 import { injectCluster, ofKey, provideGossip } from 'grapevine-rx/angular'
 import type { GossipService } from 'grapevine-rx/nestjs'
-import type { ClusterStreams } from 'grapevine-rx/operators'
+import type { ClusterPeer, ClusterStreams } from 'grapevine-rx/operators'
 import { replay, SimulatedCluster } from 'grapevine-rx/testing'
 import * as t from 'io-ts'
 import type { ObservedValueOf } from 'rxjs'
@@ -24,6 +24,11 @@ export const leases$ = updates$.pipe(ofKey('lease:*'))
 
 export const bothSides: ClusterStreams<Values>[] = [simulated, injectCluster(schema), injectCluster<Values>()]
 export const untyped: ClusterStreams[] = [simulated, injectCluster(schema), injectCluster()]
+export type SharedPeers = [
+  Expect<Equal<ObservedValueOf<ClusterStreams['peers$']>, ReadonlyMap<string, ClusterPeer>>>,
+  // @ts-expect-error -- an address is an object on a node, and a string in a page
+  ClusterPeer['address'],
+]
 
 declare const date: t.Type<Date, number>
 const dated = { twoWay: t.type({ at: date, count: t.number }), oneWay: z.object({ at: z.coerce.date() }) }
