@@ -1,4 +1,4 @@
-/** The base of every error this library throws or rejects with; `code` is stable, the message says what to change. */
+/** The base of the errors of a node and its features; `code` is stable, the message says what to change. */
 export abstract class GossipError extends Error {
   abstract readonly code: string
 
@@ -27,7 +27,10 @@ export type LimitName =
 /** A value, key or expiry is invalid. Nothing was written. */
 export class ValueError extends GossipError {
   readonly code = 'VALUE'
-  /** The limit of the node or of a shared map that the write exceeds, or whose share it exceeds. `undefined` if the write is invalid for another reason. */
+  /**
+   * The limit on bytes or keys that the write exceeds, or whose share it exceeds. It belongs to the node or to a shared map.
+   * `undefined` if the write is invalid for another reason.
+   */
   readonly limit: { readonly name: LimitName; readonly max: number } | undefined
 
   constructor(message: string, options?: ErrorOptions & { readonly limit?: ValueError['limit'] }) {
@@ -41,7 +44,7 @@ export class UnknownKeyError extends GossipError {
   readonly code = 'UNKNOWN_KEY'
 }
 
-/** Another live process uses the name of this node. `start` rejects with it, or `status` shows it as the reason of a later stop. */
+/** Another live process uses the name of this node. `start` rejects with it, or `statusDetails` shows it as the reason of a later stop. */
 export class NameConflictError extends GossipError {
   readonly code = 'NAME_CONFLICT'
 

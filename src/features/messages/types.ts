@@ -124,6 +124,7 @@ export interface Messages extends AsyncDisposable {
    * Asks one peer, or this node. Cold: each subscription asks once, emits the response and completes. Otherwise it errors with a
    * {@link RequestError}. Unsubscribing cancels the handler.
    *
+   * @throws `ValueError` at once if this node refuses the value or an option. Wrap the call in `defer` to get that error in the stream.
    * @example const price = await firstValueFrom(messages.request<number>(gossip.owner(sku), 'price', sku))
    */
   request<R = unknown>(

@@ -32,7 +32,8 @@ import { Values } from './values.js'
  * set. It does not start the node. The map accepts writes before the start, and closes with the node.
  *
  * @param name Tells the maps of a cluster apart. 1 to 64 characters, without a slash.
- * @throws `ConfigError` if the name or an option is invalid or the file cannot be read, `LifecycleError` if this node has that map already or has stopped.
+ * @throws `ConfigError` if the node is an observer, the name or an option is invalid, or the file cannot be read.
+ *   `LifecycleError` if this node has that map already or has stopped.
  * @see docs/guides/shared-map.md
  * @example
  * const flags = createSharedMap(gossip, 'flags', { schema: { beta: z.boolean() } })

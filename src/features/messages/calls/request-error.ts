@@ -14,7 +14,7 @@ export interface RemoteError {
 /** Why a request has no response, or why a stream has ended early. */
 export class RequestError extends GossipError {
   /**
-   * - `INVALID_INPUT`: an argument fails validation, cannot be serialized, or is too large.
+   * - `INVALID_INPUT`: the value is too large, or fails validation by the schema of the receiver.
    * - `NO_HANDLER`: the receiver has no such topic, or `requestAny` has found no node that answers the topic.
    * - `HANDLER_FAILED`: the handler has thrown `cause`, or has returned an invalid result.
    * - `OVERLOADED`: a queue is full. Retry with backoff.
