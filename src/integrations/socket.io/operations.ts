@@ -103,7 +103,8 @@ export class Operations {
 
   async fetchSockets(selection: Selection, { local, timeout = defaultTimeoutMs }: BroadcastFlags): Promise<unknown[]> {
     if (local === true) return this.#find(selection)
-    const remote = this.#gather(selection, (peer) => this.#fetch$(peer, selection, timeout))
+    // eslint-disable-next-line @typescript-eslint/no-unnecessary-type-conversion -- Socket.IO's own adapters accept `timeout('5000')`
+    const remote = this.#gather(selection, (peer) => this.#fetch$(peer, selection, Number(timeout)))
     const [own, { error, answers }] = await Promise.all([this.#find(selection), remote])
     if (error !== undefined) throw error
     return [...own, ...answers]

@@ -16,7 +16,7 @@ export { SimulatedCluster } from './simulated-cluster.js'
 export type { NodeFor, NodeOptions, SimulatedClusterOptions } from './simulated-cluster-options.js'
 export { differences } from './views.js'
 export { type ClusterStage, type ExpectOptions, type StreamExpectation, withCluster } from './marbles/with-cluster.js'
-export type { WithClusterOptions } from './marbles/set-up.js'
+export type { MarbleOptions, WithClusterOptions } from './marbles/set-up.js'
 
 // Parts of the signatures of this entry point.
 export type { ScheduledWork } from '../../lib/schedulers.js'

@@ -39,6 +39,13 @@ withCluster<Values>({ columnMs: 1000 }, ({ cluster }) => {
 })
 
 const typed = new SimulatedCluster({ options: { schema } })
+// @ts-expect-error -- a prepared cluster keeps its links
+withCluster({ cluster: typed, columnMs: 1000, link: { loss: 1 } }, () => undefined)
+// @ts-expect-error -- the schema of a prepared cluster gives the types
+withCluster({ cluster: typed, columnMs: 1000 }, ({ cluster }) => cluster.gossip('a').set('load', 'high'))
+// @ts-expect-error -- and so does the schema of a new one
+withCluster({ options: { schema }, columnMs: 1000 }, ({ cluster }) => cluster.gossip('a').set('load', 'high'))
+
 const next = { options: { schema: { load: t.string } } }
 export const canaries = [typed.start('a', next), typed.prepare('b', next), ...typed.startMany(['c'], next)]
 export const worker = typed.start('d', { options: { roles: ['worker'] } })

@@ -358,3 +358,15 @@ test('a peer that has left and is forgotten still fails a request and a message 
   cluster.advanceBy(4000)
   expect([outcome, a.lost]).toMatchObject([['UNAVAILABLE'], [{ peer: b.name, reason: 'gone' }]])
 })
+
+test.each(['2000', null, true, NaN, -1, 2 ** 31])('a request refuses the timeout %p', (timeoutMs) => {
+  const { a, b } = startThree()
+  const options = { timeoutMs: timeoutMs as number }
+  expect(() => a.request(b.name, 'ping', 0, options)).toThrow(ValueError)
+  expect(() => a.requestAny('ping', 0, options)).toThrow('"timeoutMs" must be a number')
+})
+
+test('the error of a request without a peer says when a key has an owner', async () => {
+  const { cluster, a } = startThree()
+  await expect(cluster.settle(a.request(undefined, 'order'))).rejects.toThrow(/owner .* role/)
+})

@@ -151,6 +151,17 @@ describe('delayLeave', () => {
     expect([untilStoppedMs(), log]).toEqual([8000, ['handover begins at 6000']])
   })
 
+  test('refuses a promise as a handover, and runs a deferred one when the node leaves', async () => {
+    const { simulation, gossip, log } = startOne()
+    // @ts-expect-error -- the work of a promise has already begun
+    expect(() => gossip.delayLeave('state', Promise.resolve(), { isHandover: true })).toThrow('like defer(')
+    const handover$ = defer(async () => log.push(gossip.status))
+    gossip.delayLeave('state', handover$, { isHandover: true })
+    gossip.delayLeave('upload', Promise.resolve(), { isHandover: false })
+    await simulation.settle(gossip.leave())
+    expect(log).toEqual(['draining'])
+  })
+
   test('waits for a promise, and ends the wait for work that is withdrawn', async () => {
     const { simulation, gossip } = startOne()
     const upload = new Subject<void>()

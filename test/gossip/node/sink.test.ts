@@ -195,9 +195,22 @@ describe('an expiry that has passed', () => {
     const a = await cluster.start('a')
     const diagnostics = record(a.diagnostics$)
     expect(() => a.set('lease', 1, expiry)).toThrow('looks like a duration or Unix seconds')
-    a.sink('lease', expiry).next(1)
-    expect(diagnostics).toMatchObject([{ kind: 'handler-failed', key: 'lease' }])
+    a.sink().next({ key: 'lease', value: 1, expiresAt: expiry })
+    expect(diagnostics).toMatchObject([
+      { kind: 'handler-failed', message: expect.stringContaining('"lease"') as string },
+    ])
   })
+})
+
+test('the sink of a key refuses a fixed time, after which it would drop each value', async () => {
+  const a = await cluster.start('a')
+  const expiresAt = cluster.nowMs + 60_000
+  // @ts-expect-error -- a point in time
+  expect(() => a.sink('lease', expiresAt)).toThrow('{ ttlMs: 10_000 }')
+  // @ts-expect-error -- a point in time
+  expect(() => a.sink('lease', new Date(expiresAt))).toThrow('pipe commands with expiresAt')
+  a.sink('lasting', { ttlMs: undefined }).next(1)
+  expect(a.get('lasting')).toBe(1)
 })
 
 describe('a very long ttlMs', () => {

@@ -111,6 +111,13 @@ describe('servers that come and go', () => {
     expect(await site.settle(a.timeout(neverMs).emitWithAck('ask'))).toEqual([])
   })
 
+  test('fetchSockets accepts a timeout that is given as text', async () => {
+    const [a, b] = await start()
+    await site.connect(b, ['room'])
+    const room = a.in('room').timeout('5000' as never)
+    expect(await site.settle(room.fetchSockets())).toHaveLength(1)
+  })
+
   test('an adapter does not start its node, and closes without it', async () => {
     site = new Site()
     const gossip = site.cluster.prepare('a')

@@ -34,7 +34,7 @@ const unixMsOf = (time: unknown): number => {
   return typeof time === 'number' ? time : NaN
 }
 
-const isTtl = (expiry: Expiry): expiry is Exclude<Expiry, number | Date> =>
+export const isTtl = (expiry: Expiry): expiry is Exclude<Expiry, number | Date> =>
   Object.hasOwn(Object(expiry) as object, 'ttlMs')
 
 /** The wall clock of a real node is `Date.now()`. */

@@ -4,6 +4,7 @@ import { printable } from '../../../lib/printable.js'
 import { show, stackOf } from '../../../lib/show.js'
 import type { Driver } from '../runtime/driver.js'
 import type { Command, Expiry, Gossip, Sink, UnknownValues } from '../contract/types.js'
+import { isTtl } from './expiry-argument.js'
 
 export type Writer = Pick<Gossip, 'set' | 'delete'>
 
@@ -14,6 +15,12 @@ export type Writer = Pick<Gossip, 'set' | 'delete'>
 export const sinkMethod = (writer: Writer, driver: Driver, checked: (key: string) => string): Gossip['sink'] => {
   function sink(this: { readonly next?: unknown } | undefined, key?: string, expiry?: Expiry): Sink<unknown> {
     if (this?.next === sink) refuseMissingCall()
+    if (expiry !== undefined && !isTtl(expiry)) {
+      throw new ValueError(
+        `the sink of a key writes many times, so its expiry must be like { ttlMs: 10_000 }, not ${show(expiry)}; ` +
+          'for a fixed time, pipe commands with expiresAt into sink()',
+      )
+    }
     return sinkOf(writer, driver, key === undefined ? key : checked(key), expiry)
   }
   return Object.defineProperty(sink, 'next', { get: refuseMissingCall })
