@@ -23,9 +23,10 @@ export const replicated$ = (
   replica: MapReplica,
   { peers, timeoutMs = 10_000 }: ReplicatedOptions,
 ): Observable<number> => {
-  if (!Number.isInteger(peers ?? 0) || (peers ?? 0) < 0 || !(timeoutMs > 0 && timeoutMs < 2 ** 31)) {
+  const isTimeout = typeof timeoutMs === 'number' && timeoutMs > 0 && timeoutMs < 2 ** 31
+  if (!Number.isInteger(peers ?? 0) || (peers ?? 0) < 0 || !isTimeout) {
     throw new ValueError(
-      `"peers" must be an integer from 0 on and "timeoutMs" positive, not ${show({ peers, timeoutMs })}`,
+      `"peers" must be an integer from 0 on and "timeoutMs" a positive number, not ${show({ peers, timeoutMs })}`,
     )
   }
   const { name, namespace, ownWrites, storage } = replica
