@@ -8,6 +8,7 @@ import { WebModule } from './web/web.module.js'
 import { WorkerModule } from './worker/worker.module.js'
 
 const { ROLE = 'web', NODE_NAME, LISTEN_HOST, GOSSIP_PORT = 7820, GOSSIP_SEEDS, GOSSIP_KEY } = process.env
+if (LISTEN_HOST && !GOSSIP_SEEDS) throw new Error('on a network, set GOSSIP_SEEDS')
 
 @Module({
   imports: [

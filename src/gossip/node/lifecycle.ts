@@ -79,6 +79,7 @@ export abstract class Lifecycle {
   protected readonly streams: Streams
   protected readonly encryption: Encryption
   readonly #tracker: StatusTracker
+  readonly #isSimulated: boolean
   #channels: NodeChannels | undefined
   #started: Promise<void> | undefined
   /** Why the node stops, unless the application asked for it. */
@@ -93,6 +94,7 @@ export abstract class Lifecycle {
     readonly environment: GossipEnvironment,
     { isSimulated = false } = {},
   ) {
+    this.#isSimulated = isSimulated
     this.driver = new Driver(config, environment, this.#queue, (effects) => this.#stepped(effects))
     this.parts = createParts(this.driver, isSimulated)
     this.streams = this.parts.streams
@@ -197,7 +199,8 @@ export abstract class Lifecycle {
     })
     if (this.driver.isStopping) return
     this.#followAddresses(node, place, choice?.firstList)
-    for (const found of diagnosticsAtStart(config, place, environment.transport)) driver.report(found)
+    for (const found of diagnosticsAtStart(config, place, environment.transport, this.#isSimulated))
+      driver.report(found)
   }
 
   /** The wire format, encrypted if there are keys. Throws a `ConfigError` if the first list of keys has not arrived. */

@@ -82,8 +82,8 @@ describe('a stream of key lists', () => {
     keys.next([])
     keys.next([tooShort])
     keys.error(new Error(key))
-    expect(diagnostics.map(({ kind }) => kind)).toEqual(['keys', 'keys', 'keys'])
-    expect(diagnostics[0]?.message).toContain('the keys from before stay in use')
+    expect(diagnostics.map(({ kind }) => kind)).toEqual(['no-seeds', 'keys', 'keys', 'keys'])
+    expect(diagnostics[1]?.message).toContain('the keys from before stay in use')
     expect(inspect(diagnostics, { depth: 10 })).not.toContain(tooShort)
   })
 })
@@ -99,7 +99,7 @@ test('printing a node reveals none of its keys', async () => {
 
 describe('messages that are not encrypted', () => {
   const diagnosticsAt = async (host: string, advertise: string, keys?: EncryptionKeys): Promise<readonly string[]> => {
-    const node = createGossip({ cluster: 'test', host, advertise, encryptionKeys: keys })
+    const node = createGossip({ cluster: 'test', host, advertise, seeds: '127.0.0.1:1', encryptionKeys: keys })
     const kinds: string[] = []
     node.diagnostics$.subscribe(({ kind }) => kinds.push(kind))
     await node.start()

@@ -55,7 +55,7 @@ describe.each<[string, unknown]>([
     const diagnostics = record(a.diagnostics$)
     await a.start()
     await expectNothingUncaught(() => a.stop())
-    expect(diagnostics).toMatchObject([{ kind: 'internal-error' }])
+    expect(diagnostics).toMatchObject([{ kind: 'no-seeds' }, { kind: 'internal-error' }])
     await cluster.start('a')
   })
 

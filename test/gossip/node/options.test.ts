@@ -4,7 +4,8 @@ import { ConfigError } from '../../../src/lib/errors.js'
 import { createGossip } from '../../../src/gossip/node/gossip.js'
 import type { Gossip } from '../../../src/gossip/node/contract/types.js'
 import { nssocketTransport } from '../../../src/gossip/network/transport/tcp/transport.js'
-import { VirtualCluster } from '../../support/virtual-cluster.js'
+import { SimulatedCluster } from '../../../src/tools/testing/simulated-cluster.js'
+import { record, VirtualCluster } from '../../support/virtual-cluster.js'
 
 let cluster: VirtualCluster
 beforeEach(() => {
@@ -148,6 +149,29 @@ describe('all nodes may have the same seeds', () => {
     cluster.run(5000)
     expect([...a.peers.keys(), ...b.peers.keys()]).toEqual(['b', a.name])
     expect(said).toHaveLength(1)
+  })
+})
+
+describe('the diagnostic no-seeds', () => {
+  test.each([
+    ['appears if the variable for the seeds is missing', { seeds: undefined }, 1],
+    ['appears for an empty list', { seeds: [] }, 1],
+    ['appears behind a proxy', { host: '127.0.0.1', advertise: '10.0.0.5' }, 1],
+    ['does not appear on a loopback address', { host: '127.0.0.1' }, 0],
+    ['does not appear with a seed', { seeds: 'b:9000' }, 0],
+    ['does not appear with a source of seeds', { seeds: () => ['b:9000'] }, 0],
+  ])('%s', async (_, options, count) => {
+    const a = cluster.make('a', options)
+    const said = record(a.diagnostics$)
+    await cluster.until(a.start())
+    expect(said.filter(({ kind }) => kind === 'no-seeds')).toHaveLength(count)
+  })
+
+  test('does not appear on the first node of a simulation', () => {
+    const simulation = new SimulatedCluster()
+    const said = record(simulation.prepare('a').diagnostics$)
+    simulation.run('a')
+    expect(said).toEqual([])
   })
 })
 

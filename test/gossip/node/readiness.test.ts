@@ -71,6 +71,7 @@ describe('delayReady', () => {
     expect([a.status, a.owner('key')]).toEqual(['starting', undefined])
     expect(diagnostics).toEqual([
       expect.stringMatching(/^start-failed: the start of "database" failed: .*no database; /),
+      expect.stringMatching(/^no-seeds: /),
       expect.stringMatching(/^not-ready: .* after 15 s: the start of "database" failed/),
     ])
   })
@@ -95,7 +96,11 @@ describe('delayReady', () => {
     cluster.run(110_000)
     cache.complete()
     cluster.run(80_000)
-    expect(messages).toEqual([expect.stringContaining('waits for "cache"'), expect.stringContaining('waits for')])
+    expect(messages).toEqual([
+      expect.stringContaining('no seeds'),
+      expect.stringContaining('waits for "cache"'),
+      expect.stringContaining('waits for'),
+    ])
   })
 
   test('refuses a call after the node may have got keys, and a function', async () => {

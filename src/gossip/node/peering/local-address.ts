@@ -170,10 +170,18 @@ export const refuseTooSmallMessages = ({ name: given, settings }: Config, addres
 }
 
 export function* diagnosticsAtStart(
-  { seeds, keys }: Config,
+  { seeds, seedSource, keys, settings }: Config,
   { advertised, bound }: Place,
   { isProtected }: Transport,
+  isSimulated: boolean,
 ): Iterable<Report> {
+  const hasSeeds = seeds.length > 0 || seedSource !== undefined
+  // A node in development needs no seeds, and neither does the first one of a simulation.
+  if (!hasSeeds && !isLoopback(advertised.host) && !isSimulated && !settings.isObserver) {
+    const message =
+      'this node has no seeds, so it forms a cluster of its own and waits for other nodes to contact it; to join an existing cluster, set "seeds"'
+    yield { kind: 'no-seeds', message, address: formatAddress(advertised) }
+  }
   if (seeds.length > 0 && seeds.every((seed) => isSameAddress(seed, advertised))) {
     const address = formatAddress(advertised)
     const message = `the only seed, ${address}, is this node itself: it waits for other nodes to contact it; to join an existing cluster, add another seed`
