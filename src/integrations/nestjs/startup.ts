@@ -38,7 +38,8 @@ export class Startup {
   /** Whether the time of the node passes by itself, so that the application may wait for its peers. */
   isTimeRunning = false
   /** The cluster of `GossipTestingModule`, whose time must move while the node leaves. */
-  simulation: { settle(work: Promise<void>): Promise<void> } | undefined
+  simulation:
+    { readonly scheduler: { readonly isFollowing: boolean }; settle(work: Promise<void>): Promise<void> } | undefined
   /** The earlier membership events, the current values, and then all events in their common order. */
   readonly events$ = defer(() => concat(this.#earlier$, this.#live$ ?? EMPTY))
 

@@ -58,6 +58,11 @@ export class VirtualScheduler implements SchedulerLike {
     return this.#leader === undefined ? this.#nowMs : Math.max(this.#nowMs, this.#leader.now())
   }
 
+  /** @internal Whether another scheduler advances this one. */
+  get isFollowing(): boolean {
+    return this.#leader !== undefined
+  }
+
   schedule<T>(work: (this: SchedulerAction<T>, state?: T) => void, delay = 0, state?: T): Subscription {
     return new TimerAction(this.#timers, work).schedule(state, delay)
   }
