@@ -1,5 +1,5 @@
 import { defer, Observable, of, type Subscriber, switchMap, throwError } from 'rxjs'
-import { SharedTaskQueue } from '../../lib/in-order.js'
+import { SharedTaskQueue } from '../../lib/task-queue.js'
 
 /** Describes a stream of state. */
 export interface StateStream<Change, State> {

@@ -1,4 +1,3 @@
-import { type MonoTypeOperatorFunction, Observable, ReplaySubject, takeUntil } from 'rxjs'
 import { inEmptyContext } from './async-context.js'
 
 type Task = () => void
@@ -53,20 +52,4 @@ export class SharedTaskQueue extends TaskQueue {
   override run(task: Task): void {
     super.run(() => inEmptyContext(task))
   }
-}
-
-/** Delivers one notification at a time. A notification that arrives during a delivery waits until that delivery has ended. */
-export function inOrder<T>(): MonoTypeOperatorFunction<T> {
-  return (source$) =>
-    new Observable<T>((subscriber) => {
-      // Unlike a returned subscription, this also stops a source that emits synchronously.
-      const unsubscribed = new ReplaySubject<void>(1)
-      subscriber.add(() => unsubscribed.next())
-      const queue = new TaskQueue((cause) => subscriber.error(cause))
-      source$.pipe(takeUntil(unsubscribed)).subscribe({
-        next: (value) => queue.run(() => subscriber.next(value)),
-        error: (cause: unknown) => queue.run(() => subscriber.error(cause)),
-        complete: () => queue.run(() => subscriber.complete()),
-      })
-    })
 }
