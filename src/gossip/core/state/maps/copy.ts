@@ -49,7 +49,11 @@ export interface Room {
 /**
  * The values of one generation of a peer. A copy knows nothing of the status of its peer.
  *
- * Its max version never decreases. Neither does the goal of its resync.
+ * Its max version never decreases. Neither does the goal of its resync. Its versions always have this order:
+ *
+ * - `wholeVersion <= maxVersion`
+ * - without a resync: `gcVersion <= maxVersion`
+ * - during a resync: `resync.maxVersion <= maxVersion <= resync.goal`, and `gcVersion <= resync.goal`
  */
 export class Copy {
   maxVersion = 0

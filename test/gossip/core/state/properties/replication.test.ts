@@ -1,4 +1,5 @@
 import fc from 'fast-check'
+import type { Copy } from '../../../../../src/gossip/core/state/maps/copy.js'
 import { liveMap } from '../../support/make.js'
 import { step, Story, type Step } from './story.js'
 
@@ -31,6 +32,25 @@ describe('under any interleaving of writes, expiry, collection, cuts, loss, repe
             positions.set(replica, position)
             return position >= before
           })
+        })
+      }),
+    )
+  })
+
+  it('the versions of a copy keep their order, also at its limit of keys and after the node has stopped waiting', () => {
+    const isOrdered = ({ wholeVersion, gcVersion, maxVersion, resync }: Readonly<Copy>): boolean => {
+      if (wholeVersion > maxVersion) return false
+      if (resync === undefined) return gcVersion <= maxVersion
+      return resync.maxVersion <= maxVersion && maxVersion <= resync.goal && gcVersion <= resync.goal
+    }
+    fc.assert(
+      fc.property(steps, fc.constantFrom(Infinity, 2), fc.constantFrom(0, 60_000), (all, maxEntries, waitMs) => {
+        const story = new Story(maxEntries)
+        return all.every((each) => {
+          story.take(each)
+          const copies = [...story.copies.values()].map(({ replica }) => replica.copy)
+          if (each.kind === 'advance') for (const copy of copies) copy.waited(waitMs)
+          return copies.every(isOrdered)
         })
       }),
     )

@@ -63,6 +63,9 @@ export class Story {
   readonly #inTransit: { readonly to: number; readonly delta: Delta }[] = []
   #nowMs = 0
 
+  /** @param maxEntries The limit of keys of each replica. */
+  constructor(private readonly maxEntries = Infinity) {}
+
   take(step: Step): void {
     switch (step.kind) {
       case 'set':
@@ -123,7 +126,8 @@ export class Story {
       this.copies.set(to, { replica: replicaOf(delta({ name: 'owner', generation })), changes: [] })
     }
     const { replica, changes } = this.copies.get(to)!
-    if (replica.generation === generation) changes.push(...replica.apply(incoming, Infinity, this.#nowMs).changes)
+    if (replica.generation === generation)
+      changes.push(...replica.apply(incoming, this.maxEntries, this.#nowMs).changes)
   }
 }
 
