@@ -1,6 +1,4 @@
-// The tests of docs/guides/testing-marbles.md. Run them with: npx tsx examples/testing/protocol.test.ts
-import assert from 'node:assert/strict'
-import { test } from 'node:test'
+// The tests of docs/guides/testing-marbles.md. Run them with: npx jest examples/testing
 import type { Gossip } from 'grapevine-rx'
 import { SimulatedCluster, withCluster } from 'grapevine-rx/testing'
 import { distinctUntilChanged, map, of, switchMap, timer } from 'rxjs'
@@ -9,20 +7,20 @@ import { TestScheduler } from 'rxjs/testing'
 const seed = Number(process.env.SEED ?? 1)
 const inSeconds = { nodes: ['a', 'b'], columnMs: 1000, seed }
 
-await test('a node raises its heartbeat each second', () => {
+test('a node raises its heartbeat each second', () => {
   withCluster(inSeconds, ({ cluster, expectStream }) => {
     const counts$ = cluster.gossip('a').heartbeats$.pipe(map(({ heartbeat }) => heartbeat))
     expectStream(counts$).toBe('xyz', { x: 2, y: 3, z: 4 })
   })
 })
 
-await test('a node begins a round each second', () => {
+test('a node begins a round each second', () => {
   withCluster(inSeconds, ({ cluster, expectStream }) => {
     expectStream(cluster.gossip('a').rounds$).toMatchObject('rrrrrrrrrr', { r: {} })
   })
 })
 
-await test('a delta takes as long as its link', () => {
+test('a delta takes as long as its link', () => {
   withCluster({ ...inSeconds, columnMs: 100 }, ({ cluster, hot, expectStream }) => {
     const written = '-x---y----'
     const arrived = '----x---y-'
@@ -33,7 +31,7 @@ await test('a delta takes as long as its link', () => {
   })
 })
 
-await test('a lease expires three seconds after its last renewal', () => {
+test('a lease expires three seconds after its last renewal', () => {
   withCluster(inSeconds, ({ cluster, timeline, expectStream }) => {
     const actions = '-w-w----'
     const updates = '-s-s--e-'
@@ -45,7 +43,7 @@ await test('a lease expires three seconds after its last renewal', () => {
 
 const phiOf$ = (gossip: Gossip, peer: string) => gossip.phi$.pipe(map((phis) => phis.get(peer) ?? Infinity))
 
-await test('phi rises in a pause, and falls after it', () => {
+test('phi rises in a pause, and falls after it', () => {
   withCluster(inSeconds, ({ cluster, timeline, expectStream }) => {
     const action = '--p---r---'
     const levels = 'l--mh-l---'
@@ -61,7 +59,7 @@ await test('phi rises in a pause, and falls after it', () => {
   })
 })
 
-await test('a crash is reported within two seconds', () => {
+test('a crash is reported within two seconds', () => {
   withCluster(inSeconds, ({ cluster, timeline, expectStream }) => {
     const actions = '--k-----'
     const failure = '--f-----'
@@ -80,7 +78,7 @@ const isUsable$ = (gossip: Gossip, peer: string) =>
     distinctUntilChanged(),
   )
 
-await test('our policy avoids a paused peer, and waits before it uses the peer again', () => {
+test('our policy avoids a paused peer, and waits before it uses the peer again', () => {
   withCluster(inSeconds, ({ cluster, timeline, expectStream }) => {
     const actions = '---p---r---'
     const verdict = '--y--n---y-'
@@ -90,12 +88,12 @@ await test('our policy avoids a paused peer, and waits before it uses the peer a
   })
 })
 
-await test('a value arrives after 5 ms, and expires a second later', () => {
+test('a value arrives after 5 ms, and expires a second later', () => {
   const cluster = new SimulatedCluster({ link: { latencyMs: 5 }, regularRounds: true, seed })
   const [a, b] = cluster.startMany(['a', 'b'])
   cluster.runUntilSettled()
 
-  const scheduler = new TestScheduler((actual, expected) => assert.deepEqual(actual, expected))
+  const scheduler = new TestScheduler((actual, expected) => expect(actual).toEqual(expected))
   scheduler.run(({ hot, expectObservable }) => {
     cluster.follow(scheduler, 3000)
     hot('100ms x').subscribe(a.sink('lease', { ttlMs: 1000 }))

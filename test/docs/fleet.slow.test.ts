@@ -61,7 +61,3 @@ test('a job is lost only when the last worker that holds its lease has crashed',
   cluster.advanceBy(5000)
   expect(lost).toEqual(['video'])
 })
-
-test('the marble test of the fleet passes', async () => {
-  expect((await run('gateway.test.ts')).stdout).toContain('pass 1')
-}, 180_000)
