@@ -7,6 +7,11 @@ const root = join(__dirname, '../..')
 /** What each example must have said; the machine may be slow, so nothing here is about time. */
 const said: Record<string, readonly RegExp[]> = {
   quickstart: [/^ada: bob joined$/m, /^bob: the load of ada is 0\.3$/m, /^bob: ada left$/m],
+  'io-ts-and-fp-ts': [
+    /^right: (\S+Z)$[^]*^depot: order-7 was shipped at \1$/m,
+    /^left: "seven" is not the id of an order$/m,
+    /^refused: .*depot.*"parcel"/m,
+  ],
   'filtering-updates': [
     /^role of web: none -> api$/m,
     /^role of mill: batch -> done$/m,

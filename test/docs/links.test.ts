@@ -44,7 +44,7 @@ test('every page in docs is in the index for users or in the index of the intern
 })
 
 test('a page of the package links only to files of the package', () => {
-  const packedSources = ['examples/caches/recipes.ts', 'src/gossip/core/protocol.ts']
+  const packedSources = ['examples/caches/recipes.ts', 'examples/io-ts-and-fp-ts.ts', 'src/gossip/core/protocol.ts']
   const isPacked = (path: string) =>
     /^(docs\/(?!(internals|site)\/)|(README|SECURITY|CHANGELOG)\.md$|LICENSE$)/.test(path) ||
     packedSources.includes(path)

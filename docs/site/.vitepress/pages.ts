@@ -16,6 +16,7 @@ export const attachments = [
   'docs/operations/alerts.yml',
   'docs/operations/grafana.json',
   'examples/caches/recipes.ts',
+  'examples/io-ts-and-fp-ts.ts',
   'src/gossip/core/protocol.ts',
 ]
 

@@ -1,0 +1,73 @@
+// A branded id, a union and a date travel between two nodes, and arrive with their types.
+//
+// The output shows both results of a request as a `TaskEither`, a value of the depot, and a value of a newer release that the shop refuses.
+import * as E from 'fp-ts/lib/Either.js'
+import { pipe } from 'fp-ts/lib/function.js'
+import * as TE from 'fp-ts/lib/TaskEither.js'
+import { createGossip } from 'grapevine-rx'
+import { createMessages } from 'grapevine-rx/messages'
+import * as t from 'io-ts'
+import { filter, firstValueFrom, take } from 'rxjs'
+
+interface OrderIdBrand {
+  readonly OrderId: unique symbol
+}
+const OrderId = t.brand(t.string, (id): id is t.Branded<string, OrderIdBrand> => /^order-\d+$/.test(id), 'OrderId')
+
+/** A `Date` in the application, and Unix ms on the network. */
+const DateFromMs = new t.Type<Date, number>(
+  'DateFromMs',
+  (value) => value instanceof Date,
+  (ms, context) => (typeof ms === 'number' ? t.success(new Date(ms)) : t.failure(ms, context)),
+  (date) => date.getTime(),
+)
+
+const Parcel = t.union([
+  t.type({ state: t.literal('packed'), order: OrderId }),
+  t.type({ state: t.literal('shipped'), order: OrderId, at: DateFromMs }),
+])
+const describe = (parcel: t.TypeOf<typeof Parcel>): string =>
+  parcel.state === 'packed' ? `${parcel.order} is packed` : `${parcel.order} was shipped at ${parcel.at.toISOString()}`
+
+const topics = { ship: { request: OrderId, response: DateFromMs } }
+
+// The depot runs a newer release, which knows a third state.
+const NewParcel = t.union([Parcel, t.type({ state: t.literal('lost') })])
+await using depot = createGossip({ cluster: 'parcels', name: 'depot', schema: { parcel: NewParcel } })
+createMessages(depot, { schema: topics }).answer('ship', (order) => {
+  const at = new Date()
+  depot.set('parcel', { state: 'shipped', order, at }) // `set` takes the Date, and the codec encodes it
+  return at
+})
+await depot.start()
+
+const seeds = [`127.0.0.1:${depot.address.port}`]
+await using shop = createGossip({ cluster: 'parcels', name: 'shop', seeds, schema: { parcel: Parcel } })
+const messages = createMessages(shop, { schema: topics })
+await shop.start()
+
+// A request is lazy and may fail, like a `TaskEither`. With a plain string as its id, it would not compile.
+const ship = (order: t.TypeOf<typeof OrderId>): TE.TaskEither<Error, Date> =>
+  // eslint-disable-next-line rxjs-x/no-ignored-default-value -- a request always emits or errors
+  TE.tryCatch(() => firstValueFrom(messages.requestAny('ship', order)), E.toError)
+
+for (const input of ['order-7', 'seven']) {
+  const task = pipe(
+    TE.fromEither(OrderId.decode(input)),
+    TE.mapLeft(() => new Error(`"${input}" is not the id of an order`)),
+    TE.flatMap(ship),
+    TE.match(
+      (error) => `left: ${error.message}`,
+      (at) => `right: ${at.toISOString()}`,
+    ),
+  )
+  console.log(await task())
+}
+
+const parcels$ = shop.updates$.pipe(filter((update) => update.kind === 'set'))
+await parcels$.pipe(take(1)).forEach(({ peer, value }) => console.log(`${peer}: ${describe(value)}`))
+
+const refusals$ = shop.diagnostics$.pipe(filter(({ kind }) => kind === 'value-refused'))
+const refused = refusals$.pipe(take(1)).forEach(({ message }) => console.log(`refused: ${message}`))
+depot.set('parcel', { state: 'lost' })
+await refused
