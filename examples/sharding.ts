@@ -1,7 +1,7 @@
 // Each shopping cart lives in the memory of one process: the owner of its id. Any process can ask that owner.
 //
-// The output shows three processes that add to the same cart, and how many carts move when a process leaves. A cart that moves starts
-// empty, so keep in a database whatever must last.
+// The output shows three processes that add to the same cart, and how many carts get a new owner when a process leaves. This example
+// only routes the requests, so a new owner lacks the earlier items. docs/guides/ownership.md adds the handover that moves them.
 import { createGossip } from 'grapevine-rx'
 import { createMessages } from 'grapevine-rx/messages'
 import { takeWhile } from 'rxjs'
@@ -38,7 +38,9 @@ const owners = () => Array.from({ length: 120 }, (_, i) => ada.gossip.owner(`car
 const before = owners()
 await bob.gossip.leave()
 await ada.hasPeers(1)
-const moved = owners().filter((owner, i) => owner !== before[i])
-console.log(`bob owned ${before.filter((owner) => owner === 'bob').length} of 120 carts; ${moved.length} have moved`)
+const reassigned = owners().filter((owner, i) => owner !== before[i])
+console.log(
+  `bob owned ${before.filter((owner) => owner === 'bob').length} of 120 carts; ${reassigned.length} have a new owner`,
+)
 
 await Promise.all([ada.gossip.leave(), cem.gossip.leave()])

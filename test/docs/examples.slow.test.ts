@@ -29,7 +29,7 @@ const said: Record<string, readonly RegExp[]> = {
     /^peer-20: updater expired lease$/m,
     /^20 of 20 hold somekey, 0 of 20 hold the lease\.$/m,
   ],
-  sharding: [/^cem: \w+ holds tea, milk, honey$/m, /^bob owned (\d\d) of 120 carts; \1 have moved$/m],
+  sharding: [/^cem: \w+ holds tea, milk, honey$/m, /^bob owned (\d\d) of 120 carts; \1 have a new owner$/m],
   'cache-invalidation': [
     /^cache-manager: del, mdel, clear, a missed deletion$/m,
     /^NestJS: del, mdel, clear, a missed deletion$/m,
