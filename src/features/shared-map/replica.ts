@@ -38,7 +38,7 @@ import { type MapContext, mapNamespaceOf } from './context.js'
 import { type DurableStorage, handoverSaveMs } from './persistence/durable-storage.js'
 import { bytesOf, deletionOf, type MapEntry } from './table/entries.js'
 import { horizonAt } from './table/entry-sums.js'
-import { MapRpc } from './replication/entry-exchange.js'
+import { EntryExchange } from './replication/entry-exchange.js'
 import { type RemoteReplica, MapReplicaSet } from './replication/replica-set.js'
 import { MapFile } from './persistence/map-file.js'
 import { OwnWrites } from './replication/own-writes.js'
@@ -67,7 +67,7 @@ interface MapReplicaOptions extends Pick<SharedMapOptions, 'file' | 'maxMapBytes
 /**
  * This node's replica of a shared map. Replication is leaderless: every replica has all entries and accepts writes.
  *
- * `EntryTable` holds the entries, `MapReplicaSet` tracks the other replicas, and `MapRpc` talks to them. `OwnWrites` pushes the writes
+ * `EntryTable` holds the entries, `MapReplicaSet` tracks the other replicas, and `EntryExchange` talks to them. `OwnWrites` pushes the writes
  * of this node, `CatchUp` pulls what this node has missed, and `DurableStorage` saves the entries. `Values` and the records of jobs
  * build on this class. The creator calls `storeGuard.start()` when it is prepared for the entries of the store.
  */
@@ -90,7 +90,7 @@ export class MapReplica implements MapContext {
   readonly #closed = new ReplaySubject<void>(1)
   /** Emits when the replica closes or the node stops. All other streams complete then, but this one never does. */
   readonly closed$ = this.#closed.asObservable()
-  readonly #rpc: MapRpc
+  readonly #exchange: EntryExchange
   readonly #catchUp: CatchUp
   /** The result of `close`. The replica stays open during the handover. */
   #closing: Promise<void> | undefined
@@ -113,10 +113,10 @@ export class MapReplica implements MapContext {
     this.storage = file === undefined ? this.storeSync : new MapFile(file, this)
     this.replicaSet = new MapReplicaSet(this)
     const pauses = new Pauses(this)
-    this.#rpc = new MapRpc(this, this.replicaSet, pauses)
-    this.ownWrites = new OwnWrites(this, this.replicaSet, this.#rpc)
+    this.#exchange = new EntryExchange(this, this.replicaSet, pauses)
+    this.ownWrites = new OwnWrites(this, this.replicaSet, this.#exchange)
     const loaded$ = this.storage?.load$() ?? this.storeGuard.checked$
-    this.#catchUp = new CatchUp(this, this.replicaSet, this.#rpc, pauses, loaded$)
+    this.#catchUp = new CatchUp(this, this.replicaSet, this.#exchange, pauses, loaded$)
     this.isCurrent$ = this.#catchUp.isCurrent$
     const refusal$ = defer(() => (this.refusal === undefined ? EMPTY : throwError(() => this.refusal)))
     this.ready$ = concat(this.isCurrent$.pipe(filter(Boolean)), refusal$).pipe(take(1))
@@ -169,7 +169,7 @@ export class MapReplica implements MapContext {
   confirm$(key: string): Observable<unknown> {
     const ask$ = (replica: RemoteReplica): Observable<unknown> => {
       const entry = this.table.get(key)
-      return this.#rpc.confirm$(replica, entry === undefined ? [] : [entry])
+      return this.#exchange.confirm$(replica, entry === undefined ? [] : [entry])
     }
     return this.isCurrent$.pipe(
       switchMap((isCurrent) => (isCurrent ? this.replicaSet.askAll$(ask$).pipe(toArray()) : EMPTY)),
@@ -184,7 +184,7 @@ export class MapReplica implements MapContext {
     const ask$ = (replica: RemoteReplica): Observable<unknown> =>
       refresh$.pipe(
         replica.clockOffsetMs === undefined ? startWith(undefined) : identity,
-        exhaustMap(() => this.#rpc.confirm$(replica, [])),
+        exhaustMap(() => this.#exchange.confirm$(replica, [])),
       )
     return this.isCurrent$.pipe(
       filter(Boolean),
@@ -209,7 +209,7 @@ export class MapReplica implements MapContext {
       const complete = (): void => {
         if (!this.#isClosed) this.replicaSet.deregister()
         this.#end({ isGraceful: true })
-        resolve(this.#rpc.close())
+        resolve(this.#exchange.close())
       }
       this.#handOver$().pipe(takeUntil(limit$)).subscribe({ complete })
     })
@@ -276,7 +276,7 @@ export class MapReplica implements MapContext {
       this.refusal = refusal
       this.replicaSet.deregister()
       this.#end({ isGraceful: false })
-      void this.#rpc.close()
+      void this.#exchange.close()
     })
   }
 

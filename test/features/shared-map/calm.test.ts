@@ -3,7 +3,7 @@ import { createJobs } from '../../../src/features/jobs/index.js'
 import { createMessages } from '../../../src/features/messages/index.js'
 import { mapNamespaceOf } from '../../../src/features/shared-map/context.js'
 import { createSharedMap } from '../../../src/features/shared-map/index.js'
-import { MapRpc } from '../../../src/features/shared-map/replication/entry-exchange.js'
+import { EntryExchange } from '../../../src/features/shared-map/replication/entry-exchange.js'
 import { replicaKey, mapRegistrationOf } from '../../../src/features/shared-map/format.js'
 import { EntryTable } from '../../../src/features/shared-map/table/entry-table.js'
 import { SimulatedCluster, simulationEpochMs } from '../../../src/tools/testing/index.js'
@@ -51,7 +51,7 @@ describe('a replica at rest', () => {
     const deployment = new MapDeployment()
     const [a] = deployment.joinAll('a', 'b')
     deployment.cluster.advanceBy(10_000)
-    const compare$ = jest.spyOn(MapRpc.prototype, 'compare$')
+    const compare$ = jest.spyOn(EntryExchange.prototype, 'compare$')
     deployment.cluster.advanceBy(16_000)
     expect(compare$).toHaveBeenCalledTimes(2 * 2)
     compare$.mockClear()
@@ -63,7 +63,7 @@ describe('a replica at rest', () => {
   test('pulls a write that it has missed as soon as another replica shows it a different hash', () => {
     const deployment = new MapDeployment()
     const [a, b] = deployment.joinAll('a', 'b')
-    jest.spyOn(MapRpc.prototype, 'push$').mockReturnValue(EMPTY)
+    jest.spyOn(EntryExchange.prototype, 'push$').mockReturnValue(EMPTY)
     for (const value of [1, 2]) {
       deployment.cluster.advanceBy(10_000)
       a.set('x', value)
@@ -76,11 +76,11 @@ describe('a replica at rest', () => {
 test('replicas do not rest while their entries differ', () => {
   const deployment = new MapDeployment()
   const [a] = deployment.joinAll('a', 'b')
-  jest.spyOn(MapRpc.prototype, 'push$').mockReturnValue(EMPTY)
+  jest.spyOn(EntryExchange.prototype, 'push$').mockReturnValue(EMPTY)
   a.set('x', 1)
   jest.spyOn(EntryTable.prototype, 'put').mockImplementation((entry) => entry)
   deployment.cluster.advanceBy(5000)
-  const compare$ = jest.spyOn(MapRpc.prototype, 'compare$')
+  const compare$ = jest.spyOn(EntryExchange.prototype, 'compare$')
   deployment.cluster.advanceBy(8000)
   expect(compare$).toHaveBeenCalledTimes(2 * 8)
 })
@@ -120,7 +120,7 @@ describe('on a link that needs longer than the usual timeout of a request', () =
     const deployment = new MapDeployment()
     const { cluster } = deployment
     const [a] = deployment.joinAll('a', 'b')
-    const push$ = jest.spyOn(MapRpc.prototype, 'push$')
+    const push$ = jest.spyOn(EntryExchange.prototype, 'push$')
     cluster.network.setLinks({ bytesPerSecond: 10_000 })
     a.set('large', 'x'.repeat(150_000))
     expect(await cluster.settle(a.replicated({ timeoutMs: 40_000 }))).toBe(1)
@@ -132,7 +132,7 @@ describe('on a link that needs longer than the usual timeout of a request', () =
     const jobs = createJobs(cluster.start('a'))
     createJobs(cluster.start('b'))
     cluster.advanceBy(3000)
-    const confirm$ = jest.spyOn(MapRpc.prototype, 'confirm$')
+    const confirm$ = jest.spyOn(EntryExchange.prototype, 'confirm$')
     const work = jest.fn(() => EMPTY)
     const count = 200
     cluster.network.setLinks({ bytesPerSecond: 5000 })

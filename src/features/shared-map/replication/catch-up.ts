@@ -24,7 +24,7 @@ import { hostFor } from '../../../gossip/for-features.js'
 import { exhaustMapBy, filterMap, perform } from '../../../lib/pure/operators.js'
 import type { PeerName } from '../../../gossip/index.js'
 import type { Pauses } from './pauses.js'
-import type { MapRpc } from './entry-exchange.js'
+import type { EntryExchange } from './entry-exchange.js'
 import type { RemoteReplica, MapReplicaSet } from './replica-set.js'
 import type { MapStoreContext } from '../persistence/store-sync.js'
 
@@ -50,7 +50,7 @@ export class CatchUp {
   constructor(
     private readonly context: MapStoreContext,
     private readonly replicaSet: MapReplicaSet,
-    private readonly rpc: MapRpc,
+    private readonly exchange: EntryExchange,
     private readonly pauses: Pauses,
     loaded$: Observable<unknown>,
   ) {
@@ -61,7 +61,7 @@ export class CatchUp {
       takeUntil(closed$),
     )
     const running$ = defer(() => {
-      rpc.answerComparisons(() => this.isCurrent())
+      exchange.answerComparisons(() => this.isCurrent())
       return merge(this.#catchUps$(), this.#antiEntropy$())
     })
     const steps$ = concat(loaded$, namespace.membersKnown$, running$)
@@ -107,14 +107,14 @@ export class CatchUp {
    * paused or replaced. This node then looks for replicas that it does not know yet.
    */
   #catchUp$(answered: Set<RemoteReplica>): Observable<unknown> {
-    const { replicaSet, rpc, pauses } = this
+    const { replicaSet, exchange, pauses } = this
     const compare$ = (replica: RemoteReplica) =>
-      rpc.compare$(replica, { registers: true }).pipe(tap(() => pauses.noteAnswer(replica.name)))
+      exchange.compare$(replica, { registers: true }).pipe(tap(() => pauses.noteAnswer(replica.name)))
     const compareAll$ = replicaSet.askAll$(compare$, answered)
     const search$ = concat(this.#discoverReplicas$(new Set()), compareAll$)
     const begin = (): void => this.#hasCaughtUp.next(false)
     const end = (): void => {
-      rpc.hasFullCopy = true
+      exchange.hasFullCopy = true
       pauses.noteCaughtUp()
       this.#hasCaughtUp.next(true)
     }
@@ -148,14 +148,14 @@ export class CatchUp {
    * A replica at rest skips most ticks. It pulls at once from a replica that shows it another hash, so a repair does not wait at each hop.
    */
   #antiEntropy$(): Observable<unknown> {
-    const { replicaSet, rpc, context } = this
+    const { replicaSet, exchange, context } = this
     let quietTicks = 0
     const isAtRest = (): boolean => quietTicks > activeTicks
     const endRest = (): void => {
       quietTicks = 0
     }
     const changes$ = merge(replicaSet.changed$, context.table.changes$).pipe(perform(endRest))
-    const differing$ = rpc.differingReplicas$.pipe(filter(isAtRest), tap(endRest))
+    const differing$ = exchange.differingReplicas$.pipe(filter(isAtRest), tap(endRest))
     const partners$ = hostFor(context.gossip).ticks$.pipe(
       tap(() => {
         quietTicks += 1
@@ -165,7 +165,7 @@ export class CatchUp {
     )
     return merge(changes$, partners$, differing$).pipe(
       filter(() => this.#hasCaughtUp.value),
-      exhaustMapBy(identity, (partner) => rpc.compare$(partner).pipe(catchError(() => EMPTY))),
+      exhaustMapBy(identity, (partner) => exchange.compare$(partner).pipe(catchError(() => EMPTY))),
       filter(({ hasDiffered }) => hasDiffered),
       tap(endRest),
     )

@@ -64,7 +64,7 @@ export interface Comparison {
  * The client and the server of the RPCs between replicas. Each stream makes one attempt, and errors if a request fails or the remote
  * replica has restarted. `MapReplicaSet` retries it.
  */
-export class MapRpc {
+export class EntryExchange {
   /**
    * Whether this replica has completed a full state transfer, or has founded the map. Only a full transfer brings the old tombstones
    * that the hashes no longer cover.

@@ -13,7 +13,7 @@ import {
   tap,
 } from 'rxjs'
 import { takeSlice } from '../table/entries.js'
-import type { MapRpc } from './entry-exchange.js'
+import type { EntryExchange } from './entry-exchange.js'
 import type { RemoteReplica, MapReplicaSet } from './replica-set.js'
 import type { MapStoreContext } from '../persistence/store-sync.js'
 
@@ -43,7 +43,7 @@ export class OwnWrites {
   constructor(
     private readonly context: MapStoreContext,
     private readonly replicaSet: MapReplicaSet,
-    private readonly rpc: MapRpc,
+    private readonly exchange: EntryExchange,
   ) {
     // The writes of one turn travel together.
     const due$ = this.#added.pipe(auditTime(0, context.namespace.scheduler), share(), startWith('now'))
@@ -96,12 +96,12 @@ export class OwnWrites {
     const slice = takeSlice(entries.values())
     const firstUnsent = entries[slice.length]
     const lastSent = firstUnsent === undefined ? this.count : acked + keys.indexOf(firstUnsent.key)
-    return this.rpc.push$(replica, slice).pipe(tap(() => this.#ack(replica, lastSent)))
+    return this.exchange.push$(replica, slice).pipe(tap(() => this.#ack(replica, lastSent)))
   }
 
   #letFetch$(replica: RemoteReplica): Observable<unknown> {
     const lastSent = this.count
-    return this.rpc.fetch$(replica).pipe(tap(() => this.#ack(replica, lastSent)))
+    return this.exchange.fetch$(replica).pipe(tap(() => this.#ack(replica, lastSent)))
   }
 
   #ack(replica: RemoteReplica, write: number): void {
