@@ -49,7 +49,7 @@ ${blockWith(nestPage, 'class MemoryService')}
 ${asTest(blockWith(nestPage, 'createTestingModule'))}`,
   'server.replicas.spec.ts': asTest(blockWith(nestPage, 'startReplica')),
   'server.marbles.spec.ts': read('examples/testing/protocol.test.ts'),
-  'server.handover.spec.cjs': read('test/compatibility/package/handover.spec.cjs'),
+  'server.handover.spec.cjs': read('test/integrations/nestjs/handover.spec.cjs'),
 }
 
 export async function checkJest(tarball) {
