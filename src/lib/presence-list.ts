@@ -1,4 +1,5 @@
-// Browsers get this file, too, so it imports nothing.
+// Browsers get this file, too, so it imports nothing of Node.
+import { SortedMap } from './sorted-map.js'
 
 /** An id that is present, with the metadata of its entries, such as one for each browser tab. */
 export interface PresenceItem<M> {
@@ -21,15 +22,21 @@ export interface PresenceList<M> extends Iterable<PresenceItem<M>> {
 export class List<M, V> implements PresenceList<M> {
   readonly size: number
   declare readonly items: readonly PresenceItem<M>[]
-  readonly #byId: ReadonlyMap<string, V>
+  readonly #byId: SortedMap<V>
   readonly #metasOf: (value: V) => readonly M[]
 
-  constructor(byId: ReadonlyMap<string, V>, metasOf: (value: V) => readonly M[]) {
+  constructor(byId: SortedMap<V>, metasOf: (value: V) => readonly M[]) {
     this.size = byId.size
     this.#byId = byId
     this.#metasOf = metasOf
     // An own property, because assertions and `JSON.stringify` see no others. A closure, because Jest copies the getter.
     Object.defineProperty(this, 'items', { enumerable: true, get: () => [...this] })
+  }
+
+  /** Includes all ids whose entries differ. For two lists of a node, the time depends only on the changes between them. */
+  static changedIds(before: PresenceList<unknown>, after: PresenceList<unknown>): Iterable<string> {
+    if (#byId in before && #byId in after) return SortedMap.changedKeys<unknown>(before.#byId, after.#byId)
+    return new Set([...before, ...after].map(({ id }) => id))
   }
 
   has(id: string): boolean {

@@ -55,6 +55,28 @@ export class SortedMap<V> implements ReadonlyMap<string, V> {
     return this.get(key) !== undefined
   }
 
+  /** The sorted keys whose values differ in two maps. It skips the nodes that both maps share, so few changes take little time. */
+  static changedKeys<V>(before: SortedMap<V>, after: SortedMap<V>): string[] {
+    let oldNodes = [before.#root]
+    let newNodes = [after.#root]
+    for (let height = Math.max(before.#height, after.#height); height > 0; height--) {
+      const oldOnly = new Set(height <= before.#height ? oldNodes.flatMap(childrenOf) : oldNodes)
+      const candidates = height <= after.#height ? newNodes.flatMap(childrenOf) : newNodes
+      newNodes = candidates.filter((node) => !oldOnly.has(node))
+      for (const node of candidates) oldOnly.delete(node)
+      oldNodes = [...oldOnly]
+    }
+    const unmatched = new Map<string, unknown>()
+    for (const { keys, items } of oldNodes) keys.forEach((key, index) => unmatched.set(key, items[index]))
+    for (const { keys, items } of newNodes) {
+      keys.forEach((key, index) => {
+        if (unmatched.get(key) === items[index]) unmatched.delete(key)
+        else unmatched.set(key, items[index])
+      })
+    }
+    return [...unmatched.keys()].sort()
+  }
+
   *keys(): MapIterator<string> {
     for (const [key] of this) yield key
   }
@@ -82,6 +104,8 @@ interface Node {
   readonly keys: readonly string[]
   readonly items: readonly unknown[]
 }
+
+const childrenOf = ({ items }: Node) => items as readonly Node[]
 
 /** A change copies one node on each level. Wider nodes would save little memory, and make changes slower. */
 const maxItems = 32

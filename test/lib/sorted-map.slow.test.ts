@@ -38,6 +38,10 @@ describe('SortedMap', () => {
             if (isAdding) model.set(key, i)
             else model.delete(key)
           }
+          const changed = [...new Set([...before.keys(), ...model.keys()])].filter(
+            (key) => before.get(key) !== model.get(key),
+          )
+          expect(String(SortedMap.changedKeys(before, sorted))).toBe(String(changed.sort()))
           expect(String([...sorted])).toBe(String([...model].sort(([x], [y]) => (x < y ? -1 : 1))))
           expect([sorted.size, [...model].every(([key, i]) => sorted.get(key) === i)]).toEqual([model.size, true])
           expect(String([...before])).toBe(entriesBefore)

@@ -1,4 +1,4 @@
-import { defer, Observable, of, type Subscriber, switchMap, throwError } from 'rxjs'
+import { defer, Observable, type Subscriber, switchMap, throwError } from 'rxjs'
 import { SharedTaskQueue } from '../../lib/task-queue.js'
 
 /** Describes a stream of state. */
@@ -6,7 +6,7 @@ export interface StateStream<Change, State> {
   /** The key whose changes the stream follows. By default it follows all keys. */
   readonly key?: string
   /** The stream begins when this emits. By default it begins at once. */
-  readonly start$?: Observable<unknown>
+  readonly start$?: Observable<unknown> | undefined
   readonly current: () => State
   readonly after: (change: Change) => State
 }
@@ -59,7 +59,7 @@ export class Timeline<Change> {
    * The current state, and then the state after each change. The streams of state get a change in the order of their subscriptions, so
    * `withLatestFrom` combines states of the same moment.
    */
-  state$<State>({ key, start$ = of('now'), current, after }: StateStream<Change, State>): Observable<State> {
+  state$<State>({ key, start$, current, after }: StateStream<Change, State>): Observable<State> {
     const follow$ = (rank: number) =>
       new Observable<State>((subscriber) => {
         // This comes first, because the read itself may record a change.
@@ -72,7 +72,7 @@ export class Timeline<Change> {
       })
     return defer(() => {
       const rank = ++this.#subscriptionCount
-      return start$.pipe(switchMap(() => follow$(rank)))
+      return start$ === undefined ? follow$(rank) : start$.pipe(switchMap(() => follow$(rank)))
     })
   }
 

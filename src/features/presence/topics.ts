@@ -1,6 +1,7 @@
 import { concatMap, identity, mergeAll, type Observable, type SchedulerLike } from 'rxjs'
-import { filterMap } from '../../lib/pure/operators.js'
+import { filterMap, mapToMany } from '../../lib/pure/operators.js'
 import type { PeerName } from '../../gossip/index.js'
+import { memoizeByIdentity } from '../../lib/memoize.js'
 import { List, type PresenceList } from '../../lib/presence-list.js'
 import { slices$ } from '../common/slices.js'
 import { Timeline } from '../common/timeline.js'
@@ -50,19 +51,20 @@ export class TopicIndex {
   constructor(private readonly scheduler: SchedulerLike) {}
 
   list(topic: string): PresenceList<unknown> {
-    return new List(this.#entriesOf(topic), metasOf)
+    return listOf(this.#entriesOf(topic))
   }
 
   list$(topic: string): Observable<PresenceList<unknown>> {
     return this.#batches$(topic).pipe(
-      filterMap(({ entries, isComplete }) => (isComplete ? new List(entries, metasOf) : undefined)),
+      filterMap(({ entries, isComplete }) => (isComplete ? listOf(entries) : undefined)),
     )
   }
 
   changes$(topic: string, skipCurrent: boolean): Observable<AnyPresenceChange> {
+    if (skipCurrent) return this.#batches$(topic).pipe(mapToMany(({ changes }) => changes))
     return this.#batches$(topic).pipe(
       concatMap(({ entries, changes }, index) =>
-        index > 0 || skipCurrent ? changes : slices$(joinsOf(entries), this.scheduler).pipe(mergeAll()),
+        index > 0 ? changes : slices$(joinsOf(entries), this.scheduler).pipe(mergeAll()),
       ),
     )
   }
@@ -167,4 +169,13 @@ function* joinsOf(entries: TopicEntries): Generator<AnyPresenceChange> {
   }
 }
 
-const metasOf = (ofId: EntriesOfId): unknown[] => Array.from(entriesOf(ofId), ({ meta }) => meta)
+const metasOf = (ofId: EntriesOfId): unknown[] =>
+  ofId instanceof SortedMap ? metasOfSeveral(ofId).slice() : [ofId.meta]
+
+/** After a deploy, each user has two entries, and the feed of each page reads them. */
+const metasOfSeveral = memoizeByIdentity((entries: SortedMap<IndexedEntry>) =>
+  Array.from(entries.values(), ({ meta }) => meta),
+)
+
+/** A feed asks for the list once for each id that it reads. */
+const listOf = memoizeByIdentity((entries: TopicEntries) => Object.freeze(new List(entries, metasOf)))

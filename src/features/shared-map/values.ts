@@ -98,7 +98,7 @@ export class Values {
     this.codecs.checkKey(key)
     const after = ({ change }: Step) => this.codecs.orDefault(key, change.value)
     return this.#timeline
-      .state$({ key, start$: this.#ready$, current: () => this.get(key), after })
+      .state$({ key, start$: this.isReady ? undefined : this.#ready$, current: () => this.get(key), after })
       .pipe(distinctUntilChanged())
   }
 

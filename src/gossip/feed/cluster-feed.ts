@@ -1,27 +1,13 @@
-import {
-  auditTime,
-  concatAll,
-  concatMap,
-  defer,
-  filter,
-  interval,
-  map,
-  merge,
-  type Observable,
-  of,
-  takeUntil,
-} from 'rxjs'
+import { Observable } from 'rxjs'
 import { internalsOf } from '../node/internals.js'
 import type { Gossip } from '../node/contract/types.js'
 import { aFunction, anObject, anything, checkOptions, checkValue, where } from '../../lib/arguments.js'
-import { inContextOfSubscriber } from '../../lib/async-context.js'
 import { checkKeysOrFamilies, isFamily } from '../../lib/key-family.js'
-import { stackOf } from '../../lib/show.js'
-import { Backlog } from './backlog.js'
-import { allOr, checkMaps, type FilterGuard, followMap$, isSynchronous, type MapFeedOptions } from './maps.js'
-import { followMembers$ } from './members.js'
-import { type ClusterFeedMessage, keepAliveMs } from './message.js'
-import { allowedTopics$, followTopic$, type PresenceFeedOptions } from './presence.js'
+import { Feed } from './feed.js'
+import { allOr, checkMaps, followMap, isSynchronous, type MapFeedOptions } from './maps.js'
+import { followMembers } from './members.js'
+import type { ClusterFeedMessage } from './message.js'
+import { allowedTopics$, followTopic, type PresenceFeedOptions } from './presence.js'
 
 /** What one browser may see. A feed contains only what you name here. A part that is missing or `undefined` sends nothing. */
 export interface ClusterFeedOptions<V extends object, M = unknown> {
@@ -42,9 +28,6 @@ export interface ClusterFeedOptions<V extends object, M = unknown> {
    */
   readonly endsAt?: 'draining' | 'stopped' | undefined
 }
-
-/** Changes are collected for this long, so that a busy cluster causes about ten messages per second. */
-const collectMs = 100
 
 /**
  * The cluster as a stream of JSON messages for one browser: a snapshot as soon as the node knows its members, then only the keys that
@@ -71,7 +54,7 @@ export function clusterFeed<V extends object, M = unknown>(
   return feedAfter(gossip.membersKnown$, gossip, options)
 }
 
-/** A feed that begins when `start$` emits. */
+/** A feed that begins when `start$` emits its only value. */
 export function feedAfter<V extends object, M>(
   start$: Observable<unknown>,
   gossip: Gossip<V, object>,
@@ -79,59 +62,22 @@ export function feedAfter<V extends object, M>(
 ): Observable<ClusterFeedMessage> {
   checkFeed(gossip, options)
   const { keys, maps = {}, presence, endsAt = 'draining' } = options
-  const end$ = gossip.status$.pipe(filter((status) => status === endsAt || status === 'stopped'))
-  const feed$ = defer(() => {
-    const backlog = new Backlog()
-    const guard = filterGuardOf(gossip)
-    return (presence === undefined ? of([]) : allowedTopics$(presence, backlog)).pipe(
-      map((topics) => {
-        const changes$ = merge(
-          ...(keys === undefined ? [] : [followMembers$(internalsOf(gossip), keys, backlog, guard)]),
-          ...Object.entries(maps).map(([name, map]) => followMap$(name, map, backlog, guard)),
-          ...(presence === undefined ? [] : topics.map((topic) => followTopic$(topic, presence, backlog, guard))),
-        )
-        return messagesOf$(backlog, changes$, gossip)
-      }),
-      concatAll(),
-    )
+  return new Observable((subscriber) => {
+    const feed = new Feed(gossip, subscriber)
+    const open = (topics: readonly string[]): void =>
+      feed.open(() => {
+        if (keys !== undefined) followMembers(internalsOf(gossip), keys, feed)
+        for (const [name, map] of Object.entries(maps)) followMap(name, map, feed)
+        if (presence !== undefined) for (const topic of topics) followTopic(topic, presence, feed)
+      })
+    feed.watch(gossip.statusDetails$, ({ status }) => {
+      if (status === endsAt || status === 'stopped') subscriber.complete()
+    })
+    feed.watch(start$, () => {
+      if (presence === undefined) open([])
+      else feed.watch(allowedTopics$(presence, feed.backlog), open)
+    })
   })
-  return start$
-    .pipe(
-      inContextOfSubscriber(),
-      concatMap(() => feed$),
-      takeUntil(end$),
-    )
-    .pipe(inContextOfSubscriber())
-}
-
-/** One user's entry must not end the feeds of others. A filter may throw for each entry, so a feed reports only its first error. */
-const filterGuardOf = (gossip: Gossip): FilterGuard => {
-  let hasReported = false
-  return (runFilter) => {
-    try {
-      return runFilter()
-    } catch (cause) {
-      if (hasReported) return false
-      hasReported = true
-      const message = `a feed hides the entries for which a codec or its "select" or "keys" throws: ${stackOf(cause)}`
-      gossip.namespace('feed').report({ kind: 'handler-failed', message })
-      return false
-    }
-  }
-}
-
-/** The snapshot, and then the backlog after each emission of `changes$`. A message with several pages ends before the next begins. */
-const messagesOf$ = (backlog: Backlog, changes$: Observable<unknown>, gossip: Gossip) => {
-  const { scheduler } = gossip.namespace('feed')
-  const changed$ = defer(() => backlog.take$('changes', scheduler)).pipe(filter((page) => Object.keys(page).length > 1))
-  return merge(
-    changes$.pipe(
-      auditTime(collectMs, scheduler),
-      map(() => changed$),
-    ),
-    interval(keepAliveMs, scheduler).pipe(map(() => of({ kind: 'changes' as const }))),
-    of(defer(() => backlog.take$('all', scheduler))), // last, so that no change falls between the snapshot and the subscriptions
-  ).pipe(inContextOfSubscriber(), concatAll())
 }
 
 const feedRules = {

@@ -1,10 +1,10 @@
 import { types } from 'node:util'
-import { catchError, defer, EMPTY, filter, isObservable, map, merge, type Observable, tap } from 'rxjs'
+import { catchError, defer, EMPTY, isObservable, type Observable } from 'rxjs'
 import { anything, checkOptions, checkValue, type Rule, where } from '../../lib/arguments.js'
-import { inContextOfSubscriber } from '../../lib/async-context.js'
 import { ConfigError } from '../../lib/errors.js'
 import { show } from '../../lib/show.js'
-import type { Backlog, FeedMap } from './backlog.js'
+import type { Feed } from './feed.js'
+import type { FeedMap } from './message-parts.js'
 
 /** A shared map in a feed. */
 export interface MapFeedOptions {
@@ -24,40 +24,34 @@ export interface MapFeedOptions {
   readonly keys: readonly string[] | 'all' | ((key: string) => boolean)
 }
 
-/** Runs a filter of the application. If the filter throws, the result is `false`, which hides the entry. */
-export type FilterGuard = <T>(runFilter: () => T) => T | false
-
 /** Only `true` from a test permits a key: JavaScript may return anything, such as a promise. */
 export const permits = (keys: MapFeedOptions['keys'], key: string): boolean =>
   keys === 'all' || (typeof keys === 'function' ? (keys(key) as unknown) === true : keys.includes(key))
 
-/** Adds the visible entries of a shared map to the backlog, and then emits whenever it adds a change. */
-export const followMap$ = (name: string, options: MapFeedOptions, backlog: Backlog, guard: FilterGuard) => {
+/** Adds the visible entries of a shared map to the backlog, and then their changes. */
+export const followMap = (name: string, options: MapFeedOptions, feed: Feed): void => {
+  const { backlog } = feed
   const { from, keys } = options
-  const isVisible = (key: string): boolean => typeof keys === 'object' || guard(() => permits(keys, key))
+  const isVisible = (key: string): boolean => typeof keys === 'object' || feed.guard(() => permits(keys, key))
   const visible: FeedMap = {
     list: 'maps',
     name,
+    isIncomplete: false,
     keys: () => (typeof keys === 'object' ? keys : from.keys()),
-    get: (key) => (isVisible(key) ? from.get(key as never) : undefined),
+    read: (key) => (isVisible(key) ? { value: from.get(key as never) } : {}),
   }
   backlog.addMap(visible)
+  const addChange = (key: string, value: unknown): void => {
+    if (isVisible(key)) backlog.addKey(visible, key, value === undefined ? 'absent' : undefined)
+  }
+  // With a list of keys, a change of the map does no work for other keys, and an absent key has its default.
+  if (typeof keys === 'object')
+    for (const key of keys) feed.watchWithoutContext(from.value$(key as never), (value) => addChange(key, value))
+  else feed.watch(from.changes$, ({ key, value }) => addChange(key, value))
   // `changes$` does not emit the initial entries of a map, so the whole map is sent again when it is ready.
-  const ready$ = defer(() => (from.isReady ? EMPTY : from.ready())).pipe(catchError(() => EMPTY))
-  return merge(
-    changesOf$(options).pipe(
-      filter(({ key }) => isVisible(key)),
-      tap(({ key, value }) => backlog.addKey(visible, key, value === undefined ? 'absent' : undefined)),
-    ),
-    ready$.pipe(tap(() => backlog.addMap(visible))),
-  )
+  const ready$ = defer(() => from.ready()).pipe(catchError(() => EMPTY))
+  if (!from.isReady) feed.watch(ready$, () => backlog.addMap(visible))
 }
-
-/** With a list of keys, a change of the map does no work for other keys, and an absent key has its default. */
-const changesOf$ = ({ from, keys }: MapFeedOptions): MapFeedOptions['from']['changes$'] =>
-  typeof keys === 'object'
-    ? merge(...keys.map((key) => from.value$(key as never).pipe(map((value) => ({ key, value })))))
-    : from.changes$.pipe(inContextOfSubscriber())
 
 export const isSynchronous = (test: unknown): boolean => typeof test === 'function' && !types.isAsyncFunction(test)
 export const allOr = (description: string, isValid: (value: unknown) => boolean): Rule =>

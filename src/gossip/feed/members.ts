@@ -1,81 +1,126 @@
-import { filter, merge, type Observable, tap } from 'rxjs'
+import { filter, map, type Observable, share } from 'rxjs'
 import type { NodeInternals } from '../node/internals.js'
 import { stateOf } from '../node/values/members.js'
 import { isReserved } from '../node/runtime/typed-values.js'
-import type { Gossip } from '../node/contract/types.js'
-import type { MembershipEvent } from '../core/state/events.js'
-import { isFamily, matchesKey } from '../../lib/key-family.js'
-import { isStandardSchema, validatorOf } from '../../lib/schema.js'
-import type { Backlog, FeedMap } from './backlog.js'
-import type { FilterGuard } from './maps.js'
+import { inEmptyContext } from '../../lib/async-context.js'
+import { isFamily } from '../../lib/key-family.js'
+import { memoizeByIdentity } from '../../lib/memoize.js'
+import type { Json } from '../../lib/pure/json.js'
+import { isStandardSchema, type Schema, validatorOf } from '../../lib/schema.js'
+import type { Feed } from './feed.js'
 import type { ValueDetails } from './message.js'
+import type { FeedMap, Reading } from './message-parts.js'
+import { isPlainData } from './serializable.js'
 
-/** Adds the members and their values under these keys or families to the backlog. Then emits whenever it adds a change. */
-export const followMembers$ = (
-  gossip: NodeInternals,
-  shown: readonly string[] | 'all',
-  backlog: Backlog,
-  guard: FilterGuard,
-): Observable<unknown> => {
-  const { clock } = gossip.namespace('feed')
-  const { schema } = gossip.config
-  // Without a family, a change of another key causes no work.
-  const exactKeys = shown === 'all' || shown.some(isFamily) ? undefined : shown
-  const isNamed = (key: string): boolean => shown === 'all' || shown.some((name) => matchesKey(name, key))
-  const isKnown = (key: string): boolean =>
-    !isReserved(key) && (schema === undefined || validatorOf(schema, key) !== undefined)
-  const isShown = (key: string): boolean => exactKeys !== undefined || (isNamed(key) && isKnown(key))
-
-  // A value that is overdue stays until the node has expired it, because its renewal may wait in a socket.
-  const entryOf = (member: string, key: string) =>
-    isShown(key) ? stateOf(gossip.node, member)?.entries.get(key) : undefined
-  function* keysOf(member: string): Iterable<string> {
-    for (const { key } of stateOf(gossip.node, member)?.entries ?? []) yield key
-  }
-  /** The published JSON would not do, because it may have properties that this node's schema strips. */
-  const encodedValueOf = (member: string, key: string): unknown => {
-    const entry = entryOf(member, key)
-    const value = entry?.kind === 'set' ? gossip.decode(key, entry.value) : undefined
-    const validator = schema && validatorOf(schema, key)
-    if (value === undefined || validator === undefined || isStandardSchema(validator)) return value
-    const encoded = guard(() => ({ json: validator.encode(value) }))
-    return encoded === false ? undefined : encoded.json
-  }
-  const detailsOf = (member: string, key: string, hasValue: boolean): ValueDetails | undefined => {
-    const entry = entryOf(member, key)
-    if (entry === undefined) return undefined
-    const { kind, version, deadlineMs } = entry
-    if (kind !== 'set') return { key, kind, version }
-    if (!hasValue) return { key, kind: 'deleted', version, reason: 'invalid' }
-    const remainingMs = Math.ceil(deadlineMs - clock().monotonicMs)
-    return { key, kind, version, ...(remainingMs !== Infinity && { remainingMs }) }
-  }
+/** Adds the members and their values under these keys or families to the backlog, and then their changes. */
+export const followMembers = (gossip: NodeInternals, shown: readonly string[] | 'all', feed: Feed): void => {
+  const { backlog } = feed
+  const values = memberValuesOf(gossip)
+  const names = shown === 'all' ? ['*'] : shown
+  const prefixes = names.filter(isFamily).map((family) => family.slice(0, -1))
+  const hasFamily = prefixes.length > 0
+  const isNamed = (key: string): boolean =>
+    !hasFamily || prefixes.some((prefix) => key.startsWith(prefix)) || names.includes(key)
   const valuesOf = (name: string): FeedMap => ({
     list: 'values',
     name,
-    keys: () => exactKeys ?? keysOf(name),
-    get: (key) => encodedValueOf(name, key),
-    detailsOf: (key, hasValue) => detailsOf(name, key, hasValue),
+    isIncomplete: false,
+    keys: () => (hasFamily ? values.keysOf(name) : names),
+    read: (key) => (isNamed(key) ? values.read(name, key, feed) : {}),
   })
-  const addEvent = (event: MembershipEvent): void => {
-    backlog.events.push(event)
-    // One whole map ends all values of the earlier process, however many it had.
-    if (event.kind === 'restarted' || event.kind === 'forgotten') backlog.addMap(valuesOf(event.peer))
-  }
-  const addMembers = (members: Gossip['members']): void => {
-    backlog.members = members
-  }
 
   for (const name of gossip.members.keys()) backlog.addMap(valuesOf(name))
-  return merge(
-    gossip.membership$.pipe(tap(addEvent)),
-    gossip.members$.pipe(tap(addMembers)),
-    gossip.revealedPeers$.pipe(tap((peer) => backlog.addMap(valuesOf(peer)))),
-    gossip.changedKeys$(exactKeys).pipe(
-      filter(({ key }) => isShown(key)),
-      tap(({ peer, key, kind, version }) =>
-        backlog.addKey(valuesOf(peer), key, kind === 'set' ? undefined : { key, kind, version }),
-      ),
-    ),
-  )
+  feed.watchWithoutContext(gossip.membership$, (event) => {
+    backlog.addEvent(event)
+    // One whole map ends all values of the earlier process, however many it had.
+    if (event.kind === 'restarted' || event.kind === 'forgotten') backlog.addMap(valuesOf(event.peer))
+  })
+  feed.watchWithoutContext(gossip.members$, (members) => backlog.addMembers(members))
+  feed.watchWithoutContext(gossip.revealedPeers$, (peer) => backlog.addMap(valuesOf(peer)))
+  // Without a family, a change of another key causes no work.
+  feed.watchWithoutContext(hasFamily ? values.allChanges$ : values.changes$(names), ({ peer, key, end }) => {
+    if (isNamed(key)) backlog.addKey(valuesOf(peer), key, end)
+  })
 }
+
+interface KeyChange {
+  readonly peer: string
+  readonly key: string
+  readonly end: ValueDetails | undefined
+}
+
+/** The cache of decoded values starts again after this many, so that a feed does not double the memory of a large state. */
+const maxCachedValues = 10_000
+
+/** The work on the values of members that is the same for all feeds of a node. Each feed filters and copies for itself. */
+class MemberValues {
+  readonly allChanges$: Observable<KeyChange>
+  readonly #clock
+  #cache = { count: 0, byJson: new WeakMap<object, { readonly key: string; readonly value: unknown }>() }
+
+  constructor(private readonly gossip: NodeInternals) {
+    this.#clock = gossip.namespace('feed').clock
+    this.allChanges$ = this.changes$().pipe(
+      filter(({ key }) => this.#isKnown(key)),
+      share(),
+    )
+  }
+
+  changes$(keys?: readonly string[]): Observable<KeyChange> {
+    return this.gossip.changedKeys$(keys).pipe(
+      map(({ peer, key, kind, version }) => ({
+        peer,
+        key,
+        end: kind === 'set' ? undefined : { key, kind, version },
+      })),
+    )
+  }
+
+  *keysOf(member: string): Iterable<string> {
+    for (const { key } of stateOf(this.gossip.node, member)?.entries ?? []) yield key
+  }
+
+  /** A value that is overdue stays until the node has expired it, because its renewal may wait in a socket. */
+  read(member: string, key: string, feed: Feed): Reading {
+    const entry = stateOf(this.gossip.node, member)?.entries.get(key)
+    if (entry === undefined || !this.#isKnown(key)) return {}
+    const { kind, version, deadlineMs } = entry
+    if (kind !== 'set') return { details: { key, kind, version } }
+    const value = this.#encode(key, entry.value, feed)
+    if (value === undefined) return { details: { key, kind: 'deleted', version, reason: 'invalid' } }
+    if (deadlineMs === Infinity) return { value, details: { key, kind, version } }
+    return { value, details: { key, kind, version, remainingMs: Math.ceil(deadlineMs - this.#clock().monotonicMs) } }
+  }
+
+  #isKnown(key: string): boolean {
+    const { schema } = this.gossip.config
+    return !isReserved(key) && (schema === undefined || validatorOf(schema, key) !== undefined)
+  }
+
+  /** The published JSON may have properties that this node's schema strips. Returns `undefined` for a value that the schema hides. */
+  #encode(key: string, json: Json, feed: Feed): unknown {
+    const { schema } = this.gossip.config
+    const validator = schema && validatorOf(schema, key)
+    if (validator === undefined) return json
+    const value = this.#decode(key, json, validator)
+    if (value === undefined || isStandardSchema(validator)) return value
+    const encoded = feed.guard(() => ({ json: validator.encode(value) }))
+    return encoded === false ? undefined : encoded.json
+  }
+
+  #decode(key: string, json: Json, validator: Schema[string]): unknown {
+    if (typeof json !== 'object' || json === null) return this.gossip.decode(key, json)
+    const cached = this.#cache.byJson.get(json)
+    if (cached?.key === key) return cached.value
+    // Other pages get the result, so the schema must not see the request of this one.
+    const value = inEmptyContext(() => this.gossip.decode(key, json))
+    // Without an encoder, an instance of a class would reach the subscribers, which may change it.
+    if (isStandardSchema(validator) && !isPlainData(value)) return value
+    if (this.#cache.count === maxCachedValues) this.#cache = { count: 0, byJson: new WeakMap() }
+    this.#cache.byJson.set(json, { key, value })
+    this.#cache.count += 1
+    return value
+  }
+}
+
+const memberValuesOf = memoizeByIdentity((gossip: NodeInternals) => new MemberValues(gossip))

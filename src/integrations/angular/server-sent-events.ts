@@ -17,7 +17,7 @@ import { backoffMs } from '../../lib/pure/backoff.js'
 import { DeniedError, type EventRequestOptions, eventText$, LastingError } from './event-request.js'
 
 /**
- * - `connecting`: no message has arrived since the user has opened the page, or has returned to it.
+ * - `connecting`: no snapshot has arrived since the user has opened the page, or has returned to it.
  * - `open`: the data is live.
  * - `lost`: the data is the last known. There is none if the credentials have changed since it arrived.
  * - `denied`: the server answers with status 401 or 403. There is no data.

@@ -1,7 +1,7 @@
 /** The objects and values of Socket.IO 4. `socket.io-adapter` declares the objects as `any`, and `socket.io` is not a dependency. */
 import { createHash } from 'node:crypto'
 import type { Adapter, Room } from 'socket.io-adapter'
-import { memoizeByIdentity } from '../../features/common/memoize.js'
+import { memoizeByIdentity } from '../../lib/memoize.js'
 import { isWithinDepth } from '../../lib/pure/json.js'
 import { randomId } from '../../lib/random.js'
 

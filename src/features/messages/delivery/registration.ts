@@ -1,6 +1,6 @@
 import * as t from 'io-ts'
 import { Format, versionOf } from '../../../gossip/for-features.js'
-import { memoizeByIdentity } from '../../common/memoize.js'
+import { memoizeByIdentity } from '../../../lib/memoize.js'
 import { isCount } from '../../common/guards.js'
 import { isEndpointId } from './envelope.js'
 

@@ -180,7 +180,7 @@ describe.each<[string, (content: string) => unknown]>([
   ['Map with an object as its key', (content) => new Map([[{ content }, 1]])],
   ['Set of objects', (content) => new Set([{ content }])],
   ['map of entries$', (content) => SortedMap.empty().with('key', content)],
-  ['presence list', (content) => new List(new Map([['ada', content]]), (meta) => [meta])],
+  ['presence list', (content) => new List(SortedMap.empty().with('ada', content), (meta) => [meta])],
 ])('an expected %s', (_, make) => {
   test('matches an equal one, and none that only begins alike', () => {
     expect([matches(make('a'), make('a'), 'exact'), matches(make('a'), make('ab'), 'partial')]).toEqual([true, false])
@@ -189,7 +189,10 @@ describe.each<[string, (content: string) => unknown]>([
 
 test('an expected Map matches the entries of a shared map, and a presence list', () => {
   const expected = new Map([['ada', [1]]])
-  const received = [SortedMap.empty().with('ada', [1]), new List(expected, (metas) => metas)]
+  const received = [
+    SortedMap.empty().with('ada', [1]),
+    new List(SortedMap.empty<number[]>().with('ada', [1]), (metas) => metas),
+  ]
   expect(received.map((each) => matches(expected, each, 'exact'))).toEqual([true, true])
 })
 

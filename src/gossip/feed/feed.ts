@@ -1,0 +1,147 @@
+import { type Observable, type Subscriber, Subscription } from 'rxjs'
+import type { Gossip } from '../node/contract/types.js'
+import { captureContext } from '../../lib/async-context.js'
+import { memoizeByIdentity } from '../../lib/memoize.js'
+import { stackOf } from '../../lib/show.js'
+import { Backlog } from './backlog.js'
+import { FeedQueue, type LaneName } from './feed-queue.js'
+import { type ClusterFeedMessage, feedVersion } from './message.js'
+import type { MessageParts } from './message-parts.js'
+
+/** `hasMore` keeps a page from showing half of a message, or an empty state while it waits for its snapshot. */
+const keepAliveAfter = {
+  nothing: { format: feedVersion, kind: 'all', hasMore: true },
+  part: { kind: 'changes', hasMore: true },
+  message: { kind: 'changes' },
+} satisfies Record<string, ClusterFeedMessage>
+
+const servicesOf = memoizeByIdentity((gossip: Gossip) => {
+  const { scheduler, clock, report } = gossip.namespace('feed')
+  return { clock, report, queue: new FeedQueue(scheduler, clock) }
+})
+
+/**
+ * The feed of one subscriber. It sends the snapshot, and then its backlog whenever that has changed. A message with several parts sends
+ * at most one in each turn of the event loop, and ends before the next begins.
+ *
+ * It waits in the node's queue instead of in operators, each of which would cost memory and time for thousands of pages.
+ */
+export class Feed {
+  readonly backlog: Backlog
+  readonly #services: ReturnType<typeof servicesOf>
+  readonly #context = captureContext()
+  readonly #catchUps: (() => void)[] = []
+  #unfinished: MessageParts | undefined
+  #lastSent: keyof typeof keepAliveAfter = 'nothing'
+  #hasReportedFilter = false
+
+  constructor(
+    gossip: Gossip,
+    private readonly subscriber: Subscriber<ClusterFeedMessage>,
+  ) {
+    this.#services = servicesOf(gossip)
+    this.backlog = new Backlog(this.#services.clock, () => this.#schedule('changes', this.#sendChanges))
+  }
+
+  /** Calls `follow`, which fills the backlog, and sends the snapshot. */
+  open(follow: () => void): void {
+    const { queue } = this.#services
+    const begin = (): void => {
+      this.#run(follow, undefined)
+      // The snapshot takes all that `follow` has added, so the first change starts its own delay.
+      queue.delete(this.#sendChanges)
+      this.#run(this.#sendPart, 'all')
+    }
+    this.#schedule('keepAlive', this.#keepAlive)
+    queue.admit(begin)
+    this.subscriber.add(() => {
+      for (const task of [begin, this.#sendChanges, this.#continue, this.#keepAlive]) queue.delete(task)
+    })
+  }
+
+  /** Calls the action for each value until the feed ends, in the context of the subscriber. An error ends only this feed. */
+  watch<T>(source$: Observable<T>, action: (value: T) => void): Subscription {
+    return this.watchWithoutContext(source$, (value) => this.#run(action, value))
+  }
+
+  /** A cheaper `watch`, for an action that runs no code of the application. */
+  watchWithoutContext<T>(source$: Observable<T>, action: (value: T) => void): Subscription {
+    if (this.subscriber.closed) return Subscription.EMPTY
+    const subscription = source$.subscribe({ next: action, error: this.#fail })
+    this.subscriber.add(subscription)
+    return subscription
+  }
+
+  /** Calls a function before each message, when the page has all earlier ones. It may still add to the backlog. */
+  betweenMessages(catchUp: () => void): void {
+    this.#catchUps.push(catchUp)
+  }
+
+  /**
+   * Runs a filter of the application. If it throws, the result is `false`, which hides the entry: one user's entry must not end the feeds
+   * of others. A filter may throw for each entry, so a feed reports only its first error.
+   */
+  guard<T>(runFilter: () => T): T | false {
+    try {
+      return runFilter()
+    } catch (cause) {
+      if (this.#hasReportedFilter) return false
+      this.#hasReportedFilter = true
+      const message = `a feed hides the entries for which a codec or its "select" or "keys" throws: ${stackOf(cause)}`
+      this.#services.report({ kind: 'handler-failed', message })
+      return false
+    }
+  }
+
+  readonly #sendChanges = (): void => {
+    if (this.#unfinished === undefined) this.#continue()
+  }
+
+  readonly #continue = (): void => this.#run(this.#sendPart, 'changes')
+
+  readonly #keepAlive = (): void => {
+    this.#schedule('keepAlive', this.#keepAlive)
+    // A quiet feed would otherwise keep an old list of each topic in memory.
+    if (this.#unfinished === undefined && this.backlog.isEmpty) this.#run(this.#catchUp, undefined)
+    this.#run((message) => this.subscriber.next(message), { ...keepAliveAfter[this.#lastSent] })
+  }
+
+  readonly #fail = (cause: unknown): void => this.#context.runInAsyncScope(() => this.subscriber.error(cause))
+
+  #sendPart(kind: ClusterFeedMessage['kind']): void {
+    this.#unfinished ??= this.#takeBacklog(kind)
+    const part = this.#unfinished.read()
+    if (this.#unfinished.isFinished) {
+      this.backlog.noteSnapshotSize(this.#unfinished.snapshotKeyCount)
+      this.#unfinished = undefined
+      if (!this.backlog.isEmpty) this.#schedule('changes', this.#sendChanges)
+    } else {
+      this.#schedule(this.#unfinished.kind === 'all' ? 'restOfSnapshot' : 'restOfChanges', this.#continue)
+    }
+    if (part === undefined || Object.keys(part).length === 1) return
+    this.#lastSent = part.hasMore === true ? 'part' : 'message'
+    this.subscriber.next(part)
+  }
+
+  #takeBacklog(kind: ClusterFeedMessage['kind']): MessageParts {
+    this.#catchUp()
+    return this.backlog.take(kind)
+  }
+
+  #catchUp(): void {
+    for (const catchUp of this.#catchUps) catchUp()
+  }
+
+  #schedule(lane: LaneName, task: () => void): void {
+    if (!this.subscriber.closed) this.#services.queue.add(lane, task)
+  }
+
+  #run<T>(action: (value: T) => void, value: T): void {
+    if (this.subscriber.closed) return
+    try {
+      this.#context.runInAsyncScope(action, this, value)
+    } catch (cause) {
+      this.#fail(cause)
+    }
+  }
+}

@@ -1,0 +1,111 @@
+import { VirtualScheduler } from 'grapevine-rx/testing'
+import { FeedQueue } from '../../../src/gossip/feed/feed-queue.js'
+
+/** A queue in virtual time whose tasks take time. `turns` has the names of the tasks that ran in each turn of the event loop. */
+const start = () => {
+  const virtual = new VirtualScheduler()
+  const turns: string[] = []
+  let blockedMs = 0
+  const nowMs = (): number => virtual.now() + blockedMs
+  const block = (ms: number): void => {
+    blockedMs += ms
+  }
+  const hooks = { beforeTurn: (): void => undefined }
+  const schedule = (work: () => void, delayMs?: number) =>
+    virtual.schedule(() => {
+      turns.push('')
+      hooks.beforeTurn()
+      work()
+    }, delayMs)
+  const queue = new FeedQueue({ now: nowMs, schedule }, () => ({ monotonicMs: nowMs(), wallMs: 0 }))
+  const task = (name: string, takesMs: number) => (): void => {
+    turns.push(`${turns.pop() ?? ''}${name}`)
+    block(takesMs)
+  }
+  const tasks = (count: number, name: string, takesMs: number) =>
+    Array.from({ length: count }, () => task(name, takesMs))
+  const advanceBy = (ms: number) => virtual.advanceByAsync(ms)
+  return { queue, turns, hooks, task, tasks, block, advanceBy }
+}
+
+test('each task waits for its own delay, and keeps its place if it is added again', async () => {
+  const { queue, turns, task, advanceBy } = start()
+  const first = task('a', 0)
+  queue.add('changes', first)
+  await advanceBy(1)
+  queue.add('changes', task('b', 0))
+  queue.add('changes', first)
+  await advanceBy(99)
+  expect(turns).toEqual(['a'])
+  await advanceBy(1)
+  expect(turns).toEqual(['a', 'b'])
+})
+
+test('the timer ends with the last task', async () => {
+  const { queue, turns, task, advanceBy } = start()
+  const only = task('a', 0)
+  queue.add('keepAlive', only)
+  queue.delete(only)
+  await advanceBy(20_000)
+  expect(turns).toEqual([])
+})
+
+test.each([
+  { hostMs: 0, turnMs: 2 },
+  { hostMs: 50, turnMs: 50 },
+  { hostMs: 900, turnMs: 100 },
+])('on a host whose turns take $hostMs ms, those of the queue take $turnMs ms', async ({ hostMs, turnMs }) => {
+  const { queue, turns, hooks, tasks, block, advanceBy } = start()
+  hooks.beforeTurn = () => block(hostMs)
+  for (const task of tasks(3 * turnMs, 'c', 1)) queue.add('changes', task)
+  await advanceBy(200)
+  expect(turns.map(({ length }) => length)).toEqual([turnMs, turnMs, turnMs])
+})
+
+test('keep-alives do not wait behind slow changes', async () => {
+  const { queue, turns, tasks, advanceBy } = start()
+  for (const task of tasks(11, 'k', 1)) queue.add('keepAlive', task)
+  await advanceBy(9900)
+  for (const task of tasks(4, 'c', 10)) queue.add('changes', task)
+  await advanceBy(200)
+  expect(turns).toEqual(['ck', 'ckkkkk', 'ckkkkk', 'c'])
+})
+
+test('snapshots run at once for 20 ms in a second, and the others in later turns', async () => {
+  const { queue, turns, task, tasks, advanceBy } = start()
+  for (const snapshot of tasks(4, 's', 10)) queue.admit(snapshot)
+  expect(turns).toEqual(['ss'])
+  await advanceBy(1000)
+  expect(turns.splice(0)).toEqual(['ss', 's', 's'])
+  queue.admit(task('s', 10))
+  expect(turns).toEqual(['s'])
+})
+
+test('while a page connects in each turn, the queue works only every 50 ms', async () => {
+  const { queue, turns, hooks, tasks, block, advanceBy } = start()
+  const waiting = tasks(13, 's', 20)
+  const accept = (): void => {
+    block(10)
+    for (const snapshot of waiting.splice(0, 1)) queue.admit(snapshot)
+  }
+  accept()
+  accept()
+  hooks.beforeTurn = accept
+  await advanceBy(1)
+  expect(turns.slice(1, 14).join()).toBe('s,,,,,s,,,,,s,s,s')
+})
+
+test('a snapshot waits while 16 others are unfinished', async () => {
+  const { queue, task, advanceBy } = start()
+  const counts = { begun: 0, finished: 0, mostUnfinished: 0 }
+  const sendPart = (number: number): void => {
+    task('s', 20)()
+    if (number === 1) counts.begun += 1
+    counts.mostUnfinished = Math.max(counts.mostUnfinished, counts.begun - counts.finished)
+    if (number === 10) counts.finished += 1
+    else queue.add('restOfSnapshot', () => sendPart(number + 1))
+  }
+  for (let page = 0; page < 30; page++) queue.admit(() => sendPart(1))
+  await advanceBy(1)
+  expect(counts).toEqual({ begun: 30, finished: 30, mostUnfinished: 16 })
+})
