@@ -59,6 +59,12 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
     needsBuild: true,
     load: () => import('./shared-map/main.js'),
   },
+  pages: {
+    description: 'one server that feeds many pages, beside plain writes and a Socket.IO broadcast',
+    page: 'docs/reference/benchmarks.md',
+    needsBuild: true,
+    load: () => import('./pages/main.js'),
+  },
   restart: {
     description: 'restarts under node --watch, tsx watch and nest start --watch (Linux, needs postgresql)',
     page: 'docs/reference/benchmarks.md',
@@ -174,7 +180,7 @@ export const parseFlags = (argv: readonly string[], program = new Command('npm r
     .addOption(
       new Option(
         '--baseline <folder>',
-        'compare with another built checkout: real processes (Linux), or else the tables of --scale, --host or --shared-map',
+        'compare with another built checkout: real processes (Linux), or else the tables of --scale, --host, --shared-map or --pages',
       ).conflicts('write'),
     )
     .option('--nodes <list>', 'the cluster sizes of --scale, --growth and --serf, such as 10,100', (list) =>
@@ -223,7 +229,7 @@ export const main = async (argv: readonly string[]): Promise<void> => {
     console.error('building the package')
     execaSync(process.execPath, ['scripts/build.mjs'])
   }
-  if (baseline !== undefined && !names.some((name) => ['scale', 'host', 'shared-map'].includes(name))) {
+  if (baseline !== undefined && !names.some((name) => ['scale', 'host', 'shared-map', 'pages'].includes(name))) {
     const { compareWith } = await import('./baseline/main.js')
     await print('baseline', () => compareWith(baseline, options))
   }
