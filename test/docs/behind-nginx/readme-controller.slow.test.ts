@@ -2,7 +2,6 @@ import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { transformSync } from '@swc/core'
 import { buildSync } from 'esbuild'
 import { createGossip } from 'grapevine-rx'
 import type { Browser } from 'playwright-core'
@@ -10,6 +9,7 @@ import { startFullBrowser } from '../../support/browser.js'
 import { nssocketFlags } from '../../support/node-flags.js'
 import { reservePorts } from '../../support/ports.js'
 import { killProcesses, startNode, startProcess } from '../../support/processes.js'
+import { buildNestProgram } from '../nest-program.js'
 import { blockWith, root } from '../support.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-nginx-'))
@@ -17,21 +17,10 @@ const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-nginx-'))
 const readTimeoutMs = 15_000
 let browser: Browser
 
-/** NestJS needs the metadata of decorators, which esbuild does not emit. */
 const buildServer = (): void => {
   const source = `import { serve } from './server.js'\n${blockWith('README.md', 'class FeedController')}\nawait serve(FeedController)`
-  const parser = { syntax: 'typescript', decorators: true } as const
-  const transform = { legacyDecorator: true, decoratorMetadata: true }
-  const { code } = transformSync(source, { jsc: { parser, transform, target: 'es2022' } })
   symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'))
-  buildSync({
-    stdin: { contents: code, resolveDir: __dirname },
-    outfile: join(folder, 'server.mjs'),
-    bundle: true,
-    platform: 'node',
-    format: 'esm',
-    external: ['@nestjs/*', 'reflect-metadata', 'rxjs', 'nssocket'],
-  })
+  buildNestProgram(source, __dirname, join(folder, 'server.mjs'))
 }
 
 beforeAll(async () => {

@@ -1,0 +1,15 @@
+import type { Gossip } from 'grapevine-rx'
+import { map, timer } from 'rxjs'
+
+/** Holds a lease, and collects the failures of peers and the expiries of leases whose holders have not left. */
+export const alarmsOf = (gossip: Gossip<{ lease: number }>): readonly string[] => {
+  const alarms: string[] = []
+  timer(0, 2000)
+    .pipe(map((value) => ({ key: 'lease' as const, value, ttlMs: 10_000 })))
+    .subscribe(gossip.sink())
+  gossip.failures$.subscribe(({ peer }) => alarms.push(`${peer} has failed`))
+  gossip.updates$.subscribe(({ kind, peer }) => {
+    if (kind === 'expired' && gossip.peers.get(peer)?.status !== 'left') alarms.push(`the lease of ${peer} has expired`)
+  })
+  return alarms
+}
