@@ -172,7 +172,7 @@ test('an overloaded server sends keep-alives before and within snapshots, and no
     }
     return openPage(clusterFeed(gossip, { maps: { map: { from, keys: slowFilter } } }).pipe(tap(noteSilence)))
   })
-  cluster.run(1)
+  cluster.run(100)
   // A turn has two parts of a second each, and the keep-alive may just have missed the previous turn.
   expect(Math.max(...silencesMs)).toBeLessThan(15_000)
   const keepAlives = pages.flatMap(({ messages }) => messages).filter(({ maps }) => maps === undefined)
