@@ -126,7 +126,7 @@ test('a drain waits only 5 s for a once whose store hangs, and a second drain do
   const store = memoryStore()
   const jobs = createJobs(gossip, { store })
   await cluster.settle(jobs.ready())
-  jest.spyOn(store, 'load').mockReturnValue(NEVER as never)
+  jest.spyOn(store, 'load').mockReturnValue(NEVER)
   const result = jobs.once('order', () => undefined).catch((error: unknown) => error)
   const startMs = cluster.now()
   await cluster.settle(gossip.drain({ timeoutMs: 25_000 }))

@@ -162,7 +162,8 @@ it('emits the expiries that its timer has found over several turns', async () =>
 })
 
 it.each(['set', 'deleted', 'expired'])('gives a pipe that retries the other keys that are %s together', (kind) => {
-  const [a, b] = [deployment.join('a'), deployment.join('b')]
+  const a = deployment.join('a')
+  const b = deployment.join('b')
   const keys = ['x', 'y', 'z']
   const seen: string[] = []
   const fail = (change: SharedMapChange): void => {

@@ -30,7 +30,7 @@ export const startRestartingGossiper = (history: History): Visitor => {
     gossip.membersKnown$.subscribe(() => {
       if (gossip === gossiper.gossip) rejoinedAt = time.clock().wallMs
     })
-    return gossip as Gossip<AnyValues>
+    return gossip
   }
   const gossiper = createGossiper(host, time, createNode)
   const source = gossiperSource(gossiper, { time, isStrict: false, ended$, rejoinedAt: () => rejoinedAt })
