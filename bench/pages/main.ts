@@ -117,13 +117,13 @@ const keepWriting = ({ gossip, presence, flags }: PagesNode, scene: Scene): void
   }, tickMs)
 }
 
-/** Resolves at the first event. The page is a bare socket, because real clients would need more CPU than the server. */
+/** Resolves at the snapshot. The page is a bare socket, because real clients would need more CPU than the server. */
 const openEvents = (port: number, onData?: (data: Buffer) => void) =>
   new Promise<void>((resolve, reject) => {
     const socket = connect(port, '127.0.0.1').on('error', reject)
     socket.write('GET / HTTP/1.1\r\nHost: server\r\n\r\n')
     const awaitEvent = (data: Buffer): void => {
-      if (!data.includes('data:')) return
+      if (!/^data: (?!.*"hasMore")/m.test(String(data))) return
       socket.off('data', awaitEvent)
       resolve()
     }

@@ -28,7 +28,12 @@ export const startNode = async ({ checkout, hasSchemas, seeds }: NodePlan) => {
   const { createPresence } = load('grapevine-rx/presence') as typeof PresenceLibrary
   const { createSharedMap } = load('grapevine-rx/shared-map') as typeof MapLibrary
   const using = (schema: object): object => (hasSchemas ? { schema } : {})
-  const gossip = library.createGossip({ cluster: 'pages', seeds, keys: [clusterKey], ...using({ 'lease:*': Lease }) })
+  const gossip = library.createGossip({
+    cluster: 'pages',
+    seeds,
+    encryptionKeys: [clusterKey],
+    ...using({ 'lease:*': Lease }),
+  })
   const presence = createPresence<t.TypeOf<typeof User>>(gossip, using(User))
   const flags = createSharedMap(gossip, 'flags', using(flagSchema))
   await gossip.start()

@@ -8,10 +8,10 @@ import { serve } from '../lib/commands.js'
 import { cpuMs, liveHeapBytes } from '../lib/usage.js'
 import { flagKeys, type NodePlan, type PagesNode, type Scene, startNode } from './node.js'
 
-const feedOf = ({ library: { clusterFeed }, gossip, presence, flags }: PagesNode, scene: Scene, user?: string) => {
-  if (scene === 'leases') return clusterFeed(gossip, { keys: ['lease:*'] })
-  if (scene === 'flags') return clusterFeed(gossip, { maps: { flags: { from: flags, keys: flagKeys } } })
-  return clusterFeed(gossip, {
+const feedOf$ = ({ library, gossip, presence, flags }: PagesNode, scene: Scene, user?: string) => {
+  if (scene === 'leases') return library.clusterFeed(gossip, { keys: ['lease:*'] })
+  if (scene === 'flags') return library.clusterFeed(gossip, { maps: { flags: { from: flags, keys: flagKeys } } })
+  return library.clusterFeed(gossip, {
     presence: {
       from: presence,
       url: '/?topic=hall',
@@ -32,7 +32,7 @@ const addUser = ({ presence }: PagesNode, scene: Scene): string => {
 }
 
 const sendFeed = (node: PagesNode, scene: Scene, response: ServerResponse): void =>
-  node.library.sendEvents(response, feedOf(node, scene, addUser(node, scene)))
+  node.library.sendEvents(response, feedOf$(node, scene, addUser(node, scene)))
 
 /** The last two send the messages of one feed to all pages, without a snapshot or a filter for each. */
 const servers = {
@@ -43,7 +43,7 @@ const servers = {
   },
   floor: (node, scene) => {
     const responses: ServerResponse[] = []
-    void feedOf(node, scene).forEach((message) => {
+    void feedOf$(node, scene).forEach((message) => {
       const event = Buffer.from(`data: ${JSON.stringify(message)}\n\n`)
       for (const response of responses) response.write(event)
     })
@@ -56,7 +56,7 @@ const servers = {
   'Socket.IO': (node, scene) => {
     const server = createServer()
     const io = new SocketServer(server).on('connection', () => void addUser(node, scene))
-    void feedOf(node, scene).forEach((message) => io.emit('feed', message))
+    void feedOf$(node, scene).forEach((message) => io.emit('feed', message))
     return server
   },
 } satisfies Record<string, (node: PagesNode, scene: Scene) => Server>

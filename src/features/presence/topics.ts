@@ -177,5 +177,5 @@ const metasOfSeveral = memoizeByIdentity((entries: SortedMap<IndexedEntry>) =>
   Array.from(entries.values(), ({ meta }) => meta),
 )
 
-/** A feed asks for the list once for each id that it reads. */
+/** The feed of each page asks for the list before each message. */
 const listOf = memoizeByIdentity((entries: TopicEntries) => Object.freeze(new List(entries, metasOf)))

@@ -2,7 +2,6 @@ import type { SchedulerLike, Subscription } from 'rxjs'
 import type { Clock } from '../../lib/pure/clock.js'
 import { keepAliveMs } from './message.js'
 
-/** A task must not throw. */
 type Task = () => void
 
 /** The tasks of one kind. They all have the same delay, so their due times ascend. */
@@ -47,6 +46,7 @@ export class FeedQueue {
   #timer: { readonly dueMs: number; readonly subscription: Subscription } | undefined
   readonly #lastTurn = { endMs: -Infinity, longestTaskMs: 0 }
   #unqueued = { sinceMs: -Infinity, tookMs: 0 }
+  #endOfTurn: Promise<void> | undefined
   #hasNewPage = false
 
   constructor(
@@ -66,7 +66,8 @@ export class FeedQueue {
   /** Begins the snapshot of a new page: at once, unless many pages connect together. */
   admit(beginSnapshot: Task): void {
     const startMs = this.#nowMs()
-    if (startMs - this.#unqueued.sinceMs > 1000) this.#unqueued = { sinceMs: startMs, tookMs: 0 }
+    if (startMs - this.#unqueued.sinceMs > 1000 + this.#unqueued.tookMs)
+      this.#unqueued = { sinceMs: startMs, tookMs: 0 }
     if (this.#unqueued.tookMs < maxUnqueuedMs && isEmpty(this.#lanes.snapshot)) {
       beginSnapshot()
       this.#unqueued.tookMs += this.#nowMs() - startMs
@@ -85,9 +86,17 @@ export class FeedQueue {
     const nowMs = this.#nowMs()
     const isAccepting = this.#hasNewPage && nowMs - this.#lastTurn.endMs < maxAcceptingMs
     this.#hasNewPage = false
-    if (isAccepting) return this.#startTimer(nowMs, 0)
+    if (isAccepting) return this.#startTimer(dueMs, 0)
 
-    this.#runTurn(dueMs)
+    try {
+      this.#runTurn(dueMs)
+    } finally {
+      // The teardown of one subscriber may throw, which must not stop the other feeds.
+      this.#scheduleNextTurn()
+    }
+  }
+
+  #scheduleNextTurn(): void {
     const nextDueMs = Math.min(...this.#allLanes.map(firstDueMsOf))
     if (nextDueMs === Infinity) this.#stopTimer()
     else this.#startTimer(nextDueMs, Math.max(0, nextDueMs - this.#nowMs()))
@@ -105,8 +114,9 @@ export class FeedQueue {
     this.#lastTurn.longestTaskMs = 0
     for (const lane of dueLanes) this.#runLane(lane, startMs, turnMs / dueLanes.length)
     // Node writes the responses just before it runs promises. If that time counted as waiting, each turn would lengthen the next.
-    void Promise.resolve().then(() => {
+    this.#endOfTurn ??= Promise.resolve().then(() => {
       this.#lastTurn.endMs = this.#nowMs()
+      this.#endOfTurn = undefined
     })
   }
 

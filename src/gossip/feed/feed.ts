@@ -16,8 +16,8 @@ const keepAliveAfter = {
 } satisfies Record<string, ClusterFeedMessage>
 
 const servicesOf = memoizeByIdentity((gossip: Gossip) => {
-  const { scheduler, clock, report } = gossip.namespace('feed')
-  return { clock, report, queue: new FeedQueue(scheduler, clock) }
+  const namespace = gossip.namespace('feed')
+  return { namespace, queue: new FeedQueue(namespace.scheduler, namespace.clock) }
 })
 
 /**
@@ -40,7 +40,7 @@ export class Feed {
     private readonly subscriber: Subscriber<ClusterFeedMessage>,
   ) {
     this.#services = servicesOf(gossip)
-    this.backlog = new Backlog(this.#services.clock, () => this.#schedule('changes', this.#sendChanges))
+    this.backlog = new Backlog(this.#services.namespace.clock, () => this.#schedule('changes', this.#sendChanges))
   }
 
   /** Calls `follow`, which fills the backlog, and sends the snapshot. */
@@ -88,7 +88,7 @@ export class Feed {
       if (this.#hasReportedFilter) return false
       this.#hasReportedFilter = true
       const message = `a feed hides the entries for which a codec or its "select" or "keys" throws: ${stackOf(cause)}`
-      this.#services.report({ kind: 'handler-failed', message })
+      this.#services.namespace.report({ kind: 'handler-failed', message })
       return false
     }
   }
@@ -112,7 +112,7 @@ export class Feed {
     this.#unfinished ??= this.#takeBacklog(kind)
     const part = this.#unfinished.read()
     if (this.#unfinished.isFinished) {
-      this.backlog.noteSnapshotSize(this.#unfinished.snapshotKeyCount)
+      this.backlog.finish(this.#unfinished)
       this.#unfinished = undefined
       if (!this.backlog.isEmpty) this.#schedule('changes', this.#sendChanges)
     } else {

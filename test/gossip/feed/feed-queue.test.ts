@@ -1,4 +1,5 @@
 import { VirtualScheduler } from 'grapevine-rx/testing'
+import type { SchedulerLike } from 'rxjs'
 import { FeedQueue } from '../../../src/gossip/feed/feed-queue.js'
 
 /** A queue in virtual time whose tasks take time. `turns` has the names of the tasks that ran in each turn of the event loop. */
@@ -17,7 +18,7 @@ const start = () => {
       hooks.beforeTurn()
       work()
     }, delayMs)
-  const queue = new FeedQueue({ now: nowMs, schedule }, () => ({ monotonicMs: nowMs(), wallMs: 0 }))
+  const queue = new FeedQueue({ now: nowMs, schedule } as SchedulerLike, () => ({ monotonicMs: nowMs(), wallMs: 0 }))
   const task = (name: string, takesMs: number) => (): void => {
     turns.push(`${turns.pop() ?? ''}${name}`)
     block(takesMs)
@@ -39,6 +40,17 @@ test('each task waits for its own delay, and keeps its place if it is added agai
   expect(turns).toEqual(['a'])
   await advanceBy(1)
   expect(turns).toEqual(['a', 'b'])
+})
+
+test('a task that throws stops no other', async () => {
+  const { queue, turns, task, advanceBy } = start()
+  queue.add('changes', () => {
+    throw new Error('a broken teardown')
+  })
+  queue.add('changes', task('a', 0))
+  await expect(advanceBy(100)).rejects.toThrow('a broken teardown')
+  await advanceBy(1)
+  expect(turns.join('')).toBe('a')
 })
 
 test('the timer ends with the last task', async () => {

@@ -183,9 +183,12 @@ test('an overloaded server sends keep-alives before and within snapshots, and no
 })
 
 test.each([
-  { waitedMs: 5001, snapshotSize: 0, isWhole: true },
-  { waitedMs: 5000, snapshotSize: 0, isWhole: false },
-  { waitedMs: 5001, snapshotSize: 1001, isWhole: false },
+  { waitedMs: 5001, snapshotMs: 0, snapshotSize: 0, isWhole: true },
+  { waitedMs: 5000, snapshotMs: 0, snapshotSize: 0, isWhole: false },
+  { waitedMs: 5001, snapshotMs: 0, snapshotSize: 1001, isWhole: false },
+  { waitedMs: 20_000, snapshotMs: 30_000, snapshotSize: 0, isWhole: false },
+  { waitedMs: 65_000, snapshotMs: 30_000, snapshotSize: 0, isWhole: false },
+  { waitedMs: 65_001, snapshotMs: 30_000, snapshotSize: 0, isWhole: true },
 ])('1,001 changed keys become a whole map only if they are late and outnumber the snapshot: %j', (row) => {
   const now = { monotonicMs: 0, wallMs: 0 }
   const backlog = new Backlog(
@@ -193,8 +196,11 @@ test.each([
     () => undefined,
   )
   const map: FeedMap = { list: 'maps', name: 'jobs', isIncomplete: false, keys: () => [], read: () => ({}) }
-  backlog.noteSnapshotSize(row.snapshotSize)
+  backlog.addMap(map)
+  backlog.take('all')
   for (const job of range(1000)) backlog.addKey(map, `${job}`, 'absent')
+  now.monotonicMs = row.snapshotMs
+  if (row.snapshotMs < row.waitedMs) backlog.finish({ snapshotKeyCount: row.snapshotSize })
   now.monotonicMs = row.waitedMs
   backlog.addKey(map, 'last', 'absent')
   expect(backlog.take('changes').read()?.maps?.[0]?.isWhole).toBe(row.isWhole)

@@ -1,11 +1,11 @@
-import type { Gossip } from 'grapevine-rx'
+import type { AnyValues, Gossip } from 'grapevine-rx'
 import { map, timer } from 'rxjs'
 
 /** Holds a lease, and collects the failures of peers and the expiries of leases whose holders have not left. */
-export const alarmsOf = (gossip: Gossip<{ lease: number }>): readonly string[] => {
+export const alarmsOf = (gossip: Gossip<AnyValues>): readonly string[] => {
   const alarms: string[] = []
   timer(0, 2000)
-    .pipe(map((value) => ({ key: 'lease' as const, value, ttlMs: 10_000 })))
+    .pipe(map((value) => ({ key: 'lease', value, ttlMs: 10_000 })))
     .subscribe(gossip.sink())
   gossip.failures$.subscribe(({ peer }) => alarms.push(`${peer} has failed`))
   gossip.updates$.subscribe(({ kind, peer }) => {

@@ -80,7 +80,7 @@ const runPhase = async (title: string, isOver: (elapsedMs: number) => boolean) =
   while (!isOver(elapsedMs())) {
     if (elapsedMs() > (options.seconds + 180) * 1000) throw new Error(`the phase "${title}" does not end`)
     await delay(200)
-    for (const page of pages.filter(({ servedBy }) => servedBy !== undefined)) {
+    for (const page of pages) {
       worst.ageMs = Math.max(worst.ageMs, ageMsOf(page))
       worst.silenceMs = Math.max(worst.silenceMs, performance.now() - page.lastDataMs)
     }

@@ -11,7 +11,7 @@ export const maxSilenceMs = 25_000
 export class Page {
   /** Only a page that parses its messages has a state. */
   state = emptyState
-  /** The server that has last sent data. */
+  /** The server that has last sent a whole message. */
   servedBy: string | undefined
   lastDataMs = performance.now()
   connectionCount = 0
@@ -56,9 +56,9 @@ export class Page {
 
   #read(response: IncomingMessage, server: string): void {
     response.on('data', (data: Buffer) => {
-      if (!data.includes('data:')) return
-      this.servedBy = server
-      this.lastDataMs = performance.now()
+      if (data.includes('data:')) this.lastDataMs = performance.now()
+      // The last part of a message ends with a list, and each other part with `hasMore`.
+      if (data.includes(']}\n\n')) this.servedBy = server
     })
     if (!this.parses) return
     createInterface(response)

@@ -1,6 +1,6 @@
 // The application around the controller of the guide to browsers.
 import 'reflect-metadata'
-import { type CanActivate, type ExecutionContext, Module, type Type } from '@nestjs/common'
+import { type CanActivate, type ExecutionContext, Logger, Module, type Type } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
 import { ExpressAdapter } from '@nestjs/platform-express'
 import { GossipModule, GossipService, PresenceService, SharedMapModule } from 'grapevine-rx/nestjs'
@@ -27,7 +27,8 @@ export const serve = async (controller: Type): Promise<void> => {
   @Module({ imports: [gossip, SharedMapModule.forRoot('flags')], controllers: [controller] })
   class AppModule {}
 
-  const app = await NestFactory.create(AppModule, new ExpressAdapter(), { logger: ['warn', 'error'] })
+  Logger.overrideLogger(['warn', 'error'])
+  const app = await NestFactory.create(AppModule, new ExpressAdapter())
   app.enableShutdownHooks([], { useProcessExit: true })
   await app.init()
   const alarms = alarmsOf(app.get<GossipService>(GossipService))
