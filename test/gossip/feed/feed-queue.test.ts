@@ -93,7 +93,7 @@ test('snapshots run at once for 20 ms in a second, and the others in later turns
   expect(turns).toEqual(['s'])
 })
 
-test('while a page connects in each turn, the queue works only every 50 ms', async () => {
+test('while a page connects in each turn, the queue waits for 50 ms, and then works as long', async () => {
   const { queue, turns, hooks, tasks, block, advanceBy } = start()
   const waiting = tasks(13, 's', 20)
   const accept = (): void => {
@@ -104,7 +104,7 @@ test('while a page connects in each turn, the queue works only every 50 ms', asy
   accept()
   hooks.beforeTurn = accept
   await advanceBy(1)
-  expect(turns.slice(1, 14).join()).toBe('s,,,,,s,,,,,s,s,s')
+  expect(turns.slice(1, 14).join()).toBe('s,,,,,sss,,,,,sss,s,s')
 })
 
 test('a snapshot waits while 16 others are unfinished', async () => {
