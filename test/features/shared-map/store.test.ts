@@ -310,6 +310,7 @@ describe('a shared map with a store', () => {
   it.each([
     { method: 'load', fate: 'refused', withinMs: 3000 },
     { method: 'save', fate: 'refused', withinMs: 3000 },
+    // Each batch with that row takes the timeout of 5 s, and a success makes the batches large again.
     { method: 'save', fate: 'hangs', withinMs: 45_000 },
   ] as const)('saves the other writes of a process although one of its rows fails ($method, $fate)', (problem) => {
     const a = join('a')
@@ -327,6 +328,7 @@ describe('a shared map with a store', () => {
   it.each([
     { saves: 'two of three saves', isRefused: (_rows: number, count: number) => count % 3 !== 0 },
     { saves: 'each save of over 16 rows', isRefused: (rows: number) => rows > 16 },
+    { saves: 'each save of over 4 rows', isRefused: (rows: number) => rows > 4 },
   ])('saves a burst within seconds although the store refuses $saves', ({ isRefused }) => {
     const a = join('a')
     let count = 0

@@ -58,8 +58,9 @@ interface Worker {
   /** Each bucket belongs to one worker at a time, or both would save it. */
   readonly owns: (bucket: number) => boolean
   /**
-   * Halves with each batch that fails, so a row that always fails ends up alone, and the others pass. A success lifts the limit at once,
-   * or a store that fails at random would keep it near one row.
+   * Halves with each batch that fails, so a row that always fails ends up alone, and the others pass. A success raises it to at least
+   * twice the largest batch that has passed since the queue was empty. A store that fails at random would otherwise keep it near one
+   * row, and without any limit, a store that takes only small batches would fail several times for each.
    */
   maxBatchSize: number
   /** Why its last call of the store has failed. */
@@ -186,11 +187,17 @@ export class StoreSync implements DurableStorage {
     let consecutiveConflicts = 0
     const pause$ = () =>
       timer(consecutiveConflicts === 0 ? 0 : backoffMs(consecutiveConflicts, conflictBackoff, random), scheduler)
-    const batch$ = defer(() => this.#syncNextBatch$(worker))
+    const sizes = { current: 0, largestPassed: 0 }
+    const batch$ = defer(() => {
+      const batch = takeBatch(worker, Math.min(this.#batchSize, worker.maxBatchSize))
+      sizes.current = batch.length
+      return this.#syncBatch$(worker, batch)
+    })
     return this.#retried$(worker, batch$).pipe(
       tap((conflicts) => {
         worker.failure = undefined
-        worker.maxBatchSize = Infinity
+        sizes.largestPassed = Math.max(sizes.largestPassed, sizes.current)
+        worker.maxBatchSize = 2 * Math.max(worker.maxBatchSize, sizes.largestPassed)
         enqueue(worker, conflicts)
         consecutiveConflicts = conflicts.length === 0 ? 0 : consecutiveConflicts + 1
       }),
@@ -204,8 +211,7 @@ export class StoreSync implements DurableStorage {
    * Emits the buckets whose save has had a conflict. It loads even before the first attempt to save: a writer that saved back to back
    * would leave its rivals no time between their load and their save.
    */
-  #syncNextBatch$(worker: Worker): Observable<readonly number[]> {
-    const batch = takeBatch(worker, Math.min(this.#batchSize, worker.maxBatchSize))
+  #syncBatch$(worker: Worker, batch: readonly number[]): Observable<readonly number[]> {
     if (batch.length === 0) return of([])
     const putBack = (): void => {
       enqueue(worker, batch)
