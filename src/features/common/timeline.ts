@@ -86,9 +86,9 @@ export class Timeline<Change> {
     if (this.isObserved(key)) this.#undelivered.push({ number: ++this.#changeCount, key, change })
   }
 
-  /** Gives the oldest recorded changes to the subscribers. Inside a delivery, it does so after that delivery. */
-  deliver(maxCount = Infinity): void {
-    if (!this.hasUndelivered) return
+  /** Gives the oldest recorded changes to the subscribers. Inside a delivery, it does so after that delivery. Returns their number. */
+  deliver(maxCount = Infinity): number {
+    if (!this.hasUndelivered) return 0
     const due = this.#undelivered.splice(0, maxCount)
     this.#queue.run(() => {
       for (const recorded of due) {
@@ -96,6 +96,7 @@ export class Timeline<Change> {
         notify(this.#groups.get(events), recorded)
       }
     })
+    return due.length
   }
 
   /** Delivers the remaining changes, and completes all streams. */

@@ -146,12 +146,15 @@ export class Values {
 
   /** One at a time, because a pipe that subscribes again, as `retry` does, gets only the changes that are recorded later. */
   #deliverExpiries(): void {
-    this.#timeline.deliver(entriesPerTurn)
-    for (let count = 0; count < entriesPerTurn && !this.#timeline.hasUndelivered; count++) {
-      const key = this.#alarms.takeDue()
-      if (key === undefined) return
-      this.#expire(key)
-      this.#timeline.deliver()
+    let count = 0
+    while (count < entriesPerTurn) {
+      if (!this.#timeline.hasUndelivered) {
+        const key = this.#alarms.takeDue()
+        if (key === undefined) return
+        this.#expire(key)
+      }
+      // An expiry without a subscriber is work, too.
+      count += Math.max(1, this.#timeline.deliver(entriesPerTurn - count))
     }
     this.#requestDelivery()
   }

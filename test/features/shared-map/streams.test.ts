@@ -161,6 +161,14 @@ it('emits the expiries that its timer has found over several turns', async () =>
   expect(turns).toEqual([1000, 100])
 })
 
+it('emits expiries in one turn although their subscriber reads other keys that are due', async () => {
+  const a = deployment.join('a')
+  for (let i = 0; i < 20; i++) a.set(`${i}`, 1, { ttlMs: 1000 })
+  const turns = countPerTurn(a.changes$.pipe(tap(({ key }) => a.get(`${Number(key) + 1}`))))
+  await cluster.advanceByAsync(1100)
+  expect(turns).toEqual([20])
+})
+
 it.each(['set', 'deleted', 'expired'])('gives a pipe that retries the other keys that are %s together', (kind) => {
   const a = deployment.join('a')
   const b = deployment.join('b')
