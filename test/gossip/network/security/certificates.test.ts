@@ -87,7 +87,9 @@ test('a node whose "ca" is only an intermediate certificate says that it needs t
   const second = node('b', await intermediate.issue('b'), first)
   const report = next(second.diagnostics$, ({ message }) => message.includes('not accepted'))
   await second.start()
-  expect((await report).message).toContain('"ca" needs the root certificate, and "cert" the intermediate ones')
+  expect((await report).message).toContain(
+    'the certificate comes from another authority, or "ca" lacks the root certificate, or "cert" the intermediate ones',
+  )
 })
 
 describe('is refused, and both sides say why:', () => {

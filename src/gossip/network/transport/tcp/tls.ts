@@ -99,7 +99,9 @@ const chainFault = ({ authorized, authorizationError }: TLSSocket): string | und
 const hintFor = (code: string): string => {
   if (code.includes('PURPOSE')) return ': it must be valid for servers and for clients'
   const lacksIssuer = /GET_ISSUER|LEAF_SIGNATURE|SELF_SIGNED/.test(code)
-  return lacksIssuer ? ': "ca" needs the root certificate, and "cert" the intermediate ones' : ''
+  return lacksIssuer
+    ? ': the certificate comes from another authority, or "ca" lacks the root certificate, or "cert" the intermediate ones'
+    : ''
 }
 
 /** Node writes names as `DNS:a, IP Address:10.0.0.1`, and quotes a name as JSON if it contains special characters. */
