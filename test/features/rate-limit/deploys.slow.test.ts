@@ -63,7 +63,7 @@ describe('between regions', () => {
 })
 
 test('a timeout of 3 s keeps the counts exact while nine processes start at once', async () => {
-  // A new process may learn only in its next round that another one is ready. With this seed, the default timeout ends first.
+  // A new process may learn only in its next round that another one is ready.
   const deployment = new SimulatedDeployment(
     ({ gossip }) => limiters.express(gossip, { limit: 10, windowMs: 600_000, timeoutMs: 3000 }),
     { seed: 8, createsAppFirst: true, link: { latencyMs: 1, jitterMs: 3 } },
