@@ -1,10 +1,14 @@
 import type { GossipNode } from '../../../../src/gossip/core/node.js'
+import { senderOf } from '../../../../src/gossip/core/state/maps/peer-state.js'
 import { messageBudget } from '../../../../src/gossip/core/state/messages/codec.js'
 import type { DigestMessage, Message } from '../../../../src/gossip/core/state/messages/message.js'
 import type { Settings } from '../../../../src/gossip/core/state/settings.js'
 import { jsonSizes } from '../../../../src/gossip/network/wire/peer-state.js'
 import { only, type Step } from '../checkers/step.js'
 import { type Log, type Process, processOn, writeOf } from './log.js'
+
+/** Room for the entry with which a leaving node announces that it drains. */
+const drainingBytes = 64
 
 /** Logs what an application cannot see, so that an excuse applies only where its cause is present. */
 export const logStep = (log: Log, step: Step, settings: Settings, nowMs: number): void => {
@@ -81,7 +85,10 @@ export const logLeave = (
   isEncrypted: boolean,
 ): void => {
   const isMapSmall = own.entries.bytes <= settings.maxMessageBytes / 4
-  if (isMapSmall && peers.live.size <= 3) process.redialledHosts = Array.from(peers.live, ({ address }) => address.host)
+  const headerBytes = jsonSizes.envelope(settings.cluster, senderOf(own), '') + jsonSizes.deltaHeader(own)
+  const fitsIntoGoodbye = headerBytes + own.entries.bytes + drainingBytes <= settings.maxMessageBytes / 2
+  if (fitsIntoGoodbye && peers.live.size <= 3)
+    process.redialledHosts = Array.from(peers.live, ({ address }) => address.host)
   if (peers.size === 1 && isMapSmall && !isEncrypted) return
   process.skippedHosts = Array.from(peers.failed, ({ address }) => address.host)
 }
