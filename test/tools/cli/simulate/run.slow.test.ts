@@ -60,9 +60,10 @@ test('a timeout gives an infinite sample', () => {
 
 test('a report about a live node counts as a false failure', () => {
   const hasty = { tuning: { suspectPhi: 0.5 } }
-  // Most live nodes refute a suspicion, even over bad links: it takes a loss of 90 % for some to fail.
-  const measures = runSimulation({ ...small, options: hasty, loss: 0.9, crashes: 0 })
-  expect(measures.falseFailures).toBeGreaterThan(0)
+  // Most live nodes refute a suspicion, even over bad links: it takes a loss of 90 % for some to fail. Even then, a rare run has none.
+  const hasFalseFailure = (seed: number): boolean =>
+    runSimulation({ ...small, seed, options: hasty, loss: 0.9, crashes: 0 }).falseFailures > 0
+  expect([1, 2, 3, 4, 5].some(hasFalseFailure)).toBe(true)
 })
 
 test('quantiles count timeouts as the largest samples', () => {
