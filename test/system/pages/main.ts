@@ -18,7 +18,7 @@ import type { ServerReport } from './server.js'
 const options = new Command('npm run test:pages --')
   .description('Serves one room through reconnects, a deploy, and three times its users. It needs a quiet machine.')
   .option('--users <n>', 'the size of the room', integerIn(1, 3000), 1000)
-  .option('--seconds <n>', 'the length of each of the two steady phases', integerIn(1, 3600), 120)
+  .option('--seconds <n>', 'how long the pages reconnect before the deploy', integerIn(1, 3600), 280)
   .parse()
   .opts<{ users: number; seconds: number }>()
 
@@ -60,7 +60,10 @@ const showsRoom = (page: Page): boolean => page.state.presence.get('hall')?.size
 const areAllServed = (): boolean => pages.every(({ servedBy }) => servedBy === server.url)
 const areAllCurrent = (): boolean =>
   areAllServed() && pages.every((page) => !page.parses || (showsRoom(page) && ageMsOf(page) < maxAgeMs))
-const isSteadyPhaseOver = (elapsedMs: number): boolean => elapsedMs >= options.seconds * 1000
+const after =
+  (durationS: number) =>
+  (elapsedMs: number): boolean =>
+    elapsedMs >= durationS * 1000
 const connectionCount = (): number => pages.reduce((count, page) => count + page.connectionCount, 0)
 
 const check = (holds: boolean, problem: string): void => {
@@ -106,7 +109,7 @@ const stop = async ({ child }: typeof server): Promise<void> => {
 
 openPages(options.users)
 await runPhase(`${pages.length} pages open`, areAllCurrent)
-const { ageMs } = await runPhase('They reconnect regularly', isSteadyPhaseOver)
+const { ageMs } = await runPhase('They reconnect regularly', after(options.seconds))
 check(ageMs < maxAgeMs, 'updates are late')
 check(offlineCount === 0, 'users went offline')
 
@@ -117,7 +120,7 @@ check(offlineCount === 0, 'users went offline')
 
 openPages(3 * options.users)
 await runPhase(`The room grows to ${pages.length}`, areAllServed)
-await runPhase('The overload lasts', isSteadyPhaseOver)
+await runPhase('The overload lasts', after(60))
 for (const page of pages.splice(options.users)) page.close()
 await runPhase('The overload ends', areAllCurrent)
 
