@@ -67,7 +67,7 @@ class StreamsRun implements Run {
     const sessions = startSessions(history, process)
     const sources = [
       nodeSource('node', gossip, isStrict),
-      gossiperSource(gossiper, { time, isStrict, ended$: gossip.status$.pipe(last()) }),
+      gossiperSource(gossiper, { history, time, isStrict, ended$: gossip.status$.pipe(last()) }),
       sharedMapSource(items, isStrict),
       presenceSource(room, isStrict),
     ]

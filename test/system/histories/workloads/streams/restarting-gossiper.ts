@@ -33,7 +33,7 @@ export const startRestartingGossiper = (history: History): Visitor => {
     return gossip
   }
   const gossiper = createGossiper(host, time, createNode)
-  const source = gossiperSource(gossiper, { time, isStrict: false, ended$, rejoinedAt: () => rejoinedAt })
+  const source = gossiperSource(gossiper, { history, time, isStrict: false, ended$, rejoinedAt: () => rejoinedAt })
   const user = new User(history, { id: host, time, isEnding: () => isEnding }, source)
 
   const lastingIds = (): string =>

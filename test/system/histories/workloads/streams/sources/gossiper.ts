@@ -3,6 +3,7 @@ import { Gossiper } from 'grapevine-rx/gossiper'
 import { filter, fromEvent, map, merge, type Observable, takeUntil } from 'rxjs'
 import type { NodeTime } from '../../../../../../src/tools/testing/node-time.js'
 import { simulatedPort } from '../../../../../../src/tools/testing/simulated-cluster.js'
+import type { History } from '../../../history.js'
 import { type Change, isKey, type Item, type Source, type State } from '../source.js'
 import { memberKey, valuesOf } from './node.js'
 
@@ -26,6 +27,7 @@ export const createGossiper = (host: string, time: NodeTime, createNode: () => G
   )
 
 interface GossiperContext {
+  readonly history: History
   readonly time: NodeTime
   readonly isStrict: boolean
   readonly ended$: Observable<unknown>
@@ -35,7 +37,7 @@ interface GossiperContext {
 
 /** Create it before the node starts. */
 export const gossiperSource = (gossiper: Gossiper, context: GossiperContext): Source => {
-  const { time, isStrict, ended$, rejoinedAt = () => -Infinity } = context
+  const { history, time, isStrict, ended$, rejoinedAt = () => -Infinity } = context
   const name = gossiper.peer_name
   const nowMs = (): number => time.clock().wallMs
   const value = (peer: string, key: string): unknown => gossiper.peerValue(peer, key)
@@ -68,7 +70,8 @@ export const gossiperSource = (gossiper: Gossiper, context: GossiperContext): So
     // After a step of the clock, the expiry may already have passed when the peer restarts.
     const dueAt = Math.max(expiresAt, resumedAt, rejoinedAt(), current?.since ?? -Infinity)
     const isDropped = reader !== gossiper.gossip || current?.generation !== generation
-    return isDropped && nowMs() < dueAt + expireWithinMs
+    // On a slow core, the timer of that `expire` waits like all other work.
+    return isDropped && nowMs() < dueAt + expireWithinMs + history.longestCpuWaitMs
   }
   const read = (): State => {
     const excused = [...announced].filter(([, value]) => outlastsItsProcess(value))
