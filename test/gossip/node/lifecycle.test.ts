@@ -260,12 +260,12 @@ describe('a transport that cannot close', () => {
   })
 
   test('makes a later stop reject if the node stopped on its own', async () => {
-    const broken = new Error('a step threw')
-    const watch = (): never => {
-      throw broken
-    }
+    const watch = jest.fn()
     const node = new VirtualCluster().make('a', {}, { transport: sticking(new SimulatedNetwork().transport()), watch })
     await node.start()
+    watch.mockImplementation(() => {
+      throw new Error('a step threw')
+    })
     const unhandled = await unhandledDuring(() => node.set('k', 1))
     expect(unhandled).toEqual([])
     await expect(node.stop()).rejects.toBe(stuck)
