@@ -97,7 +97,7 @@ export class SimulatedSocket {
       this.#dialTimer?.unsubscribe()
       this.#stage = 'open'
       this.#whenReading(() => {
-        this.#events = connected()
+        this.#reportTo(connected())
       })
     }
     this.#outgoing.send(0, () => {
@@ -201,9 +201,14 @@ export class SimulatedSocket {
 
   #acceptBy({ accept, limits }: Listener): void {
     this.#isQueued = false
-    this.#events = accept(this)
+    this.#reportTo(accept(this))
     this.#limitBy(limits)
     this.#readAll()
+  }
+
+  /** A process that has left closes a new connection at once, and a closed socket must not keep that process in memory. */
+  #reportTo(events: SocketEvents): void {
+    if (this.#stage !== 'closed') this.#events = events
   }
 
   #limitBy(limits: InboundLimits): void {
