@@ -46,7 +46,7 @@ export class FeedQueue {
   #timer: { readonly dueMs: number; readonly subscription: Subscription } | undefined
   readonly #lastTurn = { endMs: -Infinity, longestTaskMs: 0 }
   #unqueued = { sinceMs: -Infinity, tookMs: 0 }
-  #endOfTurn: Promise<void> | undefined
+  #awaitsEndOfTurn = false
   #hasNewPage = false
 
   constructor(
@@ -113,10 +113,15 @@ export class FeedQueue {
     const turnMs = Math.min(Math.max(minTurnMs, waitedMs, fairMs), maxTurnMs)
     this.#lastTurn.longestTaskMs = 0
     for (const lane of dueLanes) this.#runLane(lane, startMs, turnMs / dueLanes.length)
-    // Node writes the responses just before it runs promises. If that time counted as waiting, each turn would lengthen the next.
-    this.#endOfTurn ??= Promise.resolve().then(() => {
+    if (!this.#awaitsEndOfTurn) this.#noteEndOfTurn()
+  }
+
+  /** Node writes the responses just before it runs promises. If that time counted as waiting, each turn would lengthen the next. */
+  #noteEndOfTurn(): void {
+    this.#awaitsEndOfTurn = true
+    void Promise.resolve().then(() => {
       this.#lastTurn.endMs = this.#nowMs()
-      this.#endOfTurn = undefined
+      this.#awaitsEndOfTurn = false
     })
   }
 
