@@ -117,7 +117,10 @@ export class SimulatedConnection extends Connection<Frame> implements SocketEven
     this.socket.close()
   }
 
-  /** A deadline that was postponed does not occupy the process. */
+  /**
+   * A postponed deadline does not occupy the process. Nor does the end of a linger, because the process has already paid for closing the
+   * connection, and the TCP transport has one timer for all deadlines.
+   */
   protected watch(): void {
     const { links, time } = this.socket.owner
     const atMs = this.dueMs
@@ -125,8 +128,9 @@ export class SimulatedConnection extends Connection<Frame> implements SocketEven
     const check = (): void => (this.dueMs === atMs ? this.overdue() : this.watch())
     const wake = (): void => {
       this.#timer = undefined
-      if (this.dueMs === atMs) time.runFrom('timeouts', check)
-      else this.watch()
+      if (this.dueMs !== atMs) this.watch()
+      else if (this.isOpen) time.runFrom('timeouts', check)
+      else time.runWithoutCost('timeouts', check)
     }
     this.#timer?.running.unsubscribe()
     this.#timer = { atMs, running: links.later(wake, atMs - links.scheduler.now()) }

@@ -33,8 +33,7 @@ describe('nodes that share one CPU core', () => {
     cluster.advanceBy(20_000)
     expect(cluster.core.lateMs).toBeGreaterThan(1000)
     cluster.core.costMs = 1.8
-    // Between 40 and 60 s after the overload, the core is still about 90 % busy.
-    cluster.advanceBy(60_000)
+    cluster.advanceBy(40_000)
     const after = inAWhile(cluster)
     expect(after.coreShare).toBeLessThan(0.9)
     expect(after.messages).toBeLessThan(1.15 * before.messages)
@@ -49,8 +48,7 @@ describe('nodes that share one CPU core', () => {
     expect(messages).toBeLessThan(1.8) // 2 without overload
     expect(log.of('failed')).toEqual([])
     cluster.crash('n7')
-    // This takes about 90 s. The simulator charges the timer that ends a connection's linger like a message, which nearly doubles it.
-    expect(cluster.runUntil(() => log.of('failed').length === nodes - 1, 120_000)).toBeDefined()
+    expect(cluster.runUntil(() => log.of('failed').length === nodes - 1, 90_000)).toBeDefined()
     expect(new Set(log.of('failed'))).toEqual(new Set(['n7:7000']))
   })
 })
