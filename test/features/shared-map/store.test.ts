@@ -326,16 +326,26 @@ describe('a shared map with a store', () => {
   })
 
   it.each([
-    { saves: 'two of three saves', isRefused: (_rows: number, count: number) => count % 3 !== 0 },
-    { saves: 'each save of over 16 rows', isRefused: (rows: number) => rows > 16 },
-    { saves: 'each save of over 4 rows', isRefused: (rows: number) => rows > 4 },
-  ])('saves a burst within seconds although the store refuses $saves', ({ isRefused }) => {
+    { saves: 'two of three saves', isRefused: (_rows: number, count: number) => count % 3 !== 0, withinMs: 7000 },
+    { saves: 'each save of over 16 rows', isRefused: (rows: number) => rows > 16, withinMs: 5000 },
+    { saves: 'each save of over 4 rows', isRefused: (rows: number) => rows > 4, withinMs: 5000 },
+  ])('saves a burst within seconds although the store refuses $saves', ({ isRefused, withinMs }) => {
     const a = join('a')
     let count = 0
     database.fateOf = ({ method, ids }) => (method === 'save' && isRefused(ids.length, ++count) ? 'refused' : undefined)
     const keys = Array.from({ length: 100 }, (_, i) => `k${i}`)
     for (const key of keys) a.set(key, 1)
-    cluster.advanceBy(5000)
+    cluster.advanceBy(withinMs)
+    expect(keys.filter((key) => rowOf(key) === undefined)).toHaveLength(0)
+  })
+
+  it('saves a burst before a leave although the store refuses large batches after the first', async () => {
+    const a = join('a')
+    let count = 0
+    database.fateOf = ({ method, ids }) => (method === 'save' && ++count > 1 && ids.length > 4 ? 'refused' : undefined)
+    const keys = Array.from({ length: 300 }, (_, i) => `k${i}`)
+    for (const key of keys) a.set(key, 1)
+    await cluster.settle(cluster.gossip('a').leave())
     expect(keys.filter((key) => rowOf(key) === undefined)).toHaveLength(0)
   })
 

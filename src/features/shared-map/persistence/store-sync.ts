@@ -25,6 +25,7 @@ import { backoffMs } from '../../../lib/pure/backoff.js'
 import { messageOf } from '../../../lib/show.js'
 import type { StoreClient } from '../../storage/for-features.js'
 import { withBackoff } from '../../common/waits.js'
+import { BatchLimit } from './batch-limit.js'
 import { BucketRows, type SaveOutcome } from './bucket-rows.js'
 import type { MapContext } from '../context.js'
 import { type DurableStorage, saveDelayMs } from './durable-storage.js'
@@ -57,12 +58,7 @@ interface Worker {
   readonly queue: Set<number>
   /** Each bucket belongs to one worker at a time, or both would save it. */
   readonly owns: (bucket: number) => boolean
-  /**
-   * Halves with each batch that fails, so a row that always fails ends up alone, and the others pass. A success raises it to at least
-   * twice the largest batch that has passed since the queue was empty. A store that fails at random would otherwise keep it near one
-   * row, and without any limit, a store that takes only small batches would fail several times for each.
-   */
-  maxBatchSize: number
+  readonly batchLimit: BatchLimit
   /** Why its last call of the store has failed. */
   failure?: string | undefined
 }
@@ -183,21 +179,15 @@ export class StoreSync implements DurableStorage {
   /** Works off the queue, one batch at a time, and completes when it is empty. */
   #drainQueue$(worker: Worker): Observable<unknown> {
     if (worker.queue.size === 0) return EMPTY
+    worker.batchLimit.forgetOutcomes()
     const { random, scheduler } = this.context.namespace
     let consecutiveConflicts = 0
     const pause$ = () =>
       timer(consecutiveConflicts === 0 ? 0 : backoffMs(consecutiveConflicts, conflictBackoff, random), scheduler)
-    const sizes = { current: 0, largestPassed: 0 }
-    const batch$ = defer(() => {
-      const batch = takeBatch(worker, Math.min(this.#batchSize, worker.maxBatchSize))
-      sizes.current = batch.length
-      return this.#syncBatch$(worker, batch)
-    })
+    const batch$ = defer(() => this.#syncNextBatch$(worker))
     return this.#retried$(worker, batch$).pipe(
       tap((conflicts) => {
         worker.failure = undefined
-        sizes.largestPassed = Math.max(sizes.largestPassed, sizes.current)
-        worker.maxBatchSize = 2 * Math.max(worker.maxBatchSize, sizes.largestPassed)
         enqueue(worker, conflicts)
         consecutiveConflicts = conflicts.length === 0 ? 0 : consecutiveConflicts + 1
       }),
@@ -211,17 +201,18 @@ export class StoreSync implements DurableStorage {
    * Emits the buckets whose save has had a conflict. It loads even before the first attempt to save: a writer that saved back to back
    * would leave its rivals no time between their load and their save.
    */
-  #syncBatch$(worker: Worker, batch: readonly number[]): Observable<readonly number[]> {
+  #syncNextBatch$(worker: Worker): Observable<readonly number[]> {
+    const batch = takeBatch(worker, Math.min(this.#batchSize, worker.batchLimit.maxRows))
     if (batch.length === 0) return of([])
     const putBack = (): void => {
       enqueue(worker, batch)
-      worker.maxBatchSize = Math.ceil(batch.length / 2)
+      worker.batchLimit.recordFailure(batch.length)
     }
     return this.#rows.load$(batch).pipe(
       map(() => batch.filter((bucket) => !this.#rows.unreadable.has(bucket))),
       tap((loaded) => this.#recordLoad(loaded)),
       switchMap((loaded) => this.#save$(loaded.filter(worker.owns))),
-      tap({ error: putBack }),
+      tap({ next: () => worker.batchLimit.recordSuccess(batch.length), error: putBack }),
     )
   }
 
@@ -274,7 +265,7 @@ export class StoreSync implements DurableStorage {
   }
 }
 
-const workerFor = (owns: Worker['owns']): Worker => ({ queue: new Set(), owns, maxBatchSize: Infinity })
+const workerFor = (owns: Worker['owns']): Worker => ({ queue: new Set(), owns, batchLimit: new BatchLimit() })
 
 const enqueue = ({ queue }: Worker, buckets: Iterable<number>): void => {
   for (const bucket of buckets) queue.add(bucket)
