@@ -76,8 +76,16 @@ class MemberValues {
     )
   }
 
+  /** Each write moves its key to the end of the entries. Those keys come last and as a copy, or a slow reader would never reach the end. */
   *keysOf(member: string): Iterable<string> {
-    for (const { key } of stateOf(this.gossip.node, member)?.entries ?? []) yield key
+    const state = stateOf(this.gossip.node, member)
+    if (state === undefined) return
+    const { entries, maxVersion: startVersion } = state
+    for (const { key, version } of entries) {
+      if (version > startVersion) break
+      yield key
+    }
+    yield* Array.from(entries.since(startVersion), ({ key }) => key)
   }
 
   /** A value that is overdue stays until the node has expired it, because its renewal may wait in a socket. */
