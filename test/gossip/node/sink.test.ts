@@ -213,6 +213,12 @@ test('the sink of a key refuses a fixed time, after which it would drop each val
   expect(a.get('lasting')).toBe(1)
 })
 
+test('a sink without a key refuses an expiry, which its commands would not get', async () => {
+  const a = await cluster.start('a')
+  // @ts-expect-error -- no key
+  expect(() => a.sink(undefined, { ttlMs: 1000 })).toThrow('give each command its ttlMs')
+})
+
 describe('a very long ttlMs', () => {
   test('set refuses a point in time as ttlMs with advice, and a sink reports it', async () => {
     const a = await cluster.start('a')

@@ -15,6 +15,8 @@ export type Writer = Pick<Gossip, 'set' | 'delete'>
 export const sinkMethod = (writer: Writer, driver: Driver, checked: (key: string) => string): Gossip['sink'] => {
   function sink(this: { readonly next?: unknown } | undefined, key?: string, expiry?: Expiry): Sink<unknown> {
     if (this?.next === sink) refuseMissingCall()
+    if (key === undefined && expiry !== undefined)
+      throw new ValueError('a sink without a key takes no expiry: pass a key, or give each command its ttlMs')
     if (expiry !== undefined && !isTtl(expiry)) {
       throw new ValueError(
         `the sink of a key writes many times, so its expiry must be like { ttlMs: 10_000 }, not ${show(expiry)}; ` +
