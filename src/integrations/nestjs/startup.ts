@@ -39,7 +39,7 @@ export class Startup {
   isTimeRunning = false
   /** The cluster of `GossipTestingModule`, whose time must move while the node leaves. */
   simulation:
-    { readonly scheduler: { readonly isFollowing: boolean }; settle(work: Promise<void>): Promise<void> } | undefined
+    { readonly scheduler?: { readonly isFollowing: boolean }; settle(work: Promise<void>): Promise<void> } | undefined
   /** The earlier membership events, the current values, and then all events in their common order. */
   readonly events$ = defer(() => concat(this.#earlier$, this.#live$ ?? EMPTY))
 

@@ -36,6 +36,15 @@ test.each([false, true])('a module with autoAdvance: %p hands its state over whe
   expect(outcome()).toEqual(handedOver)
 })
 
+test('a module also closes if a wrapper passes on only the methods that the type of the cluster names', async () => {
+  const cluster = new SimulatedCluster()
+  const methods = ['prepare', 'run', 'autoAdvance', 'settle'].map((name) => [name, cluster[name].bind(cluster)])
+  const imports = [GossipTestingModule.forRoot(Object.fromEntries(methods))]
+  const replica = await (await Test.createTestingModule({ imports }).compile()).init()
+  await replica.close()
+  expect(replica.get(GossipService).status).toBe('stopped')
+})
+
 test('fake timers that the cluster does not follow change nothing', async () => {
   jest.useFakeTimers()
   const { ada, outcome } = await start()
