@@ -35,6 +35,8 @@ export const leaveAfterBatches: Scenario = (dice) => {
       // Their tombstones need more than one message, but fewer than a leaving node may send.
       bulk: { host: writer, leases: dice.between(10, 16) },
       bulkValueBytes: dice.between(4, 40),
+      // Short jobs end during the pause, so that the writer may collect a tombstone that the reader lacks.
+      maxWrites: 2,
     },
     actions: [
       { atMs: pauseMs, kind: 'pause', node: reader },
