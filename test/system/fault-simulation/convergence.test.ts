@@ -54,10 +54,6 @@ test('a simulation notices a node that stops although no fault has ended it', ()
   expect(injector.selfStopped().map(({ own }) => own.name)).toEqual(['n1'])
 })
 
-test('a node keeps its name if a later process with that name answers a probe and then stops [slow]', () => {
-  expect(runSimulation(drawSimulation(3_000_219)).violations).toEqual([])
-})
-
 test('a throttled host delays only its own work, also after a restart, and its queue does not extend the bound', () => {
   const cluster = new SimulatedCluster()
   const injector = new FaultInjector(cluster, quiet)

@@ -16,7 +16,7 @@ import { values } from './workloads/values.js'
 
 const all = together(combinable)
 
-// `npm run histories` runs more seeds, and each workload alone. In seed 5, the only relay takes an offer that its peer has withdrawn.
+// `npm run histories` runs more seeds, and each workload alone.
 test.each(faultKinds.map((_, i) => drawPlan(i + 1)))(
   'all entry points keep their promises through a deploy with the fault "$fault.kind"',
   async ({ seed }) => {

@@ -9,9 +9,9 @@ import { generationAt } from '../support/settings.js'
 const reports = { r: report('generation-raised', /look at the clock/), c: report('name-conflict') }
 
 /** Each letter is gossip about `me`, made when it arrives. Returns the diagnostics, and the hosts that the node probes. */
-const hearing = (scene: Scene, marbles: string, gossip: Record<string, () => Arrival>) => {
+const hearing = (scene: Scene, marbles: string, gossip: Record<string, () => Arrival>, answers = {}) => {
   const { state, scheduler, hot, network, diagnostics$ } = scene
-  const { ask, asked$ } = network()
+  const { ask, asked$ } = network(answers)
   const merged$ = incomingDeltas(hot(marbles, gossip).pipe(map((make) => make())), state).pipe(
     tap((merged) => checkOwnName(state, merged)),
     share(),
@@ -92,6 +92,12 @@ describe('a later process with the own name at another address', () => {
   ])('%s', (_, gossip, expected) =>
     inFramesOf(3000, (scene) => scene.see(watching(scene, gossip).reports$, expected, reports)),
   )
+
+  test('is replaced although it answers each probe, because only a refusal shows that it keeps the name', () =>
+    inFramesOf(3000, (scene) => {
+      const s = () => deltas({ address: addressOf('other'), generation: generationAt(0), heartbeat: 1 })
+      scene.see(hearing(scene, 's', { s }, { other: 'r' }).reports$, '----r-', reports)
+    }))
 
   test('is ignored if its generation is more than 100 years ahead', () =>
     inFramesOf(3000, (scene) => scene.see(watching(scene, 's', Number.MAX_SAFE_INTEGER).reports$, '------')))
