@@ -8,6 +8,7 @@ import { createProject, manifest, npmInstall, run, step } from './steps.mjs'
 
 const angularPage = 'docs/guides/browsers.md'
 const nestPage = 'docs/guides/nestjs.md'
+const testingPage = 'docs/guides/testing.md'
 
 /** A page shows only the imports and the body of a test. */
 const asTest = (code) => {
@@ -48,6 +49,8 @@ import { GossipService } from 'grapevine-rx/nestjs'
 ${blockWith(nestPage, 'class MemoryService')}
 ${asTest(blockWith(nestPage, 'createTestingModule'))}`,
   'server.replicas.spec.ts': asTest(blockWith(nestPage, 'startReplica')),
+  'prices.mjs': blockWith(testingPage, '// prices.mjs'),
+  'prices.test.mjs': blockWith(testingPage, '// prices.test.mjs'),
   'server.marbles.spec.ts': read('examples/testing/protocol.test.ts'),
   'server.handover.spec.cjs': read('test/integrations/nestjs/handover.spec.cjs'),
 }
@@ -64,6 +67,11 @@ export async function checkJest(tarball) {
     install('jest', cwd)
     npmInstall(cwd, '--ignore-scripts', tarball)
     for (const [name, text] of Object.entries(files)) writeFileSync(join(cwd, name), text)
+  })
+  await step('the command of the testing guide', () => {
+    const [, ...args] = blockWith(testingPage, 'jest.js').trim().split(' ')
+    const report = run(process.execPath, [...args, 'prices.test', '--json'], { cwd })
+    return `${JSON.parse(report).numPassedTests} passed`
   })
   await step('an Angular service under jest-preset-angular', () => runJest('jest-preset-angular', 'page'))
   await step('marbles and NestJS 11 under Jest', () => runJest('ts-jest', 'server'))
