@@ -48,7 +48,9 @@ const describe = ({ size, settleS, restS, writingS, kills, replacements }: Plan)
 
 export const runBesideSerf: Run = async (options) => {
   requireSerf()
-  const plan = planOf(options, 100, 1)
+  // The connections of our start stay open for 120 s, and 100 Serf agents exchange their whole state only every 90 s.
+  const longRest = options.quick ? {} : { settleS: 130, restS: 90 * options.runs }
+  const plan = { ...planOf(options, 100, 1), ...longRest }
   const ours = await measure(await sharedProcesses(processes, 1), plan)
   const serf = await measure(serfAgents(), plan)
   return paragraphs(
