@@ -1,4 +1,4 @@
-/** A row that fails alone may be the cause itself. If that happens again before a larger batch passes, smaller batches do not help. */
+/** After so many failures of single rows, with no larger success between them, the limit assumes that smaller batches do not help. */
 const maxSingleRowFailures = 2
 
 /**
