@@ -215,7 +215,7 @@ test('the sink of a key refuses a fixed time, after which it would drop each val
 
 test('a sink without a key refuses an expiry, which its commands would not get', async () => {
   const a = await cluster.start('a')
-  // @ts-expect-error -- no key
+  // @ts-expect-error -- the key is missing
   expect(() => a.sink(undefined, { ttlMs: 1000 })).toThrow('give each command its ttlMs')
 })
 
