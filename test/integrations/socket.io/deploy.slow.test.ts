@@ -1,13 +1,16 @@
 import { io as connect } from 'socket.io-client'
 import { connected, type Node, startServer, until } from './servers.js'
 
+/** A node reports a gap after a pause of 25 rounds. With short rounds, a stall of a busy machine would end all sessions. */
+const defaultIntervals = {}
+
 test.each(['websocket', 'polling'])(
   'clients on %s get each event once while all servers are replaced',
   async (transport) => {
     const servers: Node[] = []
     const add = async (name: string): Promise<void> => {
       const seeds = servers.map(({ gossip }) => `127.0.0.1:${gossip.address.port}`)
-      const server = await startServer(name, seeds, { connectionStateRecovery: {} })
+      const server = await startServer(name, seeds, { connectionStateRecovery: {} }, defaultIntervals)
       server.io.on('connection', (socket) => socket.recovered || socket.emit('welcome'))
       await server.gossip.joined()
       servers.push(server)

@@ -6,7 +6,7 @@ import { Server, type ServerOptions, type Socket as ServerSocket } from 'socket.
 import { io as connect, type Socket } from 'socket.io-client'
 
 /** Short intervals keep the tests fast. */
-const pace = { tuning: { roundIntervalMs: 50, heartbeatIntervalMs: 50 } }
+const shortIntervals = { roundIntervalMs: 50, heartbeatIntervalMs: 50 }
 
 export interface Node {
   readonly gossip: Gossip
@@ -23,8 +23,9 @@ export const startServer = async (
   name: string,
   seeds: readonly string[],
   options: Partial<ServerOptions> = {},
+  tuning: Partial<typeof shortIntervals> = shortIntervals,
 ): Promise<Node> => {
-  const gossip = createGossip({ cluster: 'sockets', name, seeds, ...pace })
+  const gossip = createGossip({ cluster: 'sockets', name, seeds, tuning })
   const http = createServer()
   const io = new Server(http, { adapter: createAdapter(gossip), ...options })
   await gossip.start()
