@@ -62,25 +62,47 @@ describe('between regions', () => {
   })
 })
 
-test('a timeout of 3 s keeps the counts exact while nine processes start at once', async () => {
-  // A new process may learn only in its next round that another one is ready.
-  const deployment = new SimulatedDeployment(
-    ({ gossip }) => limiters.express(gossip, { limit: 10, windowMs: 600_000, timeoutMs: 3000 }),
-    { seed: 8, createsAppFirst: true, link: { latencyMs: 1, jitterMs: 3 } },
-  )
-  const { cluster } = deployment
+describe('while nine processes start at once', () => {
+  const seeds = Array.from({ length: 20 }, (_, i) => i + 1)
   const clients = Array.from({ length: 30 }, (_, i) => `client-${i}`)
-  const startAndHit = async (host: string) => {
-    const limiter = deployment.start(host)
-    await cluster.gossip(host).ready()
-    return Promise.all(clients.map(limiter))
+
+  /** Each new process counts one hit for each client as soon as it is ready. */
+  const scaleUp = async (seed: number, timeout: { timeoutMs?: number }) => {
+    const deployment = new SimulatedDeployment(
+      ({ gossip }) => limiters.express(gossip, { limit: 10, windowMs: 600_000, ...timeout }),
+      { seed, createsAppFirst: true, link: { latencyMs: 1, jitterMs: 3 } },
+    )
+    const { cluster } = deployment
+    const startAndHit = async (host: string) => {
+      const limiter = deployment.start(host)
+      await cluster.gossip(host).ready()
+      return Promise.all(clients.map(limiter))
+    }
+    for (const host of 'abc') deployment.start(host)
+    await cluster.advanceByAsync(3000)
+    const answers = await cluster.settle(Promise.all(Array.from('defghijkl', startAndHit)))
+    return {
+      warnings: deployment.messagesOf('rate-limit-local'),
+      counts: clients.map((_, i) => new Set(answers.map((ofHost) => ofHost[i]?.hits))),
+    }
   }
-  for (const host of 'abc') deployment.start(host)
-  await cluster.advanceByAsync(3000)
-  const answers = await cluster.settle(Promise.all(Array.from('defghijkl', startAndHit)))
-  expect(deployment.messagesOf('rate-limit-local')).toEqual([])
-  const counts = clients.map((_, i) => new Set(answers.map((ofHost) => ofHost[i]?.hits)))
-  expect(counts).toEqual(clients.map(() => new Set([1, 2, 3, 4, 5, 6, 7, 8, 9])))
+
+  // A new process may learn only in its next round that another one is ready. This shows that the seeds reach that case.
+  test('the default timeout sometimes ends before a counter has moved', async () => {
+    let warnings: readonly string[] = []
+    for (const seed of seeds) {
+      warnings = (await scaleUp(seed, {})).warnings
+      if (warnings.length > 0) break
+    }
+    expect(warnings).not.toEqual([])
+  }, 120_000)
+
+  test.each(seeds)('a timeout of 3 s keeps the counts exact (seed %d)', async (seed) => {
+    expect(await scaleUp(seed, { timeoutMs: 3000 })).toEqual({
+      warnings: [],
+      counts: clients.map(() => new Set([1, 2, 3, 4, 5, 6, 7, 8, 9])),
+    })
+  })
 })
 
 test('a store that closes before the start does not keep its node unready', async () => {
