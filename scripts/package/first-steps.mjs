@@ -42,7 +42,7 @@ export async function checkFirstSteps(tarball) {
       save('README.md', 'leases.mts')
       save('README.md', 'leases.test.mts')
       writeFileSync(join(cwd, 'tsconfig.json'), block(guide, 'compilerOptions'))
-      runShell(block(guide, 'node --test'), cwd)
+      runShell(block(guide, 'node leases.test.mjs'), cwd)
     })
     await step('the NestJS controller of the README', async () => {
       save('README.md', 'feed.controller.mts')
