@@ -12,6 +12,16 @@ const tunedBoundMs = 60_000
 /** With the short names of these simulations, the digest in a message of this size lists about three peers. */
 const tinyMessageBytes = 1024
 
+const hasTinyDigests = (simulation: FaultSimulation): boolean =>
+  simulation.nodes.length > maxDirectPeers &&
+  hostsOf(simulation).every((host) => configOn(simulation, host).settings.maxMessageBytes <= tinyMessageBytes)
+
+/**
+ * Without rumors and with tiny digests, two nodes hardly learn of each other until a round of one reaches the other. The schedule of
+ * simulation 208210038 then needs 150 to 280 s, in twelve runs with different random choices.
+ */
+const slowDiscoveryMs = 500_000
+
 /** Whether a node's grace time is so short that it must also forget the stopped peers in order to converge. */
 export const mustForget = ({ failedGraceMs }: Pick<Settings, 'failedGraceMs'>): boolean => failedGraceMs <= tunedBoundMs
 
@@ -21,6 +31,7 @@ export const mustForget = ({ failedGraceMs }: Pick<Settings, 'failedGraceMs'>): 
  * - The protocol counts time in rounds and heartbeats, so intervals above 1 s multiply the bound.
  * - Forgetting a stopped peer takes `failedGraceMs` more.
  * - Exponential phi reaches `suspectPhi` only after a silence of `suspectPhi` x ln 10 intervals.
+ * - A large cluster with tiny digests and without rumors takes `slowDiscoveryMs` more.
  */
 export const convergenceBoundMs = (simulation: FaultSimulation): number => {
   if (Object.keys({ ...simulation.options, ...simulation.own }).length === 0) return defaultBoundMs
@@ -33,15 +44,14 @@ export const convergenceBoundMs = (simulation: FaultSimulation): number => {
   const silenceMs = max(({ phi, suspectPhi, maxIntervalMs }) =>
     phi.distribution === 'exponential' ? Math.round(suspectPhi * Math.LN10 * maxIntervalMs) : 0,
   )
-  return slowdown * tunedBoundMs + forgettingMs + silenceMs
+  const hasRumors = nodes.some(({ rumorFanout }) => rumorFanout > 0)
+  const discoveryMs = hasTinyDigests(simulation) && !hasRumors ? slowDiscoveryMs : 0
+  return slowdown * tunedBoundMs + forgettingMs + silenceMs + discoveryMs
 }
 
 /**
  * How much longer than the values a gc version may take. Only digests spread it, and no application sees it. If they list a tenth of a
  * large cluster, it gets three times the bound in all: simulation 43000188 needs 178 s.
  */
-export const collectionDelayMs = (simulation: FaultSimulation): number => {
-  const isTiny = (host: string): boolean => configOn(simulation, host).settings.maxMessageBytes <= tinyMessageBytes
-  const hasTinyDigests = simulation.nodes.length > maxDirectPeers && hostsOf(simulation).every(isTiny)
-  return hasTinyDigests ? 2 * convergenceBoundMs(simulation) : 0
-}
+export const collectionDelayMs = (simulation: FaultSimulation): number =>
+  hasTinyDigests(simulation) ? 2 * convergenceBoundMs(simulation) : 0
