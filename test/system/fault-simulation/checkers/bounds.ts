@@ -3,13 +3,18 @@ import type { Entry } from '../../../../src/gossip/core/state/maps/entry.js'
 import { drainingKey, zoneKey } from '../../../../src/gossip/core/state/maps/peer-state.js'
 import { type Checker, peersOf } from './step.js'
 
+/** A node with encryption publishes the ids of its encryption keys under this key. */
+const keyIdsKey = '\0'
+
+/** These keys take the room of tombstones, so that a full node still has its zone, can rotate its encryption keys, and can drain. */
+const keysBeyondLimit = [zoneKey, keyIdsKey, drainingKey]
+
 /** The memory limits hold, and the byte counts are correct. */
 export const memoryIsBounded = (limits: Pick<Settings, 'maxPeers' | 'maxStateBytes' | 'maxKeysPerPeer'>): Checker => {
   const { maxPeers, maxStateBytes, maxKeysPerPeer } = limits
   return (step) => {
     const { peers, own } = step.node
-    // These two keys take the room of tombstones, so that a full node still has its zone and can drain.
-    const keyCount = own.entries.valueCount - [zoneKey, drainingKey].filter((key) => own.entries.get(key)).length
+    const keyCount = own.entries.valueCount - keysBeyondLimit.filter((key) => own.entries.get(key)).length
     if (keyCount > maxKeysPerPeer) return `${own.name} publishes ${keyCount} keys, more than ${maxKeysPerPeer}`
     if (own.entries.tombstoneCount > maxKeysPerPeer)
       return `${own.name} keeps ${own.entries.tombstoneCount} tombstones, more than ${maxKeysPerPeer}`
