@@ -32,6 +32,8 @@ const sampleIntervalMs = 500
 const lastingMs = 15_000
 /** A suspicion that a fault has caused may still end in a failure for this many rounds. */
 const roundsToQuieten = 5
+/** A refutation spreads like a write, which reaches all nodes in this time. */
+const refutationMs = 1000
 /** In a large cluster, a scan of all replicas of a node costs far more than its step. */
 const stepsPerLargeScan = 50
 
@@ -54,7 +56,7 @@ export const runSimulation = (simulation: FaultSimulation, log?: (step: Step, no
   const cannotRefuteInTime = (slowHost: string, observer: string): boolean => {
     const refuteMs = settingsOn(observer).pauseToleranceMs - minProbingMs
     const waiting = backlogs.filter(
-      ({ host, atMs, waitMs }) => host === slowHost && atMs + waitMs >= cluster.scheduler.now(),
+      ({ host, atMs, waitMs }) => host === slowHost && atMs + waitMs + refutationMs >= cluster.scheduler.now(),
     )
     return injector.backlogMs(slowHost) > refuteMs || waiting.some(({ waitMs }) => waitMs > refuteMs)
   }
