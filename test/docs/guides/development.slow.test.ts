@@ -68,7 +68,9 @@ test('the tests of the guide pass in parallel, beside a server that offers the s
   for (const file of ['first.test.mjs', 'second.test.mjs']) save(file, codeOf('real-node.test.mjs'))
   const { stdout } = await runNode(['--test', '--test-concurrency=3'], { cwd: project.folder })
   expect(stdout).toContain('pass 3')
-  expect([await server.end('SIGTERM'), server.output]).toEqual([{ exitCode: 0 }, 'ready\n'])
+  expect(await server.end('SIGTERM')).toEqual({ exitCode: 0 })
+  // The server runs on the real clock, so its job prints a mail if it is due during the test.
+  expect(server.output.replace(/^\[( 'tea' )?\] mail@\S+\n/gm, '')).toBe('ready\n')
 }, 120_000)
 
 test('after each of twelve reloads under Vite, the new code serves and all old nodes have stopped', async () => {
