@@ -59,6 +59,12 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
     needsBuild: true,
     load: () => import('./shared-map/main.js'),
   },
+  subscribers: {
+    description: 'CPU and heap per subscriber of a key family and of updates$',
+    page: 'docs/reference/benchmarks.md',
+    needsBuild: true,
+    load: () => import('./subscribers/main.js'),
+  },
   pages: {
     description: 'one server that feeds many pages, beside plain writes and a Socket.IO broadcast',
     page: 'docs/reference/benchmarks.md',
@@ -180,7 +186,7 @@ export const parseFlags = (argv: readonly string[], program = new Command('npm r
     .addOption(
       new Option(
         '--baseline <folder>',
-        'compare with another built checkout: real processes (Linux), or else the tables of --scale, --host, --shared-map or --pages',
+        'compare with another built checkout: real processes (Linux), or else the tables of --scale, --host, --shared-map, --subscribers or --pages',
       ).conflicts('write'),
     )
     .option('--nodes <list>', 'the cluster sizes of --scale, --growth and --serf, such as 10,100', (list) =>
@@ -229,7 +235,10 @@ export const main = async (argv: readonly string[]): Promise<void> => {
     console.error('building the package')
     execaSync(process.execPath, ['scripts/build.mjs'])
   }
-  if (baseline !== undefined && !names.some((name) => ['scale', 'host', 'shared-map', 'pages'].includes(name))) {
+  if (
+    baseline !== undefined &&
+    !names.some((name) => ['scale', 'host', 'shared-map', 'subscribers', 'pages'].includes(name))
+  ) {
     const { compareWith } = await import('./baseline/main.js')
     await print('baseline', () => compareWith(baseline, options))
   }

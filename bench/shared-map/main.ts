@@ -4,12 +4,10 @@ import { inChildProcess } from '../lib/child.js'
 import { callerOf } from '../lib/commands.js'
 import {
   kilobytes,
-  markdown,
-  median,
+  mediansByCheckout,
   milliseconds,
   paragraphs,
   progress,
-  ratio,
   type Run,
   seconds,
   sum,
@@ -46,15 +44,9 @@ export const run: Run = async ({ quick, runs, baseline }) => {
       progress(`${checkout}: ${JSON.stringify(figures.at(-1))}`)
     }
   }
-  const table = Object.entries(rows).map(([name, [title, show]]) => {
-    const [ours = NaN, theirs] = [...results.values()].map((all) =>
-      median(all.map((figures) => figures[name as keyof Figures])),
-    )
-    return [title, show(ours), ...(theirs === undefined ? [] : [show(theirs), ratio(ours / theirs)])]
-  })
   return paragraphs(
     `The large map has ${entries.toLocaleString('en')} entries, each an object with three properties. The first three rows are simulated, and the others use two processes. All nodes encrypt.`,
-    markdown(['', `median of ${samples}`, ...(baseline === undefined ? [] : [baseline, 'ratio'])], table),
+    mediansByCheckout(rows, results),
   )
 }
 
