@@ -2,6 +2,7 @@ import { once } from 'node:events'
 import { connect } from 'node:net'
 import { pipeline } from 'node:stream'
 import { setTimeout as delay } from 'node:timers/promises'
+import { connect as connectTls } from 'node:tls'
 import { BehaviorSubject, filter, noop, ReplaySubject, Subject } from 'rxjs'
 import { hostFor } from '../../../../src/gossip/node/contract/host.js'
 import {
@@ -280,6 +281,16 @@ test.each<[string, () => Promise<TlsCredentials>, RegExp]>([
   expect(await next(events)).toMatch(/^closed/)
   expect((await dial(a, b)).outcome).toMatch(why)
   expect((await dial(b, a)).outcome).toMatch(why)
+})
+
+test('a hello from a client without a certificate is rejected before it is parsed', async () => {
+  const b = await start('b', {}, await certified('b'))
+  const socket = connectTls({ ...b.address, rejectUnauthorized: false }).on('error', noop)
+  cleanUp(() => socket.destroy())
+  const records = new RecordLayer(undefined, 'channel', true)
+  socket.write(binaryFrame([records.saltRecord]))
+  socket.write(binaryFrame(records.wrap(Buffer.from('not a hello'))))
+  expect(await next(b.diagnostics)).toMatchObject({ kind: 'not-admitted' })
 })
 
 test('a node with certificates accepts no channel without TLS', async () => {

@@ -12,7 +12,8 @@ import {
 } from '../../../../src/gossip/index.js'
 import { ConfigError } from '../../../../src/lib/errors.js'
 import { readCertificate } from '../../../../src/gossip/network/transport/tcp/tls.js'
-import { testSessions } from '../transport/json-codec.js'
+import { toLine } from '../../../../src/gossip/network/transport/tcp/lines.js'
+import { jsonCodec, testSessions } from '../transport/json-codec.js'
 import { message } from '../transport/messages.js'
 import { cleanUp, closeAll, listening, next, rawClient } from '../transport/sockets.js'
 import { makeAuthority } from './certificates.js'
@@ -165,6 +166,25 @@ test.each([
   expect(newcomer.status).toBe('joining')
   await seed.stop()
   await newcomer.joined()
+})
+
+test('a message from a client without a certificate is rejected before it is decoded', async () => {
+  const codec = jsonCodec()
+  const decode = jest.spyOn(codec, 'decode')
+  const { address, transport } = await listening({ tls: a } as object, codec)
+  const socket = connect({ ...address, rejectUnauthorized: false }).on('error', () => undefined)
+  cleanUp(() => socket.destroy())
+  socket.write(`${toLine(codec.encode(message(1)))}\n`)
+  expect((await next(transport.received$)).content).toMatchObject({ left: { kind: 'not-admitted' } })
+  expect(decode).not.toHaveBeenCalled()
+})
+
+test('the warning about an unfinished handshake says that the peer may have stopped', async () => {
+  const { address, transport } = await listening({ tls: a } as object)
+  const { socket } = await rawClient(address)
+  const handshakeRecordType = 22
+  socket.end(Buffer.of(handshakeRecordType))
+  expect((await next(transport.problems$)).detail).toContain('stopped')
 })
 
 test('a certificate also expires on a connection that is open', async () => {
