@@ -1,7 +1,7 @@
 import type { Observable, Subscription } from 'rxjs'
 import { anyValue, isCodec, type ValueCodec, valueCodecOf } from '../../gossip/for-features.js'
 import { type Json, type PeerName, type Schema, type TypeOf, UnknownKeyError, ValueError } from '../../gossip/index.js'
-import { reasonOf, show } from '../../lib/show.js'
+import { reasonOf, show, showRedacted } from '../../lib/show.js'
 import { type Payload, payloadOf } from './delivery/frame.js'
 import type * as Plain from './types.js'
 
@@ -105,7 +105,7 @@ export class Topics {
   }
 
   #codecsOf(topic: string): CallTypes<ValueCodec, ValueCodec> {
-    if (typeof topic !== 'string') throw new ValueError(`a topic must be a string, not ${show(topic)}`)
+    if (typeof topic !== 'string') throw new ValueError(`a topic must be a string, not ${showRedacted(topic)}`)
     if (this.#codecs === undefined || topic === drainTopic) return anyCall
     const codecs = this.#codecs.get(topic)
     if (codecs !== undefined) return codecs

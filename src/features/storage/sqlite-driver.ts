@@ -1,6 +1,6 @@
 import { dirname, join } from 'node:path'
 import { ConfigError } from '../../gossip/index.js'
-import { reasonOf, show } from '../../lib/show.js'
+import { reasonOf, showRedacted } from '../../lib/show.js'
 
 /** The part of a `DatabaseSync` of `node:sqlite`, or of a `Database` of better-sqlite3, that the store uses. */
 export interface SqliteDatabase {
@@ -19,7 +19,7 @@ export const openSqlite = (path: string): SqliteFile => {
   try {
     return new Database(path)
   } catch (cause) {
-    throw new ConfigError(`sqliteStore cannot open ${show(path)}: ${reasonOf(cause)}`, { cause })
+    throw new ConfigError(`sqliteStore cannot open ${showRedacted(path)}: ${reasonOf(cause)}`, { cause })
   }
 }
 

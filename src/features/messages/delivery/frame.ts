@@ -4,7 +4,7 @@
  */
 import { types } from 'node:util'
 import { copyJson } from '../../../lib/pure/json.js'
-import { show } from '../../../lib/show.js'
+import { showRedacted } from '../../../lib/show.js'
 import { isCount } from '../../common/guards.js'
 import type { MessageHeaders } from '../types.js'
 import {
@@ -55,7 +55,7 @@ const maxDepth = 1000
 /** Throws if the value or the headers would arrive changed. */
 export const payloadOf = (original: unknown, headers?: MessageHeaders): Payload => {
   if (headers !== undefined && !isHeaders(headers))
-    throw new Error(`headers must be strings by name, not ${show(headers)}`)
+    throw new Error(`headers must be strings by name, not ${showRedacted(headers)}`)
   let binaries: Binaries | undefined
   const detach = (instance: object): string | undefined => {
     const view = types.isArrayBuffer(instance) ? new Uint8Array(instance) : instance

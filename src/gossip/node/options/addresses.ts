@@ -6,7 +6,7 @@ import { formatAddress, isAddress, isDialable, parseAddress, type SeedAddress } 
 import { hasMethod } from '../../../lib/arguments.js'
 import { isWildcard } from '../../../lib/hosts.js'
 import { portsOf } from '../../../lib/ports.js'
-import { show } from '../../../lib/show.js'
+import { show, showRedacted } from '../../../lib/show.js'
 import type { AllOptions, SeedRegistry } from './options.js'
 
 export interface Addresses {
@@ -49,7 +49,7 @@ export const parseAddresses = ({ host = defaultHost, advertise, seeds }: Partial
 const parseHost = (host: string): Parsed<string> => {
   if (isBindable(host)) return unlessUnset('host', host, host, host)
   return E.left(
-    `option "host" must be a host name or an IP address without brackets and without a port, not ${show(host)}`,
+    `option "host" must be a host name or an IP address without brackets and without a port, not ${showRedacted(host)}`,
   )
 }
 
@@ -60,11 +60,13 @@ const parseAdvertise = (text: string | undefined): Parsed<Addresses['advertise']
     ? { host: text, port: 0 }
     : (parseAddress(text) ?? parseAddress(`${text}:0`) ?? {})
   if (host === undefined || !isBindable(host)) {
-    return E.left(`option "advertise" must be "host:port" or "host" (IPv6 with a port in brackets), not ${show(text)}`)
+    return E.left(
+      `option "advertise" must be "host:port" or "host" (IPv6 with a port in brackets), not ${showRedacted(text)}`,
+    )
   }
   if (!isWildcard(host)) return unlessUnset('advertise', text, host, { host, port: port || undefined })
   return E.left(
-    `option "advertise" must be an address or a name of this machine that others can dial, not ${show(text)}: ` +
+    `option "advertise" must be an address or a name of this machine that others can dial, not ${showRedacted(text)}: ` +
       'a wildcard means every interface, so peers would dial themselves',
   )
 }
@@ -89,7 +91,7 @@ const parseSeedSource = (seeds: AllOptions['seeds']): Parsed<SeedSource | undefi
   if (!isSrv(only) || others.length > 0) return E.right(undefined)
   const srv = parseSrv(only)
   if (srv !== undefined) return unlessUnset('seeds', only, srv.name, srv)
-  return E.left(`option "seeds": ${show(only)} is neither "srv:NAME" nor "srv://SERVER_IP:PORT/NAME"`)
+  return E.left(`option "seeds": ${showRedacted(only)} is neither "srv:NAME" nor "srv://SERVER_IP:PORT/NAME"`)
 }
 
 /** `srv:7820` is a host with a port. */
@@ -118,7 +120,7 @@ const parseSeeds = (list: unknown): Parsed<readonly SeedAddress[]> =>
     textsOf(list),
     E.fromNullable(
       'option "seeds" must be a list of "host:port", a comma-separated string, or a function or Observable that gives ' +
-        `either, not ${show(list)}`,
+        `either, not ${showRedacted(list)}`,
     ),
     E.flatMap(E.traverseArray(parseSeed)),
     E.map((seeds) => seeds.flat()),
@@ -132,11 +134,11 @@ export const validSeeds = (list: unknown): readonly SeedAddress[] => {
 }
 
 const parseSeed = (text: unknown): Parsed<readonly SeedAddress[]> => {
-  if (isSrv(text)) return E.left(`option "seeds": ${show(text)} must be the whole option, not a part of a list`)
+  if (isSrv(text)) return E.left(`option "seeds": ${showRedacted(text)} must be the whole option, not a part of a list`)
   const addresses = typeof text === 'string' ? addressesIn(text) : []
   if (addresses[0] !== undefined) return unlessUnset('seeds', text, addresses[0].host, addresses)
   return E.left(
-    `option "seeds": ${show(text)} is not "host:port" (IPv6 in brackets, port 1 to 65535 or a range like 7820-7835)`,
+    `option "seeds": ${showRedacted(text)} is not "host:port" (IPv6 in brackets, port 1 to 65535 or a range like 7820-7835)`,
   )
 }
 
