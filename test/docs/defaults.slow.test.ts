@@ -102,7 +102,7 @@ test('nodes that cannot meet report each symptom that the troubleshooting guide 
     cluster.run(name)
   }
   cluster.advanceBy(firstReportMs + 5000)
-  const symptoms = rowsUnder(read('docs/guides/troubleshooting.md'), /^symptom$/)
+  const symptoms = rowsUnder(read('docs/guides/troubleshooting.md'), /^Symptom$/)
   const quotes = symptoms.flatMap(([symptom = '']) => /^"(.*?)"/.exec(symptom)?.[1] ?? [])
   expect(quotes.length).toBeGreaterThan(4)
   for (const quote of quotes) expect(messages.join('\n')).toMatch(new RegExp(quote.replaceAll('...', '.*')))
