@@ -3,8 +3,8 @@ import { internalsOf } from './internals.js'
 import type { Gossip } from './contract/types.js'
 
 /**
- * Whether only this machine can reach the node, and the node has no live peer. That is how an application runs during development,
- * where no load balancer waits for the process, and each restart is expected to lose its memory.
+ * Whether the node is only reachable on loopback and has no live peers. That's typical of development, where there's no
+ * load balancer to wait for and losing state on restart is expected.
  */
 export const isLoneLocalNode = (gossip: Gossip): boolean => {
   const { host, advertise } = internalsOf(gossip).config

@@ -1,34 +1,41 @@
 import type { CoreDiagnostic } from '../../core/state/events.js'
 import { show } from '../../../lib/show.js'
 
-/** Data that a node has found and cannot read. */
+/** Describes data in a format this node can't read. */
 export interface Unreadable extends Pick<CoreDiagnostic, 'peer' | 'key'> {
-  /** Names the unreadable data, such as `the record of the job "report"`. The inspector shows it, so it quotes no values. */
+  /**
+   * What the data is, such as `the record of the job "report"`. Shown in the inspector, so it must not quote values.
+   */
   readonly subject: string
-  /** The version that the data names: see `versionOf`. */
+  /** The format version that the data declares. See `versionOf`. */
   readonly version: unknown
-  /** What this node does instead of using the data: `this node does not run the job`. */
+  /** What happens as a result, such as `this node does not run the job`. */
   readonly consequence: string
 }
 
-/** The version that an announcement, a header or a record names. It is the property `format` in all releases. */
+/**
+ * Returns the format version of an announcement, header or record. Every release stores it in the `format` property.
+ */
 export const versionOf = (json: unknown): unknown => (Object(json) as { readonly format?: unknown }).format
 
 /**
- * A format that other releases read, too: on the wire, in gossip or in a file. A release reads and writes one version of it.
+ * A data format shared with other releases, whether on the wire, in gossip or on disk. Each release reads and writes a
+ * single version.
  *
- * Data that a node cannot read never counts as absent. The node keeps it, does nothing that depends on it, and tells the operator.
+ * Never treat unreadable data as missing. Keep it, skip anything that depends on it, and notify the operator.
  *
  * @see docs/internals/protocol.md#formats-of-the-features
  */
 export class Format {
-  /** @param name Also names the file of its golden examples: `test/compatibility/formats/NAME-vVERSION.json`. */
+  /** @param name Also used for the golden file: `test/compatibility/formats/NAME-vVERSION.json`. */
   constructor(
     readonly name: string,
     readonly version: number,
   ) {}
 
-  /** Names both versions. Use it for an error, if a caller can receive one. */
+  /**
+   * Describes the mismatch, including both versions. Use this as the error message when there's a caller to throw to.
+   */
   explain({ subject, version, consequence }: Unreadable): string {
     const problem =
       version === this.version
@@ -37,7 +44,10 @@ export class Format {
     return `${subject} ${problem}, so ${consequence}; run a release that reads it`
   }
 
-  /** The diagnostic for `report`. A node emits equal ones at most once a minute, so the caller need not remember them. */
+  /**
+   * Builds a diagnostic for `report`. The node emits identical ones at most once a minute, so callers don't need to
+   * deduplicate.
+   */
   diagnose({ subject, version, consequence, ...about }: Unreadable): CoreDiagnostic<'unknown-format'> {
     return { kind: 'unknown-format', message: this.explain({ subject, version, consequence }), ...about }
   }

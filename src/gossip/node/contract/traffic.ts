@@ -3,7 +3,12 @@ import type { PeerName } from '../../core/state/messages/message.js'
 import type { Stats } from '../../core/stats.js'
 import type { ChannelOptions } from '../../network/channels/channel.js'
 
-/** Messages in one direction, and their length as they travel: encrypted if there are keys, without the framing of the transport. @experimental */
+/**
+ * Message and byte counts in one direction. Bytes are measured after encryption with `encryptionKeys`, and exclude
+ * transport framing.
+ *
+ * @experimental
+ */
 export interface MessageCount {
   readonly messages: number
   readonly bytes: number
@@ -19,18 +24,21 @@ export type RequestResult = 'OK' | RequestErrorCode
 /** The messages that a node has sent and received since it was created. @experimental */
 export interface Traffic {
   readonly sent: MessageCount
-  /** Includes messages that the node refused. */
+  /** Includes messages that the node rejected. */
   readonly received: MessageCount
   /**
-   * The requests and streams of the application that have ended on this node, by result. Those of the NestJS transport count, too. One
-   * that its caller cancels before the first response does not count.
+   * The application's finished requests and streams on this node, counted by result. Includes those made through the
+   * NestJS transport, but not those cancelled by the caller before the first response.
    */
   readonly requests: Readonly<Record<RequestResult, number>>
-  /** The live peers that this node cannot dial now, so that its messages reach them through a relay or over their own connections. */
+  /**
+   * Live peers that this node currently can't connect to. Messages reach them through a relay or over a connection that
+   * they opened.
+   */
   readonly relayedPeers: readonly PeerName[]
 }
 
-/** Counts frames in sessions and channels, so that it works with every transport. */
+/** Counts frames at the session and channel level, so it works with any transport. */
 export class TrafficCounter {
   readonly requests = {
     OK: 0,
@@ -51,7 +59,7 @@ export class TrafficCounter {
   }
 }
 
-/** The figures that only a node itself knows. The counts are totals since its start, and `atMs` is on its monotonic clock. */
+/** A node's local statistics. Counts are totals since it started, and `atMs` is on its monotonic clock. */
 export const NodeFigures = t.type({
   atMs: t.number,
   lagMs: t.number,
@@ -64,7 +72,10 @@ export type NodeFigures = t.TypeOf<typeof NodeFigures>
 
 export const figuresService = 'figures'
 
-/** Answers the first frame of a channel with the figures as JSON. `top` asks for them, so that they need not be gossiped. */
+/**
+ * Replies to a channel's first frame with the node's statistics as JSON. `top` fetches them on demand, so they don't
+ * have to be gossiped.
+ */
 export const serveFigures = (gossip: { traffic: Traffic; stats: Stats }, nowMs: () => number): ChannelOptions => ({
   service: figuresService,
   maxFrameBytes: 1,

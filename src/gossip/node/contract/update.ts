@@ -1,11 +1,14 @@
-// What `updates$` emits, on a node and in a browser.
+// The types emitted by `updates$`, both on nodes and in browsers.
 import type { PeerName } from '../../core/state/messages/message.js'
 
 interface UpdateBase<K> {
   /** The name of the peer that owns the key. */
   readonly peer: PeerName
   readonly key: K
-  /** The owner's version: ascending for one process of a peer. An end may repeat an earlier version. */
+  /**
+   * The peer's version counter, which increases over the life of its process. A deletion or expiry may repeat an
+   * earlier version.
+   */
   readonly version: number
 }
 
@@ -15,31 +18,43 @@ export interface SetUpdate<K, V> extends UpdateBase<K> {
   readonly value: V
   /** The value that this update replaces, if there was one. */
   readonly previous: V | undefined
-  /** When it expires, Unix ms by this node's wall clock; `undefined` for never. */
+  /**
+   * When the value expires, as a Unix timestamp in milliseconds on this node's clock, or `undefined` if it never does.
+   */
   readonly expiresAt: number | undefined
-  /** Set if the value was there before the subscription, or has come with the join or a browser's first snapshot. */
+  /**
+   * Set if the value existed before you subscribed, arrived while the node was joining, or is part of a browser's first
+   * snapshot.
+   */
   readonly isInitial?: true
   readonly reason?: undefined
 }
 
-/** A peer's value is gone. `deleted`: its owner removed it. `expired`: its time has run out, or its owner's process is gone. */
+/**
+ * A peer's value was removed. `deleted` means the peer deleted it; `expired` means its TTL ran out, or the peer
+ * restarted or was forgotten.
+ */
 export interface GoneUpdate<K, V, Kind = 'deleted' | 'expired'> extends UpdateBase<K> {
   readonly kind: Kind
   readonly value: undefined
-  /** The value that has ended. */
+  /** The value that was removed. */
   readonly previous: V
   readonly expiresAt: undefined
   readonly isInitial?: undefined
   /**
-   * Set if the value ended early. It `expired`, because its owner has `restarted` or is `forgotten`: `peers` then has the new process, or
-   * none. Or it counts as `deleted`, because a value that is `invalid` by this node's schema has replaced it, or because a
-   * browser has `missed` its end while it was disconnected, and the server knows of no expiry.
+   * Explains a removal that wasn't an ordinary deletion or expiry.
+   *
+   * - `restarted` (with `expired`): the peer restarted, and `peers` now lists the new process.
+   * - `forgotten` (with `expired`): the peer was removed from `peers`.
+   * - `invalid` (with `deleted`): the value was replaced by one that this node's schema rejects.
+   * - `missed` (with `deleted`): the value was removed while the browser was disconnected, and the server has no record
+   *   of it expiring.
    */
   readonly reason?: 'restarted' | 'forgotten' | 'invalid' | 'missed'
 }
 
-/** A change of one key of one peer; testing `key` (and `kind`) narrows the value. */
+/** A change to one of a peer's keys. Check `key` and `kind` to narrow the type of `value`. */
 export type Update<V extends object> = {
-  // With one member for each kind, TypeScript infers a type guard from `(update) => update.kind === 'expired'`.
+  // One union member per kind lets TypeScript infer a type guard from `(update) => update.kind === 'expired'`.
   [K in keyof V & string]: SetUpdate<K, V[K]> | GoneUpdate<K, V[K], 'deleted'> | GoneUpdate<K, V[K], 'expired'>
 }[keyof V & string]

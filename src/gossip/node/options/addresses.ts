@@ -12,14 +12,14 @@ import type { AllOptions, SeedRegistry } from './options.js'
 export interface Addresses {
   /** The address to listen on, without a port. */
   readonly host: string
-  /** Where others reach the node. Without a port, it is the one that was bound. */
+  /** The address that peers connect to. The port defaults to the bound port. */
   readonly advertise: { readonly host: string; readonly port: number | undefined } | undefined
-  /** The fixed seeds. Empty if there is a source. */
+  /** The static seeds. Empty if `seedSource` is set. */
   readonly seeds: readonly SeedAddress[]
   readonly seedSource: SeedSource | undefined
 }
 
-/** Gives lists of seeds while the node runs. The lists are not checked yet. */
+/** Supplies seed lists at runtime. The lists still need validating. */
 export type SeedSource = Observable<unknown> | ((signal: AbortSignal) => unknown) | SrvName | SeedRegistry
 
 export const isSeedRegistry = (seeds: unknown): seeds is SeedRegistry => hasMethod(seeds, 'register$')
@@ -27,14 +27,14 @@ export const isSeedRegistry = (seeds: unknown): seeds is SeedRegistry => hasMeth
 /** A DNS name with SRV records (RFC 2782). */
 export interface SrvName {
   readonly name: string
-  /** The name server to ask, as `ip:port`. By default those of the system. */
+  /** The name server to query, as `ip:port`. Defaults to the system's name servers. */
   readonly server: string | undefined
 }
 
 /** A `Left` holds the error message. */
 export type Parsed<T> = E.Either<string, T>
 
-/** Loopback, so that a node listens on a network only if the application asks for it. */
+/** Default to loopback so that listening on a network is opt-in. */
 const defaultHost = '127.0.0.1'
 
 export const parseAddresses = ({ host = defaultHost, advertise, seeds }: Partial<AllOptions>): Parsed<Addresses> =>
@@ -55,7 +55,7 @@ const parseHost = (host: string): Parsed<string> => {
 
 const parseAdvertise = (text: string | undefined): Parsed<Addresses['advertise']> => {
   if (text === undefined) return E.right(undefined)
-  // Kubernetes writes an IPv6 address into POD_IP without brackets.
+  // Kubernetes doesn't put brackets around an IPv6 address in POD_IP.
   const { host, port } = isIPv6(text)
     ? { host: text, port: 0 }
     : (parseAddress(text) ?? parseAddress(`${text}:0`) ?? {})
@@ -74,7 +74,10 @@ const parseAdvertise = (text: string | undefined): Parsed<Addresses['advertise']
 /** A host may contain a colon only if it is an IPv6 address. */
 const isBindable = (host: string): boolean => isAddress({ host, port: 0 }) && (!host.includes(':') || isIPv6(host))
 
-/** `undefined:7820` is a valid address, but always a mistake: an unset variable in a template string. */
+/**
+ * Rejects addresses like `undefined:7820`, which are technically valid but come from an unset variable in a template
+ * string.
+ */
 const unlessUnset = <T>(option: string, given: unknown, host: string, parsed: T): Parsed<T> => {
   if (host !== 'undefined' && host !== 'null') return E.right(parsed)
   return E.left(
@@ -82,7 +85,7 @@ const unlessUnset = <T>(option: string, given: unknown, host: string, parsed: T)
   )
 }
 
-/** `undefined` for fixed seeds. */
+/** Parses a dynamic seed source. The result is `undefined` for static seeds. */
 const parseSeedSource = (seeds: AllOptions['seeds']): Parsed<SeedSource | undefined> => {
   if (isObservable(seeds) || typeof seeds === 'function' || isSeedRegistry(seeds)) return E.right(seeds)
   if (hasMethod(seeds, 'save'))
@@ -94,7 +97,7 @@ const parseSeedSource = (seeds: AllOptions['seeds']): Parsed<SeedSource | undefi
   return E.left(`option "seeds": ${showRedacted(only)} is neither "srv:NAME" nor "srv://SERVER_IP:PORT/NAME"`)
 }
 
-/** `srv:7820` is a host with a port. */
+/** Whether the text is an SRV name. `srv:7820` isn't one: it's a host and port. */
 const isSrv = (text: unknown): text is string => typeof text === 'string' && /^srv:(?![\d-]+$)/.test(text)
 
 const parseSrv = (text: string): SrvName | undefined => {
@@ -114,7 +117,7 @@ const textsOf = (list: unknown): readonly unknown[] | undefined => {
     .filter((text) => text !== '')
 }
 
-/** The addresses in a `SeedList`, or the error message for an invalid one. */
+/** Parses a `SeedList` into addresses, or returns an error message. */
 const parseSeeds = (list: unknown): Parsed<readonly SeedAddress[]> =>
   pipe(
     textsOf(list),
@@ -126,7 +129,7 @@ const parseSeeds = (list: unknown): Parsed<readonly SeedAddress[]> =>
     E.map((seeds) => seeds.flat()),
   )
 
-/** Like `parseSeeds`, for a list that a source gives at run time. Throws if it is invalid. */
+/** Like `parseSeeds`, but throws if the list is invalid. Used for lists supplied at runtime. */
 export const validSeeds = (list: unknown): readonly SeedAddress[] => {
   const parsed = parseSeeds(list)
   if (E.isLeft(parsed)) throw new Error(parsed.left)

@@ -36,10 +36,12 @@ interface ChannelOwner {
   readonly driver: Driver
 }
 
-/** A simulated transport also has the connections for channels. With any other, channels use TCP. */
+/** Simulated transports provide their own connections for channels. With any other transport, channels use TCP. */
 type ChannelTransport = Transport & { readonly connections?: Connections | undefined }
 
-/** The channels of all services of a node. A node without any still listens, so that it can be a relay. */
+/**
+ * Manages the channels for all of a node's services. A node with no services still listens, so it can act as a relay.
+ */
 export class NodeChannels {
   readonly multiplexer: Multiplexer
   readonly clock: LoadAwareClock
@@ -68,7 +70,7 @@ export class NodeChannels {
     this.#context.services.set(this.#relay.service, this.#relay)
     const figures = serveFigures(owner.gossip, () => driver.environment.clock().monotonicMs)
     if (!owner.node.isObserver) this.#context.services.set(figures.service, figures)
-    // A custom transport needs a TCP port besides its own. Only a service is a reason to open one.
+    // With a custom transport, channels need an extra TCP port. Don't open it until a service needs it.
     if ((connections ?? port) !== undefined && !this.#isLessProtected) void this.#listen()
   }
 
@@ -99,7 +101,7 @@ export class NodeChannels {
     }
   }
 
-  /** The node stops. Each service closes its own channels, after their last frames. */
+  /** Called when the node stops. Services close their own channels after sending their last frames. */
   async close(): Promise<void> {
     this.#context.services.clear()
     this.#relay.close()

@@ -14,15 +14,18 @@ import { withSafeTeardown$ } from '../../../lib/safe-teardown.js'
 import { changes, type Streams } from '../runtime/streams.js'
 import type { TrafficCounter } from '../contract/traffic.js'
 
-/** The reserved key under which a node publishes its key ids, in order. One byte, because every node accepts that length. */
+/**
+ * The reserved key that holds a node's ordered list of key IDs. It's one byte long so that it fits any key length
+ * limit.
+ */
 const keyIdsEntry = '\0'
 const keyIds = t.array(t.string)
 
 /**
- * The keys of a node: follows those of its application, publishes their ids, and compares them with those of its peers.
+ * Tracks the encryption keys that the application supplies, publishes their IDs, and compares them with our peers' IDs.
  *
- * A list that is not valid, and a stream that fails, change nothing: the keys in use stay in use. Messages and errors never quote
- * what the stream emitted or threw, as it may contain a key.
+ * If a list is invalid or the stream errors, we keep the current keys. Messages and errors never quote what the stream
+ * emitted or threw, since it may contain a key.
  */
 export class Encryption {
   readonly otherKeys$: Observable<ReadonlyMap<PeerName, readonly KeyId[]>>
@@ -38,7 +41,10 @@ export class Encryption {
       .pipe(distinctUntilChanged((before, after) => isDeepStrictEqual(before, after)))
   }
 
-  /** Resolves with the first list of keys, at once if the node needs none. Rejects with a `ConfigError` if that list is not valid. */
+  /**
+   * Resolves when the first key list arrives, or immediately if no keys are configured. Rejects with a `ConfigError` if
+   * that list is invalid.
+   */
   open(): Promise<void> {
     this.#opening ??= new Promise((resolve, reject) => {
       if (this.driver.config.keys === undefined) return resolve()
@@ -61,7 +67,9 @@ export class Encryption {
     return this.#opening
   }
 
-  /** The keys in use; `undefined` for a node without keys. Throws a `ConfigError` if the first list has not arrived. */
+  /**
+   * The current keys, or `undefined` if none are configured. Throws a `ConfigError` if the first list hasn't arrived.
+   */
   get keyring(): Keyring | undefined {
     void this.open().catch(() => undefined) // a simulation starts synchronously, without `open`
     if (this.driver.config.keys === undefined || this.#keyring !== undefined) return this.#keyring
@@ -82,7 +90,7 @@ export class Encryption {
     })
   }
 
-  /** Publishes the key ids, at the start and after each change. A node without the option `encryptionKeys` publishes nothing. */
+  /** Publishes the key IDs, on startup and after every change. Does nothing if `encryptionKeys` isn't set. */
   publish(): void {
     const { driver } = this
     if (this.#keyring === undefined || driver.node === undefined) return

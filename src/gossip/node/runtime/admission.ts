@@ -9,18 +9,20 @@ import { messageOf } from '../../../lib/show.js'
 import type { Received } from '../../network/transport/transport.js'
 import type { Admit, Applicant } from '../options/options.js'
 
-/** Refuses a message whose sender may not take part: its certificate is for another name, or the application does not admit it. */
+/** Rejects a message if the sender's certificate doesn't match its name, or if `admit` rejects the sender. */
 export const admitted = (received: Received, admit?: Admit): Received => {
   const { from, remote = from, content, names } = received
   if (isLeft(content)) return received
   const fault = admissionFault(content.right.sender.name, remote, names, admit)
   if (fault === undefined) return received
   const { kind, detail } = fault
-  // A node never answers a refusal. Its sender may belong to another cluster, and would report an error.
+  // Never reply to a refusal: the sender may belong to another cluster, and would report an error.
   return { ...received, content: left(content.right.type === 'refusal' ? { kind, detail } : fault) }
 }
 
-/** Why a sender may not take part, if there is a reason. `remote` is its `host:port`, and `names` are those in its certificate. */
+/**
+ * Returns the reason to reject a sender, if any. `remote` is its `host:port`, and `names` come from its certificate.
+ */
 export const admissionFault = (
   name: string,
   remote: string,
@@ -39,16 +41,19 @@ export const admissionFault = (
   return { kind: 'not-admitted', detail, refusal }
 }
 
-/** Keeps the refusal of a certificate with many names within the limits of the wire format. */
+/** Keeps a refusal within the wire format's limits when the certificate has many names. */
 const maxReceivedLength = 200
 
-/** Why `admit` refuses a sender, if it does. Only `true` admits, because a promise would be truthy for every sender. */
+/**
+ * Calls `admit` and returns the reason for a rejection, if any. Requires exactly `true`, because a promise is truthy
+ * and would admit everyone.
+ */
 const refusalBy = (admit: Admit, sender: Applicant): string | undefined => {
   const refused = `${sender.name} is refused by the option "admit"`
   try {
     const answer: unknown = admit(sender)
     if (!types.isPromise(answer)) return answer === true ? undefined : refused
-    answer.catch(() => undefined) // an unhandled rejection would end the process
+    answer.catch(() => undefined) // an unhandled rejection would crash the process
     return `${refused}, which must return a boolean and not a promise`
   } catch (cause) {
     return `${refused}, which threw ${messageOf(cause)}`
@@ -56,8 +61,8 @@ const refusalBy = (admit: Admit, sender: Applicant): string | undefined => {
 }
 
 /**
- * Whether a certificate contains the name of a peer. If that is a `host:port`, the host counts. As in any certificate,
- * `*.example.org` stands for one more label.
+ * Whether a certificate covers a peer's name. For a `host:port` name, matching the host is enough. As usual, the
+ * wildcard in `*.example.org` matches exactly one label.
  */
 export const isNamed = (peer: PeerName, names: readonly string[]): boolean => {
   if (names.includes(peer)) return true

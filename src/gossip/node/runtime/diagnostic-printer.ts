@@ -4,23 +4,23 @@ import { type Diagnostic, diagnosticKinds } from '../contract/diagnostic.js'
 const windowMs = 60_000
 const maxProblemsPerWindow = 10
 
-/** The diagnostics of one kind within one minute. */
+/** Tracks one kind of diagnostic over a one-minute window. */
 interface PrintWindow {
   readonly startMs: number
   readonly printed: Set<string>
   suppressed: number
 }
 
-/** Where a printer writes. */
+/** The destination for printed diagnostics. */
 interface Log {
-  /** By default, it takes all diagnostics. */
+  /** Selects which diagnostics to print. Defaults to all of them. */
   readonly takes?: (diagnostic: Diagnostic) => boolean
   readonly write: (diagnostic: Diagnostic) => void
 }
 
 /**
- * Limits the diagnostics in a log. Within a minute, it prints each problem once, and at most ten problems of a kind. The next line of
- * that kind counts the ones that it has left out, and tells their age.
+ * Rate-limits logged diagnostics. Each problem is printed at most once a minute, with up to ten problems per kind. The
+ * first line in a kind's next window says how many were suppressed, and when.
  */
 export class DiagnosticPrinter {
   readonly #windows = new Map<Diagnostic['kind'], PrintWindow>()
@@ -32,7 +32,8 @@ export class DiagnosticPrinter {
 
   print(diagnostic: Diagnostic): void {
     if (this.log.takes?.(diagnostic) === false) return
-    // The clock itself may be the cause of an internal error. The node stops, so there is no repetition to limit.
+    // Don't read the clock for an internal error, since it may be the cause. The node is stopping, so the error won't
+    // repeat.
     if (diagnostic.kind === 'internal-error' || this.#tryAcquire(diagnostic)) this.log.write(diagnostic)
   }
 
@@ -60,13 +61,13 @@ export class DiagnosticPrinter {
   }
 }
 
-/** The repetitions of a problem differ only in numbers, such as times and counts. */
+/** Returns a deduplication key. Ignores numbers, since repeats of a problem only differ in times and counts. */
 const problemOf = ({ peer, key, message }: Diagnostic): string =>
   JSON.stringify([peer, key, message.replace(/\d+/g, '')])
 
-/** The log of an application that does not subscribe to `diagnostics$`. */
+/** The fallback log for applications that don't subscribe to `diagnostics$`. */
 export const stderrLog = (isSimulated: boolean): Log => ({
-  // A test causes faults on purpose, so a simulated node prints only the errors of user code.
+  // Tests inject faults on purpose, so simulated nodes only print errors from user code.
   takes: ({ severity, kind }) => severity !== 'info' && (!isSimulated || diagnosticKinds[kind].isFromUserCode === true),
   // eslint-disable-next-line no-console -- unlike `process.stderr`, the console does not end the process if the pipe is closed
   write: ({ severity, kind, message }) => console.error(`grapevine-rx ${severity} (${kind}): ${message}`),

@@ -13,29 +13,29 @@ import { nssocketTransport } from '../../network/transport/tcp/transport.js'
 import type { Transport } from '../../network/transport/transport.js'
 import { optionPaths, usageOf } from '../options/parse.js'
 
-/** A node as `environment.watch` sees it. */
+/** The node passed to `environment.watch`. */
 export interface WatchedNode {
-  /** The name under which peers know the node. */
+  /** The node's name in the cluster. */
   readonly name: PeerName
-  /** The address to which peers send. */
+  /** The address that peers use to reach the node. */
   readonly address: Address
 }
 
-/** The external dependencies of a node. Tests can replace each of them. */
+/** A node's external dependencies. You can replace any of them in tests. */
 export interface GossipEnvironment {
   /** Sends and receives messages. Each node needs its own. Default `nssocketTransport()`. */
   readonly transport: Transport
-  /** Runs all timers of the node. Default: real time, with timer coalescing. */
+  /** Runs all of the node's timers. Default: real time, with timer coalescing. */
   readonly scheduler: SchedulerLike
-  /** Reads the monotonic and the wall clock. Default `performance.now()` and `Date.now()`. */
+  /** Reads the monotonic and wall clocks. Default `performance.now()` and `Date.now()`. */
   readonly clock: Clock
-  /** Returns a random number in [0, 1). Default: a generator with a seed of its own for each node. */
+  /** Returns a random number in [0, 1). Default: a separately seeded generator for each node. */
   readonly random: Random
-  /** Is called after each step of the node, before its effects are carried out. For simulations and debugging. @experimental */
+  /** Called after each step, before its effects are applied. Useful for simulations and debugging. @experimental */
   readonly watch: (node: WatchedNode, input: Input, effects: readonly Effect[]) => void
 }
 
-/** Adds the default for each missing part. Throws a `ConfigError` if a part is unknown or invalid. */
+/** Fills in the environment's defaults. Throws a `ConfigError` if an override is unknown or invalid. */
 export const completeEnvironment = (given: Overrides<GossipEnvironment>): GossipEnvironment => {
   checkValue('an environment', given, anObject)
   for (const [part, replacement] of Object.entries(given)) if (replacement !== undefined) checkPart(part, replacement)
@@ -68,7 +68,10 @@ export const misplacedPart = (options: unknown): string | undefined => {
   return `"${part}" belongs in the environment, not in the options: createGossip(options, { ${part} })`
 }
 
-/** Also catches `createGossip(options, transport)`, which would silently use the default transport. */
+/**
+ * Validates one override. This catches `createGossip(options, transport)`, which would otherwise silently use the
+ * default transport.
+ */
 const checkPart = (part: string, replacement: unknown): void => {
   if (isPart(part)) return checkValue(`the part "${part}" of the environment`, replacement, rules[part])
   const path = optionPaths.get(part)

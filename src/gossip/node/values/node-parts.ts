@@ -6,7 +6,7 @@ import { Streams } from '../runtime/streams.js'
 import { TypedValues } from '../runtime/typed-values.js'
 import { OwnValues } from './own-values.js'
 
-/** The parts of a node on which its public methods and streams build. */
+/** The components behind a node's public methods and streams. */
 export type NodeParts = Readonly<ReturnType<typeof createParts>>
 
 export const createParts = (driver: Driver, isSimulated: boolean) => {
