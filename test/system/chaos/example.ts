@@ -1,4 +1,3 @@
-import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { execaSync } from 'execa'
 
@@ -7,11 +6,7 @@ export const exampleFolder = join(process.cwd(), 'examples/nest-and-angular')
 
 /** Installs the built package in the example, as its users would. */
 export const installExample = (): void => {
-  rmSync(join(exampleFolder, 'node_modules/grapevine-rx'), { recursive: true, force: true }) // npm would keep an outdated copy
-  execaSync('npm', ['install', '--no-audit', '--no-fund', '--loglevel=error'], {
-    cwd: exampleFolder,
-    stdio: 'inherit',
-  })
+  execaSync(process.execPath, ['scripts/install-example.mjs', 'nest-and-angular'], { stdio: 'inherit' })
 }
 
 /** Builds the package and the example's server, without its page. */

@@ -23,7 +23,7 @@ const outdir = 'node_modules/.cache/grapevine-rx-fleet'
 /** A loader would compile the sources again in each process, and take the CPU from the others. */
 export const buildPrograms = (): void => {
   const options = { bundle: true, format: 'esm', outdir, outExtension: { '.js': '.mjs' } } as const
-  const entryPoints = { gateway: 'test/system/fleet/gateway.ts', worker: 'examples/fleet/worker.ts' }
+  const entryPoints = { gateway: 'test/system/fleet/gateway.ts', worker: 'examples/fleet/server/src/worker.ts' }
   buildSync({ ...options, entryPoints, platform: 'node', packages: 'external' })
   buildSync({ ...options, entryPoints: ['test/system/fleet/page.ts'] })
 }
@@ -51,9 +51,14 @@ export class Fleet {
 
   /** Resolves when the worker has a job. */
   async startWorker(workMs: number): Promise<Member> {
-    const env = { LEASE_MS: String(leaseMs), WORK_MS: String(workMs) }
-    const worker = this.#start('worker', [`127.0.0.1:${this.ports}`], env)
-    await worker.process.prints('begins')
+    const env = {
+      LEASE_MS: String(leaseMs),
+      WORK_MS: String(workMs),
+      GOSSIP_PORT: '0',
+      GOSSIP_SEEDS: `127.0.0.1:${this.ports}`,
+    }
+    const worker = this.#start('worker', [], env)
+    await worker.process.prints('started')
     return worker
   }
 
@@ -89,7 +94,7 @@ export class Fleet {
   }
 
   async stopWorker(worker: Member): Promise<void> {
-    worker.process.child.disconnect()
+    worker.process.kill('SIGTERM')
     await expectSuccess(worker)
   }
 
@@ -103,7 +108,7 @@ export class Fleet {
     this.ledger.startedMs.set(name, Date.now())
     const process = forkNode(`${outdir}/${program}.mjs`, [name, ...args], {
       nodeOptions: ['--require', resolve('test/support/patch-nssocket.cjs')],
-      env: { ...env, GOSSIP_KEY: this.#key },
+      env: { ...env, HOST: '127.0.0.1', GOSSIP_KEY: this.#key },
       stdio: ['ignore', 'pipe', 'inherit'],
     })
     createInterface({ input: process.child.stdout! }).on('line', (line) => this.ledger.record(line, Date.now()))

@@ -3,7 +3,7 @@ import { Ledger } from './ledger.js'
 /** The gateway starts at 1 s, and sees the lease of a job whose worker is killed at 10 s. */
 const problemsOf = (reports: Record<number, string>, blockedUntilMs = 0): string[] => {
   const ledger = new Ledger()
-  ledger.record('ada begins video', 0)
+  ledger.record('ada started video', 0)
   ledger.startedMs.set('gateway', 1000)
   ledger.record('gateway saw video ada', 2000)
   ledger.killedMs.set('ada', 10_000)

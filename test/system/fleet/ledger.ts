@@ -39,8 +39,8 @@ export class Ledger {
   /** Takes a line of output: the name of a process, a verb, a job, and perhaps a worker. */
   record(line: string, atMs: number): void {
     const [name = '', kind = '', job = '', worker] = line.split(' ')
-    if (kind === 'begins') this.runs.push({ worker: name, job, beganMs: atMs, endedMs: Infinity })
-    else if (kind === 'ends') this.runs.findLast((run) => run.worker === name && run.job === job)!.endedMs = atMs
+    if (kind === 'started') this.runs.push({ worker: name, job, beganMs: atMs, endedMs: Infinity })
+    else if (kind === 'finished') this.runs.findLast((run) => run.worker === name && run.job === job)!.endedMs = atMs
     else this.#reports.push({ reader: name, kind, job, worker, atMs })
   }
 

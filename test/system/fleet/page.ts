@@ -3,11 +3,11 @@ import '@angular/compiler'
 import { provideZonelessChangeDetection, runInInjectionContext } from '@angular/core'
 import { createApplication } from '@angular/platform-browser'
 import { injectCluster, provideGossip } from 'grapevine-rx/angular'
-import type { FleetValues } from '../../../examples/fleet/schema.js'
+import type { Values } from '../../../examples/fleet/server/src/schema.js'
 import { reports$ } from './reports.js'
 
 const providers = [provideZonelessChangeDetection(), provideGossip({ url: '/feed' })]
 const { injector } = await createApplication({ providers })
 // eslint-disable-next-line @typescript-eslint/no-unsafe-class-instance-assignment -- Angular's injectors only implement that class
-const cluster = runInInjectionContext(injector, () => injectCluster<FleetValues>())
+const cluster = runInInjectionContext(injector, () => injectCluster<Values>())
 reports$(cluster).subscribe((report) => console.log(`page ${report}`))

@@ -1,9 +1,10 @@
-// incident.jsonl is a recording of main.ts. Run this test with: npx jest examples/fleet
+// incident.jsonl comes from record-incident.ts, with its values converted to the current schema.
+// Run this test with: npx jest examples/fleet
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { replay, SimulatedCluster, withCluster } from 'grapevine-rx/testing'
-import { lostJobs$ } from './gateway.js'
-import { schema } from './schema.js'
+import { lostJobs$ } from './server/src/leases.js'
+import { schema } from './server/src/schema.js'
 
 test('the gateway requeues the jobs of a killed worker when it restarts, and no finished job', () => {
   const cluster = new SimulatedCluster({ options: { schema } })

@@ -1,10 +1,12 @@
-// Runs the gateway, starts two workers, and kills and restarts one of them. With a file name, it records the run there.
+// Runs a bare gateway and two workers, then kills and restarts one of them. Pass a file name to record the incident.
 import { fork } from 'node:child_process'
 import { createWriteStream } from 'node:fs'
 import { createGossip, ofKey, record } from 'grapevine-rx'
-import { distinct, filter, type Observable, take } from 'rxjs'
-import { jobsWithoutLease$, lostJobs$, offers$ } from './gateway.js'
-import { schema } from './schema.js'
+import { distinct, filter, merge, type Observable, take } from 'rxjs'
+import { lostJobs$ } from './server/src/leases.js'
+import { offers$ } from './server/src/offers.js'
+import { jobOf, schema } from './server/src/schema.js'
+import { jobsWithoutLease$ } from './server/src/startup.js'
 
 /** The open jobs, which a real gateway reads from its database. */
 const jobs = ['invoice', 'report', 'backup', 'video']
@@ -16,8 +18,14 @@ gateway.membership$.subscribe(({ peer, kind }) => console.log(`${peer} ${kind}`)
 lostJobs$(gateway).subscribe((job) => console.log(`the gateway requeues ${job}`))
 await gateway.start()
 
-const startWorker = (name: string) =>
-  fork(new URL('worker.ts', import.meta.url), [name, `127.0.0.1:${gateway.address.port}`])
+const env = {
+  ...process.env,
+  HOST: '127.0.0.1',
+  GOSSIP_PORT: '0',
+  GOSSIP_SEEDS: `127.0.0.1:${gateway.address.port}`,
+  WORK_MS: '4000',
+}
+const startWorker = (name: string) => fork(new URL('server/src/worker.ts', import.meta.url), [name], { env })
 
 const first = (events$: Observable<unknown>) => events$.pipe(take(1)).forEach(() => {})
 
@@ -30,7 +38,7 @@ const allLeases = (wanted: 'set' | 'deleted', verb: string) =>
       distinct(({ key }) => key),
       take(jobs.length),
     )
-    .forEach(({ peer, value, previous }) => console.log(`${peer} ${verb} ${value ?? previous}`))
+    .forEach(({ peer, key }) => console.log(`${peer} ${verb} ${jobOf(key)}`))
 
 const workers = { ada: startWorker('ada'), bob: startWorker('bob') }
 await first(gateway.peers$.pipe(filter(() => gateway.owners('any job', { role: 'worker' }).length === 2)))
@@ -40,7 +48,7 @@ if (recordingPath !== undefined) {
   record(gateway, { keys: ['lease:*'] }).subscribe({ next: (line) => file.write(line), complete: () => file.end() })
 }
 
-offers$(gateway, jobsWithoutLease$(gateway, jobs)).subscribe(gateway.sink())
+offers$(gateway, merge(jobsWithoutLease$(gateway, jobs), lostJobs$(gateway))).subscribe(gateway.sink())
 const finished = allLeases('deleted', 'has finished')
 await allLeases('set', 'runs')
 
@@ -49,4 +57,4 @@ await first(gateway.failures$)
 workers.ada = startWorker('ada')
 
 await Promise.all([finished, first(gateway.membership$.pipe(filter(({ kind }) => kind === 'restarted')))])
-for (const worker of Object.values(workers)) worker.disconnect()
+for (const worker of Object.values(workers)) worker.kill()

@@ -96,4 +96,4 @@ try {
   rmSync(folder, { recursive: true })
 }
 assert.equal(example.exitCode, 0)
-console.log('the example works')
+console.log('the chat works')

@@ -1,0 +1,15 @@
+// What the demo's server and its control panel agree on.
+
+/** The actions available in each state of a worker's process. */
+export const actions = {
+  running: ['crash', 'freeze', 'restart'],
+  frozen: ['crash', 'resume'],
+  restarting: [],
+  stopped: ['start'],
+} as const
+
+export type ProcessState = keyof typeof actions
+export type Action = (typeof actions)[ProcessState][number]
+
+export const isAllowed = (state: ProcessState, action: string): action is Action =>
+  actions[state].some((allowed) => allowed === action)

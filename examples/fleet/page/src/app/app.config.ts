@@ -1,0 +1,7 @@
+import type { ApplicationConfig } from '@angular/core'
+import { provideGossip } from 'grapevine-rx/angular'
+import { schema } from '../../../server/src/schema.js'
+
+export const appConfig: ApplicationConfig = {
+  providers: [provideGossip({ url: '/feed', schema })],
+}

@@ -1,0 +1,24 @@
+// Takes the README's screenshot of the job board: `npm run pictures`. Needs pngquant, and looks best with the Inter font.
+import { execFileSync } from 'node:child_process'
+import { writeFileSync } from 'node:fs'
+import { startBrowser } from '../test/support/browser.ts'
+import { boardOn, startJobBoard } from '../test/system/fleet/job-board.ts'
+
+const { demo, url } = startJobBoard()
+const browser = await startBrowser()
+const page = await browser.newPage({ viewport: { width: 1120, height: 600 }, deviceScaleFactor: 1.5 })
+page.setDefaultTimeout(120_000)
+const { rows, isBusy, click, hasStatus } = boardOn(page)
+
+await page.goto(await url())
+await rows('finished').nth(7).waitFor()
+await isBusy('bob')
+await click('bob', 'Freeze')
+await rows('requeuing').first().waitFor()
+await click('cleo', 'Restart')
+await hasStatus('cleo', 'draining')
+await page.getByRole('heading', { name: 'Job board' }).hover()
+
+const input = await page.screenshot({ fullPage: true })
+writeFileSync('docs/images/job-board.png', execFileSync('pngquant', ['--nofs', '--speed=1', '64', '-'], { input }))
+await Promise.all([browser.close(), demo.end('SIGINT')])
