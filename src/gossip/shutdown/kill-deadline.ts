@@ -3,20 +3,24 @@ import { map, merge, NEVER, type Observable, takeUntil, timer } from 'rxjs'
 import type { Gossip } from '../node/contract/types.js'
 import { maxTimerMs } from '../../lib/arguments.js'
 
-/** The steps of a shutdown divide the last 5 s before the kill, or all of a shorter kill timeout. */
+/**
+ * The time reserved for the final shutdown steps before the kill. If the kill timeout is shorter, we reserve all of it.
+ */
 const maxReserveMs = 5000
-/** The share of that time which each step must leave to the later ones. */
+/** The fraction of the reserve that each step must leave for later steps. */
 const reservedShares = { delay: 0.7, work: 0.55, hooks: 0.45, leave: 0.35, cleanup: 0.1 }
 
 type Step = keyof typeof reservedShares
 
-/** Shortens the steps of a shutdown, so that the node says goodbye before PM2 kills its process. Create it when the signal arrives. */
+/**
+ * Shortens the shutdown steps so the node can leave before PM2 kills the process. Create it when the signal arrives.
+ */
 export class KillDeadline {
   readonly #signalMs = performance.now()
 
   constructor(private readonly killTimeoutMs = Infinity) {}
 
-  /** How much of `wantedMs` a step may take from now on. */
+  /** Returns how long a step may take from now, up to `wantedMs`. */
   allowedMs(step: Step, wantedMs = Infinity): number {
     const reservedMs = reservedShares[step] * Math.min(this.killTimeoutMs, maxReserveMs)
     const remainingMs = Math.round(this.#signalMs + this.killTimeoutMs - reservedMs - performance.now())
@@ -27,13 +31,16 @@ export class KillDeadline {
     return this.killTimeoutMs > maxTimerMs ? NEVER : timer(this.allowedMs(step))
   }
 
-  /** The other reports of a shutdown advise a longer `timeoutMs`, which alone would not help. */
+  /**
+   * Warns when the kill timeout cuts the shutdown short. Other warnings suggest raising `timeoutMs`, which wouldn't be
+   * enough.
+   */
   warning$(): Observable<string> {
     const message = `PM2 kills this process ${this.killTimeoutMs} ms after its signal, so the shutdown must end early; raise --kill-timeout`
     return this.overdue$('work').pipe(map(() => message))
   }
 
-  /** Drains the node, and waits for its peers and its load balancer to notice that. */
+  /** Drains the node, then waits for its peers and load balancer to notice. */
   drain(gossip: Pick<Gossip, 'drain'>, delayMs: number): Promise<void> {
     const noticed$ = merge(gossip.drain(), delay(this.allowedMs('delay', delayMs)))
     return noticed$.pipe(takeUntil(this.overdue$('delay'))).forEach(() => undefined)

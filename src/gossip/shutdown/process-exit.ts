@@ -1,13 +1,13 @@
 import { filter, fromEvent, ignoreElements, merge, type Observable, takeUntil, tap, timer } from 'rxjs'
 import { LifecycleError } from '../../lib/errors.js'
 
-/** How long the exit waits for a slow reader of stdout or stderr. */
+/** How long to wait for stdout and stderr to flush before exiting. */
 const flushMs = 500
 
 /**
- * Keeps an uncaught `LifecycleError` from ending the process, while it has a subscriber. A shutdown makes `start` and each pending
- * `ready` reject, and an application that is still starting rarely catches that. Any other error keeps its usual effect, because
- * Node calls the monitor just before it looks for a listener.
+ * While subscribed, stops uncaught `LifecycleError`s from crashing the process. Shutting down makes `start` and any
+ * pending `ready` reject, which applications rarely catch during startup. Other errors are unaffected, because Node
+ * calls the monitor just before it checks for a listener.
  */
 export const ignoreUncaughtLifecycleErrors$ = (): Observable<never> =>
   fromEvent(process, 'uncaughtExceptionMonitor', (error: unknown) => error).pipe(
@@ -16,7 +16,7 @@ export const ignoreUncaughtLifecycleErrors$ = (): Observable<never> =>
     ignoreElements(),
   )
 
-/** Ends the process with its `exitCode`. Raising the signal again would have no effect on process 1 of a container. */
+/** Flushes output and exits with `process.exitCode`. Re-raising the signal wouldn't work for PID 1 in a container. */
 export const exitAfterOutput = async (): Promise<void> => {
   const flushes = [process.stdout, process.stderr]
     .filter(({ writableLength }) => writableLength > 0)

@@ -1,17 +1,17 @@
-// Which signals begin a shutdown, and how long the server goes on serving after each.
+// Decides which signals trigger a shutdown, and how long the server keeps serving after each one.
 import { isatty } from 'node:tty'
 import { fromEventPattern, merge, type Observable, share, takeWhile } from 'rxjs'
 import { isLoneLocalNode } from '../node/lone-local-node.js'
 import type { Gossip } from '../node/contract/types.js'
 
 const loadBalancerDelayMs = 3000
-/** Node closes an idle connection after this time, so by then each kept-alive client has either been told to close or has gone. */
+/** Node's timeout for idle connections. By then, every keep-alive client has disconnected or been told to. */
 const keepAliveMs = 6000
 const pm2DefaultKillTimeoutMs = 1600
-/** The rest of PM2's kill timeout remains for the running work and the goodbye. */
+/** The fraction of PM2's kill timeout to spend on the delay. The rest is for running work and the goodbye. */
 const pm2DelayShare = 0.2
 
-/** Emits the name of the signal each time it arrives, before the listeners of the application run. */
+/** Emits the signal's name each time it arrives, before the application's listeners run. */
 export const signal$ = (signal: string): Observable<string> =>
   fromEventPattern(
     (listener) => process.prependListener(signal as NodeJS.Signals, listener),
@@ -20,8 +20,9 @@ export const signal$ = (signal: string): Observable<string> =>
   )
 
 /**
- * All nodes of a process share one listener. If the signal arrives and has another listener, ours is removed, because libraries such
- * as signal-exit end the process only if they listen alone.
+ * Emits a signal only if nothing else is listening for it. All nodes in a process share one listener. If there's
+ * another when the signal arrives, we remove ours, because libraries like signal-exit only exit if they're the sole
+ * listener.
  */
 const unusedSignal$ = (signal: string): Observable<string> =>
   signal$(signal).pipe(
@@ -37,17 +38,23 @@ export const defaultSignals$ = merge(
   unusedSignal$('SIGHUP'),
 )
 
-/** How long after its signal PM2 kills this process. `undefined` without PM2. */
+/**
+ * Returns how long PM2 waits after its signal before killing the process, or `undefined` if we aren't running under
+ * PM2.
+ */
 export const pm2KillTimeoutMs = (env = process.env): number | undefined =>
   env.pm_id === undefined ? undefined : Number(env.kill_timeout ?? env.PM2_KILL_TIMEOUT) || pm2DefaultKillTimeoutMs
 
-/** The signals with which a platform replaces a process. In a terminal, SIGINT comes from a person who does not want to wait. */
+/**
+ * Returns the signals that platforms send during a deploy. In a terminal, SIGINT comes from a person who doesn't want
+ * to wait.
+ */
 export const deploySignals = (): string[] => {
   const hasTerminal = process.platform === 'win32' || [0, 1, 2].some(isatty)
   return hasTerminal && pm2KillTimeoutMs() === undefined ? ['SIGTERM'] : ['SIGTERM', 'SIGINT']
 }
 
-/** The default of the option `delayMs`. A lone local node has none, because watchers send SIGTERM at each saved file. */
+/** Returns the default `delayMs`. A lone local node gets no delay, because file watchers send SIGTERM on every save. */
 export const defaultDelayMs = (gossip: Gossip, signal: string, env = process.env): number => {
   if (!deploySignals().includes(signal) || isLoneLocalNode(gossip)) return 0
   const killTimeoutMs = pm2KillTimeoutMs(env)

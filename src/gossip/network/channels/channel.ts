@@ -3,105 +3,129 @@ import type { Address } from '../../../lib/pure/address.js'
 import type { PeerName } from '../../core/state/messages/message.js'
 
 /**
- * A connection to a peer that carries binary frames in both directions, whole and in order.
+ * A two-way connection to a peer that delivers complete binary frames in order.
  *
- * It has the protection of the node's gossip: keys, certificates and `admit`. Both ends have checked each other's name, cluster and
- * protocol version before the first frame. With keys or certificates nobody can replay it. No method throws.
+ * Channels are secured the same way as gossip, with keys, certificates and `admit`. Both ends verify each other's name,
+ * cluster and protocol version before the first frame. With keys or certificates, traffic can't be replayed. None of
+ * the methods throw.
  */
 export interface Channel {
   readonly peer: PeerName
-  /** Queues a frame, which must not change afterwards. Returns `false` if the caller should wait for `drained` before the next one. */
+  /**
+   * Queues a frame, which must not be modified afterwards. Returns `false` if the caller should wait for `drained`
+   * before writing more.
+   */
   readonly write: (frame: Buffer) => boolean
-  /** Sends the queued frames, then closes. A `fault` describes invalid input: both nodes report it on `diagnostics$`. */
+  /**
+   * Sends the queued frames, then closes. If the peer sent invalid input, describe it in `fault`, and both nodes report
+   * a diagnostic.
+   */
   readonly end: (fault?: string) => void
-  /** Closes at once, or stops connecting. Frames that have not arrived are dropped. */
+  /** Closes the channel or cancels the connection attempt immediately. Undelivered frames are dropped. */
   readonly destroy: () => void
 }
 
-/** What happens on a channel. No event occurs during a call of its methods, or after `end` or `destroy`. */
+/**
+ * Callbacks for a channel's events. They never fire synchronously from the channel's methods, or after `end` or
+ * `destroy`.
+ */
 export interface ChannelEvents {
-  /** The receiver may keep the frame. If this throws, the channel reports the error's message as a fault, and `closed` follows. */
+  /**
+   * Called with each frame, which is safe to keep. If this throws, the channel reports the error as a fault and calls
+   * `closed`.
+   */
   readonly received: (frame: Buffer) => void
-  /** A further part of a frame has arrived, and the frame is still incomplete. So the link is slow, and not dead. */
+  /** Called when part of a frame arrives, which shows that the link is slow rather than dead. */
   readonly receiving?: () => void
-  /** There is room again after `write` has returned `false`. */
+  /** Called when there's room to write again after `write` returned `false`. */
   readonly drained: () => void
-  /** The channel could not be opened, has failed, or was closed by the peer. This is the last event. */
+  /** Called if the channel can't be opened, fails, or is closed by the peer. No events follow. */
   readonly closed: (detail: string) => void
 }
 
 export interface DialledChannelEvents extends ChannelEvents {
-  /** The peer has accepted the channel. Do not write before this event. */
+  /** Called when the peer accepts the channel. Don't write before this. */
   readonly opened: () => void
 }
 
 export interface ChannelOptions {
-  /** Names the user of the channels. A channel connects the same service of two nodes. */
+  /** The service's name. A channel connects services with the same name on two nodes. */
   readonly service: string
   readonly maxFrameBytes: number
-  /** Takes a channel that a peer has opened. It can be written to at once. */
+  /** Called when a peer opens a channel. The channel is writable immediately. */
   readonly accept: (channel: Channel) => ChannelEvents
 }
 
 export interface Channels {
-  /** Rejects with a `BindError` if a custom transport has no TCP port, and the one of its number is in use. */
+  /** Rejects with a `BindError` if the node uses a custom transport and the TCP port with the same number is taken. */
   readonly listening: Promise<void>
-  /** Makes one attempt to reach a peer at its gossip address, or else through a tunnel. `opened` or `closed` follows within 5 s, or more on slow links and under load. */
+  /**
+   * Makes one attempt to connect to a peer's gossip address, falling back to a tunnel. Calls `opened` or `closed`
+   * within 5 s, though slow links and load extend this.
+   */
   readonly connect: (peer: PeerName, at: Address, events: DialledChannelEvents) => Channel
-  /** Stops accepting, and ends the channels of this service without further events. */
+  /** Stops accepting channels and closes this service's existing ones, without firing any more events. */
   readonly close: () => void
 }
 
-/** Carries frames whole and in order: a connection, or a channel on top of one. */
+/** Anything that delivers complete frames in order: a connection, or a channel on top of one. */
 export interface Link {
   readonly remote: string
-  /** The names in the other end's certificate, and why it is not accepted now. Left out without TLS. */
+  /** The names in the other end's certificate and, if it's currently invalid, the reason. Only set with TLS. */
   readonly certificate?: { readonly names: readonly string[]; readonly fault: string | undefined } | undefined
-  /** The code that receives the link sets them in the same turn. */
+  /** Whoever receives the link must set these callbacks in the same turn. */
   events: ChannelEvents
-  /** Returns whether there is room for more. */
+  /** Queues a frame and returns whether there's room for more. */
   readonly write: (frame: Buffer) => boolean
-  /** Stops or continues to read from the network, so that the other end has to wait. Frames that were read already still arrive. */
+  /** Pauses or resumes reading, to apply backpressure. Frames that have already been read are still delivered. */
   readonly setPaused: (isPaused: boolean) => void
   /** Closes after the queued frames are sent. */
   readonly end: () => void
-  /** Closes at once, and drops the frames that have not arrived. */
+  /** Closes immediately, dropping undelivered frames. */
   readonly destroy: () => void
 }
 
-/** A connection below a channel. It knows nothing about peers or keys. */
+/** A channel's underlying connection. It knows nothing about peers or keys. */
 export interface FrameConnection extends Link {
-  /** Only for a tunnel: the relay, or the peer itself if it has called back. */
+  /** For tunnels only: the relay, or the peer itself if it called us back. */
   readonly via?: PeerName
   /** Sends the parts as one frame. */
   readonly write: (...parts: Buffer[]) => boolean
-  /** The other end is authenticated, and may now send frames of this size. */
+  /** Marks the other end as authenticated, allowing it to send frames of up to this size. */
   readonly prove: (maxFrameBytes: number) => void
 }
 
-/** How a process connects to others: by TCP, or in tests by a simulated network. */
+/** Opens and accepts connections, over TCP or a simulated network. */
 export interface Connections {
-  /** Accepts connections at the node's bound address. Resolves to a function that stops this. Rejects with a `BindError`. */
+  /**
+   * Starts accepting connections on the node's bound address. Resolves to a function that stops listening, or rejects
+   * with a `BindError`.
+   */
   readonly listen: (accept: (connection: FrameConnection) => void) => Promise<() => Promise<void>>
   /**
-   * An `attempt$` that ends in a later turn.
+   * Connects to an address. Returns an `attempt$` that never finishes synchronously.
    *
-   * @param securing Called when the machine has accepted the connection, if a TLS handshake follows. The caller then limits its time.
+   * @param securing Called when the TCP connection is established and the TLS handshake starts. If given, the caller
+   * must enforce the handshake timeout.
    */
   readonly dial$: (to: Address, securing?: () => void) => Observable<FrameConnection>
-  /** Only with certificates: an `attempt$` of a TLS handshake over a link whose frames are the chunks of a byte stream. */
+  /**
+   * Runs a TLS handshake over a link, treating its frames as a byte stream. Returns an `attempt$`. Only set if TLS is
+   * enabled.
+   */
   readonly secure$?: ((link: Link, isDialler: boolean) => Observable<Link>) | undefined
 }
 
-/** The limit for a frame of a connection before the other end is authenticated. */
+/** The maximum frame size until the other end is authenticated. */
 export const maxHandshakeBytes = 16 * 1024
 
 export const ignored: ChannelEvents = { received: () => undefined, drained: () => undefined, closed: () => undefined }
 
 /**
- * Cold. Emits one value, which then belongs to the subscriber, or fails. A promise would not work in virtual time.
+ * Creates a cold, cancellable operation that emits one value or errors. The subscriber takes ownership of the value. We
+ * can't use a promise, because promises don't run in virtual time.
  *
- * @param start Returns a function that cancels the attempt. It is not called after a success.
+ * @param start Starts the attempt and returns a function to cancel it, which isn't called if the attempt succeeds.
  */
 export const attempt$ = <T>(
   start: (succeed: (value: T) => void, fail: (detail: string) => void) => () => void,
@@ -119,13 +143,15 @@ export const attempt$ = <T>(
     }
   })
 
-/** A link, and the first frame that has arrived on it. */
+/** A link and the first frame received on it. */
 export interface Answered<L extends Link = FrameConnection> {
   readonly link: L
   readonly frame: Buffer
 }
 
-/** An `attempt$` that writes the greeting, if there is one, and waits for a frame. It destroys the link unless one arrives. */
+/**
+ * An `attempt$` that sends the optional greeting and waits for a frame. Destroys the link if it fails or is cancelled.
+ */
 export const answer$ = <L extends Link>(link: L, greeting?: Buffer): Observable<Answered<L>> =>
   attempt$((succeed, fail) => {
     link.events = { ...ignored, received: (frame) => succeed({ link, frame }), closed: fail }

@@ -5,13 +5,19 @@ import { RecordLayer } from '../security/records.js'
 import { answer$, type Connections, ignored } from './channel.js'
 import type { ChannelContext, Greeted } from './peer-channel.js'
 
-/** A connection that has had no answer for this time waits in the queue of a busy peer, or is stuck. */
+/** A connection that goes unanswered this long is either stuck or waiting in a busy peer's accept queue. */
 const overdueMs = 2000
-/** A connection keeps its place in that queue for this time, as one for gossip does by default. */
+/** How long we let a connection wait in the peer's accept queue. Matches the default for gossip connections. */
 const maxQueuedMs = 120_000
-/** The wait for a further connection grows with the number of those that wait. It helps only if a proxy has swallowed them. */
+/**
+ * Backs off based on how many connections are already waiting. Opening another only helps if a proxy has swallowed
+ * them.
+ */
 const redialBackoff = { firstMs: 10_000, maxMs: 40_000 }
-/** An answered connection waits this long for an attempt. That outlasts the backoff of a service, but not the peer's handshake timeout. */
+/**
+ * How long we keep an answered connection for a future attempt. Longer than a service's backoff, but shorter than the
+ * peer's handshake timeout.
+ */
 const spareMs = 2000
 
 interface DialContext extends Pick<ChannelContext, 'keyring' | 'clock'> {
@@ -21,9 +27,9 @@ interface DialContext extends Pick<ChannelContext, 'keyring' | 'clock'> {
 interface DialledPeer {
   readonly at: Address
   readonly isAlive: () => boolean
-  /** The peer has answered a connection, whether an attempt waits for it or not. */
+  /** Called when the peer answers a connection, even if no attempt is waiting for it. */
   readonly answered: () => void
-  /** No attempt and no connection is left. */
+  /** Called when no attempts or connections remain. */
   readonly emptied: () => void
 }
 
@@ -42,17 +48,17 @@ interface Dial {
 const isOverdue = ({ isAccepted, elapsedMs }: Dial): boolean => isAccepted && elapsedMs() >= overdueMs
 
 /**
- * The connections that a node opens for its channels to one peer, until the peer has answered their salt.
+ * Manages outgoing channel connections to one peer, until the peer replies to our salt.
  *
- * A busy process accepts one connection in each turn of its event loop. If each attempt that times out left a connection in its queue,
- * that queue would only grow, and would keep gossip out, too. So a connection outlasts the attempt that opened it, and its answer goes to
- * the attempt that has waited longest by then.
+ * A busy process accepts one connection per event loop turn. If every timed-out attempt abandoned a connection in its
+ * accept queue, the queue would keep growing and block gossip too. Instead, connections outlive the attempts that
+ * opened them, and each answered connection goes to the longest-waiting attempt.
  */
 export class DirectDials {
-  /** Each of these three has the oldest first. */
+  /** Attempts, dials and spares are all ordered oldest first. */
   readonly #attempts = new Set<Attempt>()
   readonly #dials = new Set<Dial>()
-  /** The answered connections that no attempt has taken yet, with their timeouts. */
+  /** Answered connections that no attempt has claimed yet, with their timeouts. */
   readonly #spares = new Map<Greeted, Subscription>()
   #isClosed = false
 
@@ -62,9 +68,10 @@ export class DirectDials {
   ) {}
 
   /**
-   * An `attempt$` that ends in a later turn. The subscriber limits its time.
+   * Waits for an answered connection. Returns an `attempt$` that never finishes synchronously. The subscriber must
+   * apply its own timeout.
    *
-   * @param accepted Is called when the peer's machine has accepted a connection that may serve this attempt.
+   * @param accepted Called when the peer's machine accepts a connection that this attempt could use.
    */
   answer$(accepted: () => void): Observable<Greeted> {
     return new Observable((subscriber) => {
@@ -74,7 +81,7 @@ export class DirectDials {
       const redialMs = backoffMs(dials.length, redialBackoff)
       if (dials.some(({ isAccepted }) => isAccepted)) accepted()
       if (this.#spares.size > 0) subscriber.add(this.#after(0, () => this.#handOver()))
-      // Gossip finds out when a failed peer is back.
+      // Don't redial a failed peer: gossip will detect when it's back.
       else if (this.peer.isAlive() && dials.every(({ elapsedMs }) => elapsedMs() >= redialMs)) this.#dial()
       this.#adjust()
       return () => {
@@ -84,14 +91,17 @@ export class DirectDials {
     })
   }
 
-  /** The node stops. From now on, no connection outlasts the attempts. */
+  /** Called when the node stops. From then on, connections are closed as soon as no attempts remain. */
   close(): void {
     this.#isClosed = true
     for (const spare of this.#spares.keys()) this.#discard(spare)
     this.#adjust()
   }
 
-  /** Opens a connection for each attempt, unless it would only wait behind an overdue one. Cancels those that have no place to keep. */
+  /**
+   * Opens one connection per attempt, unless it would just queue behind an overdue one. Once no attempts remain,
+   * cancels connections that haven't reached the peer's accept queue.
+   */
   #adjust(): void {
     const lacking = (): number => this.#attempts.size - this.#dials.size - this.#spares.size
     while (lacking() > 0 && ![...this.#dials].some(isOverdue)) this.#dial()
@@ -122,7 +132,7 @@ export class DirectDials {
     )
   }
 
-  /** A process accepts connections in order, so an older connection that is overdue is stuck. */
+  /** Handles an answer. Connections are accepted in order, so any older one that's overdue must be stuck. */
   #answered(dial: Dial, greeted: Greeted): void {
     const dials = [...this.#dials]
     for (const stuck of dials.slice(0, dials.indexOf(dial)).filter(isOverdue)) this.#cancel(stuck)

@@ -1,21 +1,23 @@
 import { defer, filter, type Observable, repeat, type SchedulerLike, take, timer } from 'rxjs'
 
-/** The timeouts of channels and messages suit round trips up to this time. */
+/** Channel and message timeouts are tuned for round trips of up to this long. */
 const usualRoundTripMs = 250
 const maxSlowdown = 6
-/** A shorter rest of a timeout is not worth a further timer. */
+/** If less than this remains of a timeout, it isn't worth setting another timer. */
 const precisionMs = 100
 
-/** What the failure detector has measured. */
+/** Load measurements from the failure detector. */
 interface Load {
   readonly awakeMs: () => number
   readonly roundTripMs: () => number
 }
 
 /**
- * Measures how long a peer takes to answer. It stops while this process is paused or overloaded, and slows down when round trips are long.
+ * A clock for timing peers' responses. It stops while this process is paused or overloaded, and slows down when round
+ * trips are long.
  *
- * A late answer may only be waiting for the CPU. A new connection or a relay would add load, and so cause further timeouts.
+ * A late response may just be waiting for CPU time. Reconnecting or using a relay would add load and cause more
+ * timeouts.
  */
 export class LoadAwareClock {
   constructor(
@@ -23,7 +25,7 @@ export class LoadAwareClock {
     private readonly scheduler: SchedulerLike,
   ) {}
 
-  /** Returns a function that tells the milliseconds since this call. */
+  /** Returns a function that reports the milliseconds elapsed since this call. */
   stopwatch(): () => number {
     const startMs = this.load.awakeMs()
     return () => (this.load.awakeMs() - startMs) / this.#slowdown
@@ -34,7 +36,7 @@ export class LoadAwareClock {
     return defer(() => {
       const elapsedMs = this.stopwatch()
       const remainingMs = (): number => Math.round((delayMs - elapsedMs()) * this.#slowdown)
-      // The round trips may get shorter meanwhile, so no single wait exceeds the delay.
+      // Cap each wait at `delayMs`, since round trips may speed up in the meantime.
       return defer(() => timer(Math.min(delayMs, remainingMs()), this.scheduler)).pipe(
         repeat(),
         filter(() => remainingMs() < precisionMs),

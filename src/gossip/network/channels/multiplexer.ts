@@ -11,8 +11,9 @@ import {
 } from './channel.js'
 
 /**
- * The most bytes that a multiplexed channel may have in flight. This bounds head-of-line blocking without flow control: a service
- * with more to send takes a connection of its own. That costs a handshake, so the RPCs of a deploy must fit, even on slow links.
+ * The maximum bytes in flight on a multiplexed channel. This bounds head-of-line blocking without flow control: a
+ * service with more to send opens its own connection. That costs a handshake, so the limit must fit the RPCs sent
+ * during a deploy, even on slow links.
  */
 export const maxMultiplexedBytes = 128 * 1024
 
@@ -20,24 +21,25 @@ export const multiplexerService = 'grapevine-rx:multiplexer'
 
 export type MultiplexedService = Pick<ChannelOptions, 'service' | 'accept'>
 
-/** A frame of a shared connection begins with its kind in one byte, and the id of its channel in four. */
+/** Each frame on a shared connection starts with a one-byte kind and a four-byte channel ID. */
 const frameKinds = { open: 0, data: 1, close: 2 } as const
 const headerBytes = 5
 
 /**
- * Carries the channels of several services over one connection to each peer. So the sockets and handshakes of a node do not grow with
- * the number of its features. Each service has at most one channel to a peer at a time.
+ * Multiplexes several services' channels over one connection per peer, so adding features doesn't add sockets or
+ * handshakes. Each service has at most one channel to a peer at a time.
  *
- * `end` and `destroy` never close the channel of another service. `destroy` also means that the connection may be broken, so later
- * channels get a new one. The dialler resets a connection when its last channel closes, which drops the frames that have not arrived.
- * `end` reports no fault. For invalid input, `received` throws, which closes the whole connection.
+ * - `end` and `destroy` never close another service's channel. `destroy` also marks the connection as possibly broken,
+ *   so later channels get a new one.
+ * - The dialler resets a connection when its last channel closes, which drops any undelivered frames.
+ * - `end` doesn't report faults. To reject invalid input, throw from `received`, which closes the whole connection.
  */
 export class Multiplexer {
   readonly #services = new Map<string, MultiplexedService>()
   readonly #connections = new Set<SharedConnection>()
-  /** The connection that takes new channels, by peer and address. */
+  /** The connection to use for new channels, keyed by address and peer. */
   readonly #dialled = new Map<string, SharedConnection>()
-  /** Open while there is a service. */
+  /** The underlying channels. Open while at least one service is registered. */
   #carriers: Channels | undefined
 
   constructor(
@@ -98,7 +100,7 @@ export class Multiplexer {
 }
 
 interface SharedConnectionContext {
-  /** The services that accept channels. Left out at the end that dials. */
+  /** The services that accept channels. Unset on the dialling side. */
   readonly services?: ReadonlyMap<string, MultiplexedService>
   readonly scheduler: SchedulerLike
   readonly onClosed: () => void
@@ -111,7 +113,10 @@ interface ChannelEntry {
   opened?: (() => void) | undefined
 }
 
-/** One end of a connection that several channels share. Only the dialler opens channels, and it needs no round trip for that. */
+/**
+ * One end of a connection shared by several channels. Only the dialler opens channels, and doing so doesn't require a
+ * round trip.
+ */
 class SharedConnection {
   isReusable = true
   readonly #channels = new Map<number, ChannelEntry>()
@@ -173,7 +178,9 @@ class SharedConnection {
     opened()
   }
 
-  /** Ignores the frames of an unknown channel, because they may have crossed its `close`. */
+  /**
+   * Handles a frame. Frames for unknown channels are ignored, since they may have been in flight when we sent `close`.
+   */
   #receive(frame: Buffer): void {
     if (frame.length < headerBytes) throw new Error('a multiplexed frame has no header')
     const id = frame.readUInt32BE(1)

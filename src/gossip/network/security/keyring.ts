@@ -3,17 +3,17 @@ import { createHash, createSecretKey, hkdfSync, type KeyObject, randomBytes } fr
 
 const keyBytes = 32
 
-/** Names a key without revealing it: 8 hexadecimal digits of its hash. */
+/** Identifies a key without revealing it, using 8 hex digits of its hash. */
 export type KeyId = string
 
-/** Each use has its own secrets, so bytes that were encrypted for one fail authentication in all others. */
+/** We derive separate secrets for each use, so data encrypted for one use fails authentication in any other. */
 export type SecretUse = `${'gossip' | 'channel'} ${'dialler' | 'acceptor'}`
 
 /** A key that all nodes of a cluster share. Printing or serializing this object does not reveal it. */
 export class ClusterKey {
   readonly #secret: KeyObject
   readonly id: KeyId
-  /** The id as a record carries it. */
+  /** The ID in its wire format. */
   readonly idBytes: Buffer
 
   constructor(secret: Buffer) {
@@ -23,10 +23,10 @@ export class ClusterKey {
   }
 
   /**
-   * Derives a secret for one use (HKDF, RFC 5869). No two connections share a secret, so a counter is a safe nonce. Random nonces under
-   * one key would repeat in a large cluster within days.
+   * Derives a secret for one use (HKDF, RFC 5869). No two connections share a secret, so a counter is a safe nonce.
+   * With a single key, random nonces would collide within days in a large cluster.
    *
-   * @param salt In hexadecimal digits.
+   * @param salt Hex-encoded.
    */
   secretOf(salt: string, use: SecretUse): KeyObject {
     const secret = hkdfSync('sha256', this.#secret, Buffer.from(salt, 'hex'), `grapevine-rx ${use}`, keyBytes)
@@ -38,25 +38,28 @@ export const generateKey = (): string => randomBytes(keyBytes).toString('base64'
 
 const base64Key = /^[A-Za-z0-9+/]{43}=$/
 
-/** Reads a key as {@link generateKey} writes it, or `undefined`. Ignores white space around it, as files end with a newline. */
+/**
+ * Parses a key created by {@link generateKey}, returning `undefined` if it's invalid. Trims whitespace, since key files
+ * usually end with a newline.
+ */
 export const readKey = (text: string): ClusterKey | undefined => {
   const trimmed = text.trim()
   return base64Key.test(trimmed) ? new ClusterKey(Buffer.from(trimmed, 'base64')) : undefined
 }
 
-/** Stands in a list of keys for messages that are not encrypted. */
+/** The key list entry that stands for no encryption. */
 export const plain = 'plain'
 
 type ListedKey = ClusterKey | typeof plain
 
-/** A node encrypts with the first key, and accepts messages under all of them. */
+/** A node encrypts with the first key and accepts messages encrypted with any of them. */
 export type KeyList = readonly [ListedKey, ...ListedKey[]]
 
 export const idOf = (key: ListedKey): KeyId => (key === plain ? plain : key.id)
 
 const howToMakeOne = 'make one with "npx grapevine-rx key"'
 
-/** Checks the value of the option `encryptionKeys`. A `Left` says what is wrong with it, and never quotes an entry: it may be a key. */
+/** Validates the `encryptionKeys` option. Error messages never quote an entry, since it may be a real key. */
 export const readKeys = (input: unknown): Either<string, KeyList> => {
   if (!Array.isArray(input)) return left(`must be a list of keys, not ${typeof input}; ${howToMakeOne}`)
   const keys: ListedKey[] = []
@@ -76,7 +79,7 @@ const faultOf = (entry: unknown): string => {
   return `a key is ${keyBytes} random bytes in base64 (44 characters), not ${entry.trim().length} characters; ${howToMakeOne}`
 }
 
-/** The current keys of a node. All its connections share this object, so a rotation reaches them at once. */
+/** A node's current keys. All connections share this object, so a rotation takes effect immediately. */
 export class Keyring {
   constructor(public keys: KeyList) {}
 

@@ -5,45 +5,48 @@ import type { PortLimits } from './port.js'
 import { QueuedConnections } from './queued-connections.js'
 import { minBurst, perSecond, UnknownAddresses } from './unknown-addresses.js'
 
-/** How many idle connections are watched: the last used ones. So a node of a small cluster sees each crash at once. */
+/**
+ * How many of the most recently used connections we watch even while they're idle. In a small cluster, this lets us
+ * notice any crash immediately.
+ */
 const maxWatched = 8
 
 export interface Pooled {
   readonly address: string
   readonly route: Route
-  /** Whether it is established, and no message waits to be written. */
+  /** Whether the connection is established and has nothing left to write. */
   readonly isDrained: () => boolean
-  /** Closes it at once. */
+  /** Closes the connection immediately. */
   readonly destroy: () => void
 }
 
 type Limits = Pick<PortLimits, 'maxOutboundConnections' | 'idleTimeoutMs' | 'inboundIdleTimeoutMs'>
 
-/** The connections that a node opens for gossip: how many, and for how long. */
+/** Limits how many outbound gossip connections a node has, and how long they stay open. */
 export class ConnectionPool<Connection extends Pooled> {
-  /** One for each address, used for all its messages. `set` keeps them in order of use, the longest unused first. */
+  /** The shared connection for each address. `set` keeps them ordered from least to most recently used. */
   readonly #byAddress = new BoundedMap<string, Connection>(Infinity)
-  /** Each serves one exchange with a seed, or one probe. */
+  /** One-off connections, each used for a single probe or seed exchange. */
   readonly #newRoutes = new Set<Connection>()
   readonly #closing = new Set<Connection>()
-  /** When each took its last message. */
+  /** When each connection was last given a message to send. */
   readonly #usedMs = new WeakMap<Connection, number>()
   readonly #queued = new QueuedConnections<Connection>()
   readonly #unknown: UnknownAddresses
 
   constructor(private readonly limits: Limits) {
-    // Dials that never connect must leave room for the connections to peers.
+    // Don't let dials that never connect crowd out the connections to real peers.
     this.#unknown = new UnknownAddresses(Math.max(minBurst, limits.maxOutboundConnections / 2))
   }
 
-  /** The connection for a message, unless that needs a new one. */
+  /** Returns the connection to use for a message, or `undefined` if it needs a new one. */
   use(address: string, route: Route, nowMs: number): Connection | undefined {
     const connection = route === 'any' ? this.#byAddress.get(address) : this.#queued.sharedRoute(address, nowMs)
     if (connection !== undefined) this.#markUsed(connection, nowMs)
     return connection
   }
 
-  /** Adds a connection that is about to be dialled, or says which limit forbids it. */
+  /** Adds a connection that's about to be dialled, or returns a refusal if that would exceed a limit. */
   add(connection: Connection, nowMs: number): { readonly refusal?: string } {
     const refuse = (why: string) => ({ refusal: `${why}; the message is lost` })
     if (!this.#unknown.tryAcquire(connection.address, nowMs))
@@ -57,24 +60,28 @@ export class ConnectionPool<Connection extends Pooled> {
     this.#unknown.reached(address)
   }
 
-  /** The other machine has accepted the connection, and queues it for its process. */
+  /** Records that the remote machine has accepted the connection and queued it for its process. */
   established(connection: Connection, nowMs: number): void {
     this.#queued.add(connection, nowMs)
   }
 
-  /** The other process has sent something: a frame, or its part of the TLS handshake. */
+  /** Records that the remote process has responded, with a frame or its side of the TLS handshake. */
   answered(connection: Connection): void {
     this.#queued.answered(connection)
   }
 
-  /** Only a reply shows that the address belongs to a member. Any host may accept a connection, and any cluster may send a refusal. */
+  /**
+   * Refunds the rate limit once a reply proves that the address belongs to a member. Nothing less will do: any host can
+   * accept a connection, and any cluster can send a refusal.
+   */
   received(address: string, content: Received['content']): void {
     if (isRight(content) && content.right.type === 'reply') this.#unknown.refund(address)
   }
 
   /**
-   * Whether the connection stays open although nothing has arrived in time. An answered one waits for the next message, until the peer
-   * closes it. An unanswered one may be stuck, and stays only to keep its place in the queue of a busy peer.
+   * Whether to keep a connection open after its idle timeout. If it isn't awaiting an answer, we keep a shared
+   * connection until the peer closes it. Otherwise it may be stuck, so we only keep it to hold its place in a busy
+   * peer's accept queue.
    */
   isKept(connection: Connection, awaitsAnswer: boolean, nowMs: number): boolean {
     if (!awaitsAnswer) return connection.route === 'any'
@@ -82,15 +89,15 @@ export class ConnectionPool<Connection extends Pooled> {
   }
 
   /**
-   * Whether the node reports that the other side has closed the connection. The probe that follows opens it again. Peers and proxies close
-   * idle connections, so a node that watched all of them would keep reopening them.
+   * Whether to report it when the other side closes this connection. The report triggers a probe, which reconnects.
+   * Peers and proxies close idle connections, so watching them all would mean constantly reopening them.
    */
   isWatched(connection: Connection, nowMs: number): boolean {
     const isInUse = nowMs - (this.#usedMs.get(connection) ?? -Infinity) < this.limits.idleTimeoutMs
     return isInUse || [...this.#byAddress.values()].slice(-maxWatched).includes(connection)
   }
 
-  /** The connection takes no further messages, but counts until it is removed. */
+  /** Stops using a connection for new messages. It counts toward the limit until it's removed. */
   retire(connection: Connection): void {
     this.remove(connection)
     this.#closing.add(connection)
@@ -110,8 +117,9 @@ export class ConnectionPool<Connection extends Pooled> {
   }
 
   /**
-   * At the limit this destroys a connection, because a graceful close would not free its socket in time. A new route may carry a probe, so
-   * idle connections go first. An overdue place in a queue goes last, but it must go: hung peers would otherwise fill the pool for minutes.
+   * Evicts a connection if the pool is full. We destroy it, because a graceful close wouldn't free the socket in time.
+   * Idle connections go before new routes, which may be carrying a probe. As a last resort, we evict an overdue queued
+   * connection, or hung peers could fill the pool for minutes.
    */
   #makeRoom(nowMs: number): boolean {
     const { maxOutboundConnections, idleTimeoutMs } = this.limits

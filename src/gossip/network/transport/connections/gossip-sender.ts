@@ -23,7 +23,7 @@ interface SenderContext<Frame> {
   readonly pool: ConnectionPool<Outbound<Frame>>
 }
 
-/** Sends gossip, and opens the connections for it. */
+/** Sends gossip messages, opening connections as needed. */
 export class GossipSender<Frame> {
   readonly #context: SenderContext<Frame>
 
@@ -38,10 +38,10 @@ export class GossipSender<Frame> {
   }
 }
 
-/** One connection that this node opens, from the dial to the close. The pool decides how long it stays. */
+/** Manages one outbound connection from dial to close. The pool decides how long it stays open. */
 class Outbound<Frame> implements Pooled {
   readonly address: string
-  /** The messages that wait for the dial and for the TLS handshake. */
+  /** Messages queued until the connection and any TLS handshake complete. */
   #waiting: Message[] = []
   #gossip: GossipConnection<Frame> | undefined
   #cancelDial = noop
@@ -86,7 +86,10 @@ class Outbound<Frame> implements Pooled {
     else this.#gossip.connection.destroy()
   }
 
-  /** Each timeout gives up the messages that wait, but not the place in the queue of a busy peer. */
+  /**
+   * Times the TLS handshake. Each timeout drops all queued messages but the last digest, while keeping our place in a
+   * busy peer's accept queue.
+   */
   #awaitTls(): void {
     const { port, pool } = this.context
     const { connectTimeoutMs } = port.options
@@ -122,7 +125,7 @@ class Outbound<Frame> implements Pooled {
       },
       closed: () => pool.remove(this),
     })
-    // The peer would report a connection that never carries a message.
+    // Close the connection if there's nothing to send, or the peer would report it as stalled.
     if (this.#waiting.length === 0) connection.end('listening')
     for (const message of this.#waiting.splice(0)) gossip.send(message)
   }
@@ -130,7 +133,7 @@ class Outbound<Frame> implements Pooled {
   #received(received: Received, connection: Connection<Frame>): void {
     this.context.pool.received(this.address, received.content)
     this.context.emit(received)
-    // A new route serves one exchange. Otherwise a seed would hold a connection for each node that has just started.
+    // Close a new route after one exchange. Otherwise, a seed would hold a connection for every newly started node.
     if (this.route === 'new') this.context.port.time.later(0, () => connection.end('listening'))
   }
 

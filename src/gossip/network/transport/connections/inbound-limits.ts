@@ -6,20 +6,22 @@ import type { PortLimits } from './port.js'
 import { realTime } from './timeouts.js'
 
 /**
- * The bytes of incomplete frames that all unproven connections of a port may hold together. A member's first frame is usually a
- * digest of a few kilobytes, but it can be a rumor with an entry of 4 MiB.
+ * The total size of incomplete frames across a port's unproven connections. A member's first frame is usually a digest
+ * of a few kilobytes, but it can be a rumor with a 4 MiB entry.
  */
 const maxUnprovenBytes = 8 * 1024 * 1024
 
-/** The same for proven connections. It matters on a node without keys, where anybody can send a valid message. */
+/**
+ * The equivalent limit for proven connections. It matters on nodes without keys, where anyone can send a valid message.
+ */
 const maxProvenBytes = 256 * 1024 * 1024
 
-/** A handshake takes several round trips, so it gets this many turns of the event loop, however long they take. */
+/** A handshake takes several round trips, so we allow it at least this many event loop turns, however slow they are. */
 const handshakeTurns = 20
 
 type InboundLimitOptions = Pick<PortLimits, 'maxInboundConnections' | 'maxUnprovenConnections' | 'stallTimeoutMs'>
 
-/** What the limits need of a real or a simulated socket. */
+/** The parts of a real or simulated socket that we use. */
 interface Socket extends Pick<TcpSocket, 'remoteAddress' | 'remotePort' | 'writable'> {
   on(event: 'close', listener: () => void): void
   destroy(): void
@@ -32,7 +34,7 @@ interface Inbound {
   bytes: number
 }
 
-/** Connections that share a budget. The map holds the oldest first. */
+/** Connections that share a budget, oldest first. */
 interface Group {
   readonly sockets: Map<Socket, Inbound>
   bytes: number
@@ -41,22 +43,23 @@ interface Group {
 const oldestWithMost = ({ sockets }: Group, amountOf: (inbound: Inbound) => number): Socket =>
   [...sockets.values()].reduce((most, next) => (amountOf(next) > amountOf(most) ? next : most)).socket
 
-/** The remote `host:port`. A mapped IPv4 address is written as IPv4. */
+/** Returns the remote `host:port`, converting IPv4-mapped addresses to plain IPv4. */
 export const remoteOf = ({ remoteAddress, remotePort }: Socket): string =>
   formatAddress({ host: withoutMapping(remoteAddress ?? 'unknown'), port: remotePort ?? 0 })
 
 /**
- * Limits the connections that a port has accepted.
+ * Limits a port's inbound connections.
  *
- * A connection is unproven until its protocol has authenticated the sender. Unproven connections share a small budget of sockets,
- * bytes and time. A new connection is never refused, because it may be a member's: an older one closes instead. Proven connections
- * have a limit of their own, and their address does not matter: behind a sidecar all members have the same one.
+ * A connection is unproven until its protocol authenticates the sender. Unproven connections share a small budget of
+ * sockets, bytes and time. We never refuse a new connection, since it may be from a member; we close an older one
+ * instead. Proven connections have their own limit, which isn't per address, because all members appear to have the
+ * same address behind a sidecar.
  */
 export class InboundLimits {
   readonly #unproven: Group = { sockets: new Map(), bytes: 0 }
   readonly #proven: Group = { sockets: new Map(), bytes: 0 }
 
-  /** @param dropped Is called for each socket that these limits close. */
+  /** @param dropped Called for each socket that's closed for exceeding a limit. */
   constructor(
     private readonly limits: InboundLimitOptions,
     private readonly dropped?: (address: string, kind: TransportProblem['kind'], detail: string) => void,
@@ -83,12 +86,12 @@ export class InboundLimits {
     if (inbound === undefined) return
     group.bytes += bytes - inbound.bytes
     inbound.bytes = bytes
-    // The largest frame gives way, so a member's digest always gets through.
+    // Drop the largest frame, so a member's digest always gets through.
     while (this.#unproven.bytes > maxUnprovenBytes) {
       const largest = oldestWithMost(this.#unproven, (other) => other.bytes)
       this.#drop(largest, `connections that have sent no valid message hold more than ${maxUnprovenBytes} bytes`)
     }
-    // The smallest frame gives way, so some of the members' large frames always get finished.
+    // Drop the smallest frame, so at least some of the members' large frames complete.
     while (this.#proven.bytes > maxProvenBytes) {
       const smallest = oldestWithMost(this.#proven, (other) => (other.bytes === 0 ? -Infinity : -other.bytes))
       this.#drop(smallest, `incomplete messages hold more than ${maxProvenBytes} bytes`)

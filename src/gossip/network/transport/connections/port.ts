@@ -1,7 +1,7 @@
-// What connections need of a real or a simulated port.
+// The interfaces that real and simulated ports provide to their connections.
 import type { TransportProblem } from '../transport.js'
 
-/** `NssocketTransportOptions` describes each of them. */
+/** See `NssocketTransportOptions` for what each limit means. */
 export interface PortLimits {
   readonly connectTimeoutMs: number
   readonly idleTimeoutMs: number
@@ -14,10 +14,10 @@ export interface PortLimits {
   readonly maxQueuedBytes: number
 }
 
-/** The clock and the timers of a real or a simulated port. Both timers return a function that cancels them. */
+/** A real or simulated port's clock and timers. Both timers return a cancel function. */
 export interface PortTime {
   readonly now: () => number
-  /** Without a delay, the work runs at the end of this turn. */
+  /** Schedules work. With a delay of 0, it runs at the end of this turn. */
   readonly later: (ms: number, work: () => void) => () => void
   /** See `setIoTimeout`. */
   readonly timeout: (ms: number, work: () => void, steps?: number) => () => void
@@ -30,18 +30,21 @@ export interface ConnectionContext {
 }
 
 export interface DialFailure {
-  /** Whether all addresses of the host were tried and refused the connection. */
+  /** Whether we tried all of the host's addresses and they refused the connection. */
   readonly refused: boolean
-  /** Only `unreachable` is evidence of a crash. `certificate` means that this node does not accept the other's. */
+  /** Only `unreachable` is evidence of a crash. `certificate` means we rejected the peer's certificate. */
   readonly kind: 'unreachable' | 'not-sent' | 'stalled' | 'certificate' | 'cancelled'
   readonly detail: string
 }
 
-/** The outcome of `dial`. It never comes in the same turn. */
+/** Callbacks for the outcome of `dial`. They're never called synchronously. */
 export interface DialEvents<Dialled> {
-  /** The machine has accepted the connection, and the TLS handshake begins. A caller that takes this event limits that handshake itself. */
+  /**
+   * Called when the TCP connection is established and the TLS handshake starts. If set, the caller must enforce the
+   * handshake timeout.
+   */
   readonly securing?: (() => void) | undefined
-  /** Must give the connection its handler. */
+  /** Called on success. It must set the connection's handler. */
   readonly connected: (connection: Dialled) => void
   readonly failed: (failure: DialFailure) => void
 }

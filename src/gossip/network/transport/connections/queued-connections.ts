@@ -1,20 +1,21 @@
 import type { Route } from '../transport.js'
 
 /**
- * With one, two, three or more new routes to an address queued, a further one waits so long after the last. It helps only if the address
- * stands for several nodes, or if a proxy has swallowed the others. Otherwise it makes the queue longer.
+ * The minimum gap before opening another new route to an address that already has one, two, three or more queued.
+ * Another route only helps if the address points to several nodes or a proxy has swallowed the others. Otherwise, it
+ * just lengthens the queue.
  */
 const newRouteGapsMs = [0, 1000, 4000, 10_000]
 
 /**
- * The connections that another machine has accepted, and on which its process has not answered yet.
+ * Tracks connections that the remote machine has accepted but its process hasn't answered yet.
  *
- * Node accepts one connection in each turn of its event loop, so a busy process has a queue of them. A dialler that replaces its
- * connection starts again at the end of that queue. Once all peers do that, the process meets only connections that were given up, and
- * never catches up. So a queued connection outlasts the timeout of its messages.
+ * Node accepts one connection per event loop turn, so a busy process builds up an accept queue. A dialler that
+ * reconnects goes to the back of that queue. If all peers did so, the process would only ever see abandoned connections
+ * and never catch up. That's why we keep a queued connection even after its messages time out.
  */
 export class QueuedConnections<Connection extends { readonly address: string; readonly route: Route }> {
-  /** The oldest comes first. */
+  /** When each connection was queued, oldest first. */
   readonly #sinceMs = new Map<Connection, number>()
 
   add(connection: Connection, nowMs: number): void {
@@ -25,7 +26,10 @@ export class QueuedConnections<Connection extends { readonly address: string; re
     this.#sinceMs.delete(connection)
   }
 
-  /** A process accepts connections in order, so the older ones to that address are not in its queue: they are stuck, or lead elsewhere. */
+  /**
+   * Removes an answered connection, along with older ones to the same address. Connections are accepted in order, so
+   * those must be stuck or connected to another node.
+   */
   answered(connection: Connection): void {
     if (!this.#sinceMs.has(connection)) return
     for (const older of this.#sinceMs.keys()) {
@@ -38,12 +42,12 @@ export class QueuedConnections<Connection extends { readonly address: string; re
     return (this.#sinceMs.get(connection) ?? -Infinity) > timeMs
   }
 
-  /** Of those that have been queued since that time or longer, the one that has waited least. */
+  /** Returns the newest connection that was queued at or before `timeMs`. */
   lastQueuedBy(timeMs: number): Connection | undefined {
     return [...this.#sinceMs.keys()].findLast((connection) => !this.isQueuedAfter(connection, timeMs))
   }
 
-  /** The oldest queued new route to the address, unless a further one is due. */
+  /** Returns the oldest queued new route to the address, or `undefined` if it's time to open another. */
   sharedRoute(address: string, nowMs: number): Connection | undefined {
     const routes = [...this.#sinceMs.keys()].filter((other) => other.address === address && other.route === 'new')
     const gapMs = newRouteGapsMs[Math.min(routes.length, newRouteGapsMs.length) - 1] ?? 0

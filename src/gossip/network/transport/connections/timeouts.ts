@@ -2,10 +2,11 @@ import { toSlot } from '../../../../lib/schedulers.js'
 import type { PortTime } from './port.js'
 
 /**
- * Like `setTimeout`, but handles pending I/O before the callback. Returns a function that cancels it.
+ * Like `setTimeout`, but handles pending I/O before running the callback. Returns a cancel function.
  *
- * After a pause Node runs expired timers before it reads sockets. A plain timeout would then fire although the answer
- * arrived in time. The time passes in `steps`, so a process that is short of CPU reads its sockets at least that often.
+ * After a pause, Node runs expired timers before it reads sockets, so a plain timeout would fire even though the
+ * response arrived in time. The delay is split into `steps`, so a CPU-starved process reads its sockets at least that
+ * many times.
  */
 export const setIoTimeout = (
   ms: number,
@@ -39,7 +40,10 @@ export const realTime: PortTime = {
   timeout: (ms, work, steps = 1) => setIoTimeout(ms, work, { keepsAlive: false, steps }),
 }
 
-/** Whether the work succeeds or fails within this time. `signal` stops waiting. The timer never keeps the process alive. */
+/**
+ * Resolves to whether `work` settles within `ms`. Aborting `signal` ends the wait. The timer doesn't keep the process
+ * alive.
+ */
 export const isSettledIn = (ms: number, work: Promise<unknown>, signal?: AbortSignal): Promise<boolean> =>
   new Promise((resolve) => {
     const settle = (isSettled: boolean) => (): void => {
@@ -52,8 +56,8 @@ export const isSettledIn = (ms: number, work: Promise<unknown>, signal?: AbortSi
   })
 
 /**
- * One timer for the deadlines of all connections. Each message postpones a deadline, and that costs nothing. Only a deadline
- * before all others resets the timer. The timer never keeps the process alive.
+ * A single timer for all connections' deadlines. It's only reset for a new earliest deadline, so postponing a deadline
+ * on every message is free. The timer doesn't keep the process alive.
  */
 export class Watchdog {
   #cancelTimeout: (() => void) | undefined

@@ -2,17 +2,17 @@ import { BoundedMap } from '../../../../lib/pure/bounded-map.js'
 
 /** A node without features contacts about 20 unknown addresses when it joins a large cluster. */
 export const minBurst = 64
-/** How many further unknown addresses a node may contact in each second after a burst. */
+/** How many unknown addresses a node may contact per second once the burst is used up. */
 export const perSecond = 16
 
-/** An unknown address counts once in this time. */
+/** Repeat contacts with an unknown address within this period only count once. */
 const allowedForMs = 5000
 
 const maxRemembered = 4096
 
 /**
- * Limits how fast a node contacts addresses at which it has never reached anybody. Peers learn addresses from each other: without a limit,
- * somebody who invents peers could make a whole cluster flood a third host.
+ * Rate-limits connections to addresses we've never reached. Peers learn addresses from each other, so without a limit,
+ * an attacker could invent peers and make the whole cluster flood a third party.
  */
 export class UnknownAddresses {
   readonly #allowedUntilMs = new BoundedMap<string, number>(maxRemembered)
@@ -20,7 +20,7 @@ export class UnknownAddresses {
   #tokens = 0
   #refilledMs = -Infinity
 
-  /** @param burst How many it may contact at once. */
+  /** @param burst The token bucket's capacity. */
   constructor(private readonly burst: number) {}
 
   tryAcquire(address: string, nowMs: number): boolean {
@@ -38,7 +38,10 @@ export class UnknownAddresses {
     this.#allowedUntilMs.set(address, Infinity)
   }
 
-  /** A member is no third host, so the features of a new node can greet any number of them. */
+  /**
+   * Refunds the token for an address that turned out to be a member, so a new node's features can contact any number of
+   * members.
+   */
   refund(address: string): void {
     if (this.#charged.delete(address)) this.#tokens += 1
   }

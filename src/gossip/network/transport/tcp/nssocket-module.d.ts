@@ -10,7 +10,7 @@ declare module 'nssocket' {
       readonly decode: (line: string) => [event: string, payload: Received]
     }
 
-    /** Sends and receives named events over a socket, one in each line. */
+    /** Sends and receives named events over a socket, one per line. */
     class NsSocket<Sent, Received> {
       constructor(socket: EventEmitter & { write(line: Buffer): void }, options: NsSocketOptions<Sent, Received>)
       send(event: readonly string[], payload: Sent): void

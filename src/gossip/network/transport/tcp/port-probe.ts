@@ -2,14 +2,18 @@ import { type Address, formatAddress } from '../../../../lib/pure/address.js'
 import { isLoopback } from '../../../../lib/hosts.js'
 import { connectTo } from './dial.js'
 
-/** The system accepts a local connection at once. A closed port may stay silent, as it does in the mirrored network of WSL. */
+/**
+ * Local connections are accepted immediately, but a closed port may never respond, as in WSL's mirrored networking
+ * mode.
+ */
 const probeTimeoutMs = 100
 
 /**
- * Rejects with `EADDRINUSE` if a program accepts connections at this loopback address.
+ * Rejects with `EADDRINUSE` if another program is accepting connections on this loopback address.
  *
- * macOS and Windows let a server bind `127.0.0.1` on a port that another one has bound on all interfaces, and then give it the local
- * requests of that other server. Other addresses are not probed, because a sidecar accepts connections to all their ports.
+ * macOS and Windows let us bind `127.0.0.1` on a port that another server has bound on all interfaces, which would
+ * steal that server's local traffic. We don't probe other addresses, because a sidecar accepts connections on every
+ * port.
  */
 export const checkPortIsFree = async (bind: Address): Promise<void> => {
   if (bind.port === 0 || !isLoopback(bind.host)) return
