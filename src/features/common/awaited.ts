@@ -3,14 +3,14 @@ import { defer, from, isObservable, type Observable, of, switchMap } from 'rxjs'
 import { isThenable } from '../../lib/arguments.js'
 import { withSafeTeardown$ } from '../../lib/safe-teardown.js'
 
-/** What a function of the application may return: a value, a promise, an Observable, or a promise of an Observable. */
+/** What an application callback can return: a value, a promise, an Observable or a promise of an Observable. */
 export type Awaitable<T> = T | Observable<T> | PromiseLike<T | Observable<T>>
 
 /**
- * Calls the function at each subscription, and emits the values of its result. A thrown error becomes an error of the stream.
+ * Calls `call` on each subscription and emits whatever its result produces. If it throws, the stream errors.
  *
- * @param teardownFailed Gets the error if the teardown of the application's Observable throws. It would otherwise reach whichever code
- * unsubscribes.
+ * @param teardownFailed Called if the application's Observable throws during teardown. Without it, the error would be
+ * thrown at whoever unsubscribes.
  */
 export const awaited$ = <T>(call: () => Awaitable<T>, teardownFailed: (thrown: unknown) => void): Observable<T> =>
   withSafeTeardown$(

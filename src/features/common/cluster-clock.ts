@@ -1,24 +1,25 @@
 import { formatDuration } from '../../lib/pure/clock.js'
 import type { Namespace } from '../../gossip/index.js'
 
-/** A clock that differs from that of the cluster by more than this is wrong. */
+/** How far a clock may differ from cluster time before we consider it wrong. */
 export const clockToleranceMs = 5000
-/** While the peers overrule a node, it asks them again at this interval, because NTP may correct their clocks. */
+/** How often to poll our peers' clocks while they overrule ours, in case NTP has corrected them. */
 export const clockRefreshMs = 10_000
 
 interface PeerTimes {
   /** Whether the offsets can be trusted. */
   isCurrent(): boolean
-  /** The wall clock of each peer minus the monotonic clock of this node. */
+  /** Returns each peer's wall clock as an offset from our monotonic clock. */
   offsetsMs(): readonly number[]
 }
 
 /**
- * The time of jobs: the median of the wall clocks of the live nodes, so that no single clock decides. A node uses its own
- * clock unless that is wrong, because work that reads `Date.now()` must not find itself a few milliseconds early.
+ * The clock that jobs run on. Cluster time is the median of the live nodes' wall clocks, so no single clock decides. We
+ * still use the local clock while it's within tolerance, so a job that reads `Date.now()` doesn't appear to have
+ * started a few milliseconds early.
  */
 export class ClusterClock {
-  /** Whether the latest reading has overruled the clock of this node. */
+  /** Whether the local clock was overruled in the latest reading. */
   isOwnWrong = false
   /** The latest reading minus the monotonic clock. */
   #offsetMs: number | undefined
@@ -28,14 +29,15 @@ export class ClusterClock {
     private readonly peers: PeerTimes,
   ) {}
 
-  /** In Unix ms. Each reading also updates `isOwnWrong`, and reports when the clock of this node has become wrong. */
+  /** Returns the time in Unix ms. Also updates `isOwnWrong`, and reports `clock-skew` when that becomes true. */
   nowMs(): number {
     const { monotonicMs, wallMs } = this.node.clock()
     const expectedMs = this.#offsetMs === undefined ? undefined : Math.round(monotonicMs + this.#offsetMs)
-    // After a pause, the times of the peers are as old as the answers that have waited.
+    // After a pause, the peers' times are stale because their responses have been sitting in a buffer.
     if (!this.peers.isCurrent()) return expectedMs ?? Math.floor(wallMs)
     const { lowMs, highMs } = this.#medians(monotonicMs, wallMs)
-    // An even number of clocks has two medians. The time that was valid before then decides, and a new node follows its peers.
+    // An even number of clocks has two medians. Stay as close to our previous time as they allow, or follow the peers
+    // if this is our first reading.
     const agreedMs = Math.min(Math.max(expectedMs ?? (lowMs === wallMs ? highMs : lowMs), lowMs), highMs)
     const errorMs = Math.abs(wallMs - agreedMs)
     const wasWrong = this.isOwnWrong
@@ -49,7 +51,7 @@ export class ClusterClock {
     return nowMs
   }
 
-  /** Converts a reading of this node's monotonic clock. */
+  /** Converts a local monotonic time to cluster time, in Unix ms. */
   unixMsAt(monotonicMs: number): number {
     return this.nowMs() - Math.round(this.node.clock().monotonicMs - monotonicMs)
   }

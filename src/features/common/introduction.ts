@@ -14,15 +14,18 @@ import {
 import type { Gossip, Namespace, PeerName } from '../../gossip/index.js'
 import { afterSteps$ } from './waits.js'
 
-/** A start waits 5 s for the peers, so an unreachable cluster does not block it. A process that is short of CPU waits longer. */
+/**
+ * Limits the wait for peers at startup to 5 s, so an unreachable cluster can't block it. The wait stretches if the
+ * process is starved of CPU.
+ */
 export const startTimeout$ = ({ scheduler }: Namespace): Observable<unknown> => afterSteps$(20, 250, scheduler)
 
 /**
- * Waits for the join, and then gossips once with each live peer, including those that it learns of meanwhile. Afterwards both sides
- * have each other's current registrations. Before that, a peer that appears to have no messages or no broadcasts may just have begun.
- * It gives up at `startTimeout$`.
+ * Waits until the node has joined, then gossips once with each live peer, including any discovered along the way, so
+ * both sides have each other's current registrations. Until then, a peer that doesn't seem to use messages or
+ * broadcasts may simply have started using them very recently. Gives up when `startTimeout$` fires.
  *
- * @param isKnown Skips the peers that the caller contacts in another way.
+ * @param isKnown Returns true for peers to skip because the caller contacts them some other way.
  */
 export const introduce$ = (
   gossip: Gossip,

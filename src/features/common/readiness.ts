@@ -1,9 +1,11 @@
 import type { Gossip, Work } from '../../gossip/index.js'
 
 /**
- * Calls `delayReady` if the node still accepts that: before `start`, and while it waits for other work. Otherwise it does nothing.
+ * Calls `delayReady` if it's still allowed (before `start`, or while the node is waiting for other work). Otherwise
+ * does nothing.
  *
- * The work must not wait for a ready node. A feature that closes must complete its work, because an error keeps the node unready.
+ * The work must not wait for the node to be ready. If the feature closes, it must complete the work rather than fail
+ * it, because an error keeps the node unready.
  */
 export const delayReadyIfStarting = (gossip: Gossip, name: string, work: Work): void => {
   const { status, waitsFor } = gossip.statusDetails

@@ -1,17 +1,17 @@
 import { defer, EMPTY, filter, ignoreElements, type Observable, Subject, take } from 'rxjs'
 
-/** Counts the work that a leaving node waits for. It keeps no list of the pieces, because each call of a busy node counts. */
+/** Counts the running tasks that a leaving node must wait for. This is a hot path, so it doesn't keep a list. */
 export class RunningCount {
   #count = 0
   #lastTicket = 0
   readonly #ended = new Subject<number>()
 
-  /** Completes as soon as nothing runs. Work that always overlaps prevents that. */
+  /** Completes as soon as nothing is running, which may be never if tasks keep overlapping. */
   readonly idle$: Observable<never> = defer(() =>
     this.#count === 0 ? EMPTY : this.#afterEnds$(1, () => this.#count === 0),
   )
 
-  /** Completes when the work has ended that runs at the time of the subscription. Later work does not count. */
+  /** Completes once the tasks that were running at subscription time have finished. Ignores later tasks. */
   readonly currentEnded$: Observable<never> = defer(() => {
     const lastTicket = this.#lastTicket
     return this.#afterEnds$(this.#count, (ticket) => ticket <= lastTicket)

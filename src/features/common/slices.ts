@@ -13,7 +13,7 @@ import {
 import { type Emit, handle } from '../../lib/pure/operators.js'
 import { entriesPerTurn } from '../../gossip/for-features.js'
 
-/** Takes items until their sizes reach the limit. The others stay in the iterator. */
+/** Takes items until their total size reaches the limit, leaving the rest in the iterator. */
 export const takeUpTo = <T>(limit: number, items: Iterator<T, unknown>, sizeOf: (item: T) => number = () => 1): T[] => {
   const taken: T[] = []
   let size = 0
@@ -27,8 +27,8 @@ export const takeUpTo = <T>(limit: number, items: Iterator<T, unknown>, sizeOf: 
 }
 
 /**
- * Spreads work on many items over time, so that the application stays responsive. Emits the first items at once, and each further
- * slice in its own turn of the event loop. The last slice may be empty.
+ * Splits items into slices to keep the application responsive. Emits the first slice immediately, then one per event
+ * loop turn. The last slice may be empty.
  */
 export const slices$ = <T>(items: Iterable<T>, scheduler: SchedulerLike, perTurn = entriesPerTurn): Observable<T[]> =>
   defer(() => {
@@ -41,8 +41,8 @@ export const slices$ = <T>(items: Iterable<T>, scheduler: SchedulerLike, perTurn
   })
 
 /**
- * Spreads the work of many subscribers over time. Emits once for each of them, in their order, and for at most `perTurn` in one turn of
- * the event loop. Their own timers would all run in the same turn.
+ * Staggers subscribers across event loop turns. Emits once to each subscriber, in subscription order, serving at most
+ * `perTurn` per turn. If each had its own timer, they would all run in the same turn.
  */
 export const nextTurn$ = (perTurn: number, scheduler: SchedulerLike): Observable<unknown> =>
   interval(0, scheduler).pipe(

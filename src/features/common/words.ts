@@ -1,7 +1,7 @@
-// The words that the command line and the dashboard share. Browsers get this file, too.
+// Labels and formatters shared by the CLI and the dashboard. This file also runs in browsers.
 import { formatDuration } from '../../lib/pure/clock.js'
 
-/** What a member does: its status, and for a live one whether it takes work. The most urgent state comes first. */
+/** The states shown for a member, most urgent first. A live member is starting, draining or ready. */
 export const memberStates = ['failed', 'starting', 'draining', 'ready', 'left'] as const
 
 export const stateOf = (member: {
@@ -17,16 +17,16 @@ const inWholeSeconds = (ms: number): string => formatDuration(Math.round(ms / 10
 
 export const formatAge = (ms: number): string => (ms < 1000 ? 'just now' : `${inWholeSeconds(ms)} ago`)
 
-/** A run normally starts within a second. */
+/** How late a run must be to show as overdue. Runs normally start within a second. */
 export const overdueMs = 10_000
 
-/** The time until the next run of a job. It is negative while that run waits. */
+/** Formats the time until a job's next run. `ms` is negative if the run is late. */
 export const formatNextRun = (ms: number): string => {
   if (ms < -overdueMs) return `${inWholeSeconds(-ms)} overdue`
   return ms < 1000 ? 'due now' : `in ${inWholeSeconds(ms)}`
 }
 
-/** Created at its first use, because loading the locale data would make each import of the library slower. */
+/** Created lazily, because loading locale data would slow down importing the library. */
 let compact: Intl.NumberFormat | undefined
 
 export const formatCount = (count: number): string => {

@@ -1,5 +1,6 @@
 /**
- * Presence lists the users that are online in each room, across all nodes of a cluster. An entry ends with the process that tracks it.
+ * Tracks which users are online in each room, across the whole cluster. Entries are removed automatically when the
+ * process that tracks them goes away.
  *
  * @see docs/guides/presence.md
  * @module

@@ -3,17 +3,17 @@ import { Format } from '../../gossip/for-features.js'
 export const presenceFormat = new Format('presence', 1)
 
 const serialLength = 8
-/** The version and the serial number, both in base 36. */
+/** A key starts with the format version and the serial number, both in base 36. */
 const prefixLength = 1 + serialLength
 
-/** The first character of a key is its version, in all releases. `NaN` if that is no digit. */
+/** Returns a key's format version, which every release puts in the first character, or `NaN` if it's invalid. */
 export const versionOfKey = (key: string): number => parseInt(key.charAt(0), 36)
 
 /**
- * The key of an entry in the namespace. Its value is the metadata.
+ * Builds the gossip key under which an entry's metadata is stored.
  *
- * Topic and id may contain any character, so the length of the topic separates them. The serial number has a fixed width, so that
- * the entries of one node sort by age, and so that the limit for topic and id is constant.
+ * The topic is length-prefixed, because topics and IDs can contain any character. The serial number has a fixed width,
+ * so a node's entries sort by age and the space left for the topic and ID stays constant.
  *
  * @example keyOf(71, 'room:1', 'ada') // '10000001z6:room:1ada'
  */

@@ -8,10 +8,10 @@ interface Alarm {
   readonly dueMs: number
 }
 
-/** Alarms follow the wall clock, which may jump, so a long wait checks the clock again at this interval. */
+/** How often to recheck the wall clock during a long wait, in case it has jumped. */
 const maxWaitMs = 10_000
 
-/** A priority queue of times on the wall clock, at most one for each id. One timeout serves all of them. */
+/** A priority queue of wall-clock deadlines, at most one per ID, all served by a single timer. */
 export class Alarms {
   readonly #byId = new Map<string, Alarm>()
   readonly #heap = new LazyDeletionHeap<Alarm>(
@@ -22,7 +22,7 @@ export class Alarms {
 
   constructor(private readonly context: Pick<Namespace, 'clock' | 'scheduler'>) {}
 
-  /** `Infinity` removes the alarm. */
+  /** Sets or replaces an alarm. Pass `Infinity` to remove it. */
   set(id: string, dueMs: number): void {
     if (dueMs === (this.#byId.get(id)?.dueMs ?? Infinity)) return
     this.#byId.delete(id)
@@ -33,7 +33,7 @@ export class Alarms {
     if (this.#heap.firstCurrent() === alarm) this.#becameEarlier.next()
   }
 
-  /** Removes the alarm that has been due for longest, and returns its id. */
+  /** Removes the most overdue alarm, if any, and returns its ID. */
   takeDue(): string | undefined {
     const first = this.#heap.firstCurrent()
     if (first === undefined || first.dueMs > this.context.clock().wallMs) return undefined

@@ -5,9 +5,9 @@ import type { Codecs } from './codecs.js'
 import type { MapContext } from './context.js'
 import type { MapEntry } from './table/entries.js'
 
-/** The value of each entry after validation. The schema runs once for an entry, and not at each read. */
+/** Caches validated values, so the schema runs once per entry rather than on every read. */
 export class DecodedValues {
-  /** The values that differ from their JSON: the schema has transformed them, or they fail validation and are `undefined`. */
+  /** Only holds values that differ from their JSON: transformed values, and `undefined` for invalid ones. */
   readonly #values = new WeakMap<MapEntry, Json | undefined>()
   readonly #unreported = new WeakMap<MapEntry, Parameters<Namespace['report']>[0]>()
 
@@ -16,15 +16,15 @@ export class DecodedValues {
     private readonly codecs: Codecs,
   ) {}
 
-  /** `undefined` for a deletion, and for a value that fails validation. It ignores the expiry. */
+  /** Returns an entry's value, ignoring expiry. Returns `undefined` for deletions and invalid values. */
   of(entry: MapEntry): Json | undefined {
     return this.#values.has(entry) ? this.#values.get(entry) : entry.value
   }
 
   /**
-   * Runs the schema, which is code of the application.
+   * Validates an entry and caches the result. Note that this runs application code (the schema).
    *
-   * @param shown The entry that the application sees under this key. An equal value keeps its identity, and needs no validation.
+   * @param shown The entry currently visible under this key. If its value is equal, we reuse it and skip validation.
    */
   add(entry: MapEntry, shown: MapEntry | undefined): void {
     if (entry.value === undefined) return
@@ -34,7 +34,10 @@ export class DecodedValues {
     if (value !== entry.value) this.#values.set(entry, value)
   }
 
-  /** Reports the entry if it has failed validation. Call this after the change, because a subscriber may read or repair the key. */
+  /**
+   * Reports the entry if it failed validation. Call this after applying the change, because a subscriber may read or
+   * fix the key.
+   */
   reportRefusal(entry: MapEntry): void {
     const diagnostic = this.#unreported.get(entry)
     if (diagnostic === undefined) return

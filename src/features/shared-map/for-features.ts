@@ -1,3 +1,3 @@
-// All that other features may import from this one. It is not published.
+// The only shared-map exports that other features may import. Not part of the public API.
 export { type MapEntry, maxDepth } from './table/entries.js'
 export { MapReplica } from './replica.js'

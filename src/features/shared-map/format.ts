@@ -2,14 +2,14 @@ import * as t from 'io-ts'
 import type { Json } from '../../gossip/index.js'
 import { Format } from '../../gossip/for-features.js'
 
-/** The requests between replicas, their entries and their hashes. */
+/** The wire format for requests between replicas, including entries and hashes. */
 export const mapFormat = new Format('shared-map', 1)
-/** The header and the lines of a file. */
+/** The format of a map file's header and lines. */
 export const fileFormat = new Format('map-file', 1)
-/** The rows in a store. */
+/** The format of a map's rows in a store. */
 export const rowFormat = new Format('map-row', 1)
 
-/** The gossip key of a replica's registration. It is the same in all releases, so that they notice each other's replicas. */
+/** The gossip key under which a replica registers. It never changes, so different releases can detect each other. */
 export const replicaKey = 'replica'
 
 const registrationCodec = t.intersection([

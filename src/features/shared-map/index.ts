@@ -1,5 +1,5 @@
 /**
- * A map that all nodes share, for flags and configuration. Its values outlive the process that wrote them.
+ * A map shared by all nodes, for feature flags and configuration. Values outlive the process that wrote them.
  *
  * @see docs/guides/shared-map.md
  * @module

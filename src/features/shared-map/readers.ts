@@ -7,11 +7,10 @@ import { takeSlice, stringifyEntries } from './table/entries.js'
 export const readerService = (name: string): string => `map-reader:${name}`
 
 /**
- * Lets an observer, such as the command line tool, read the entries while the result is subscribed to.
- * No member can connect to an observer, so it uses a channel instead of messages.
- * Each frame from it is answered with the next slice, and an empty slice marks the end.
+ * Serves the map's entries to observers, such as the CLI, until unsubscribed. Members can't connect to an observer, so
+ * this uses a channel rather than messages. We answer each frame with the next slice, and an empty slice marks the end.
  *
- * Throws a `ConfigError` if this node is an observer itself.
+ * Throws a `ConfigError` if this node is itself an observer.
  */
 export const serveReaders$ = ({ gossip, name, namespace, table }: MapContext): Observable<never> => {
   if (hostFor(gossip).settings.isObserver)
@@ -22,7 +21,7 @@ export const serveReaders$ = ({ gossip, name, namespace, table }: MapContext): O
       void channel.write(Buffer.from(stringifyEntries(takeSlice(unsent), namespace.clock().wallMs)))
     return { received, drained: () => undefined, closed: () => undefined }
   }
-  // The messages of the map fail for the same reasons as these channels, and report the failure.
+  // Ignore errors. Anything that breaks these channels also breaks the map's messages, and is reported there.
   return new Observable<never>(() => {
     const channels = hostFor(gossip).openChannels({ service: readerService(name), maxFrameBytes: 1, accept })
     channels.listening.catch(() => undefined)

@@ -3,21 +3,21 @@ import type { Json } from '../../gossip/index.js'
 import { SortedMap } from '../../lib/sorted-map.js'
 import { slices$ } from '../common/slices.js'
 
-/** A key with the value that the application sees. `undefined` means that it sees none. */
+/** A key and its value as the application sees it, or `undefined` if it has no visible value. */
 export interface KeyValue<V = Json | undefined> {
   readonly key: string
   readonly value: V
 }
 
-/** All values of a map as an immutable map, for `entries$`. It takes memory and time only while `keep$` has a subscriber. */
+/** An immutable copy of the map's values, for `entries$`. Only maintained while `keep$` is subscribed. */
 export class Snapshot {
   all = SortedMap.empty<Json>()
   #isKept = false
 
   /**
-   * Reads the values in slices, and emits once when `all` is whole. Subscribe at most once at a time.
+   * Builds the snapshot in slices, and emits once when `all` is complete. Supports only one subscriber at a time.
    *
-   * @param closed$ Completes the stream. The snapshot then stays, for later subscribers of `entries$`.
+   * @param closed$ Completes the stream but keeps the snapshot, for late subscribers to `entries$`.
    */
   keep$(read: () => Iterable<KeyValue>, scheduler: SchedulerLike, closed$: Observable<unknown>): Observable<unknown> {
     const built$ = defer(() => slices$(read(), scheduler)).pipe(
@@ -34,7 +34,7 @@ export class Snapshot {
     return merge(built$, closed$.pipe(take(1), ignoreElements())).pipe(tap({ subscribe, unsubscribe }))
   }
 
-  /** Call this for each change, also while the slices are still being read. */
+  /** Applies a change. Call this for every change, even while the snapshot is still being built. */
   update({ key, value }: KeyValue): void {
     if (this.#isKept) this.all = value === undefined ? this.all.without(key) : this.all.with(key, value)
   }

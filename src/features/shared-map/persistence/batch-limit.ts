@@ -1,12 +1,12 @@
-/** After so many failures of single rows, with no larger success between them, the limit assumes that smaller batches do not help. */
+/** After this many single-row failures, with no larger batch succeeding, we assume that shrinking doesn't help. */
 const maxSingleRowFailures = 2
 
 /**
- * How many rows the next call of a store may have. The limit halves when a batch fails, and doubles when one passes. So a row that always
- * fails ends up alone, and a store that refuses large batches gets small ones.
+ * An adaptive limit on rows per store call. It halves when a batch fails and doubles when one succeeds. This isolates a
+ * row that always fails, and adapts to stores that reject large batches.
  *
- * A store that fails at random would keep that limit near one row. So once smaller batches have not helped, each success raises the limit
- * to twice the largest batch that has passed.
+ * Random failures would keep the limit near one row. So if shrinking hasn't helped, each success raises the limit to at
+ * least twice the largest successful batch.
  */
 export class BatchLimit {
   #maxRows = Infinity
@@ -30,7 +30,7 @@ export class BatchLimit {
     this.#maxRows *= 2
   }
 
-  /** Keeps only the limit, because the store may fail for another reason in the next burst. */
+  /** Clears the history but keeps the limit, because the next burst may fail for a different reason. */
   forgetOutcomes(): void {
     this.#largestPassedRows = 0
     this.#singleRowFailures = 0

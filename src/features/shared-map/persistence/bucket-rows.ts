@@ -18,15 +18,15 @@ import { limitedHorizon } from '../table/entry-sums.js'
 import { bucketOf, buckets } from '../table/entry-table.js'
 import { rowFormat } from '../format.js'
 
-/** In a map of 128 MiB, this many rows hold about 1 MiB. */
+/** Rows to merge per event loop turn. That's about 1 MiB in a 128 MiB map. */
 const rowsPerTurn = 8
-/** Each save erases the expired values of its row. A row that gets no other save for this long is saved only for that. */
+/** Saving a row erases its expired values. If no save happens this long after a value expires, we force one. */
 const erasureDelayMs = 300_000
 
-/** The entries are in the column `meta`, because `state` does not accept all strings. */
+/** Entries go in the `meta` column, because `state` can't hold arbitrary strings. */
 const metaCodec = t.intersection([
   t.type({ format: t.literal(rowFormat.version), entries: entriesCodecOf(() => storageEpochMs) }),
-  /** The writer of the row may have purged tombstones up to this time. Absent if it has purged none. */
+  /** The row's writer may have purged tombstones up to this time. Omitted if it hasn't purged any. */
   t.partial({ purgedUntilMs: t.number }),
 ])
 type RowMeta = Omit<t.TypeOf<typeof metaCodec>, 'format'>
@@ -38,19 +38,19 @@ export type SaveOutcome =
   | { readonly kind: 'refused'; readonly bucket: number; readonly reason: string }
 
 /**
- * The rows of a map in a store: one for each bucket of the table. A load merges rows into the table. A save replaces them by
- * compare-and-set on the loaded version, so it never drops an entry that this node has not seen.
+ * Stores a map as one row per table bucket. Loading merges rows into the table. Saving replaces them with a
+ * compare-and-set on the loaded version, so we never overwrite an entry we haven't seen.
  *
  * Each stream emits once, or errors if the store fails.
  */
 export class BucketRows {
-  /** The buckets in which the table may have an entry that the row lacks, or whose row has expired values. */
+  /** Buckets that need saving, because their row may be missing an entry or contains expired values. */
   readonly dirty = new Set<number>()
   /** The buckets whose rows this release cannot decode. They must not be saved. */
   readonly unreadable = new Set<number>()
-  /** The version of each row, by its id, that the table has merged. */
+  /** The last version of each row that we merged, by row ID. */
   readonly #versions = new Map<string, number>()
-  /** When the row of each bucket needs a save that erases its expired values, in Unix ms. */
+  /** When each bucket's row must be saved to erase its expired values, in Unix ms. */
   readonly #erasuresMs = new Map<number, number>()
   readonly #type: string
 
@@ -60,14 +60,14 @@ export class BucketRows {
   ) {
     this.#type = rowTypeOf(context.name)
     context.table.changes$.subscribe(({ entry, previous }) => {
-      // A new process gets from its peers the expired values that the rows have erased. That is no reason to save those rows.
+      // Peers send a new process expired values that were already erased from the rows. These don't need saving.
       const isSameWrite = entry.stamp === previous?.stamp && entry.writerId === previous.writerId
       if (isSameWrite && valueAt(entry, context.namespace.clock().wallMs) === undefined) return
       this.dirty.add(bucketOf(entry.key))
     })
   }
 
-  /** Emits the buckets that have a row, or had one: a failover or a restore of the database can remove rows. */
+  /** Emits the buckets that have a row or used to have one, since a database failover or restore can remove rows. */
   list$(): Observable<readonly number[]> {
     return this.client.list$(this.#type).pipe(
       map(valueOf),
@@ -75,7 +75,7 @@ export class BucketRows {
     )
   }
 
-  /** Merges the rows that have changed into the table. */
+  /** Loads the rows that have changed and merges them into the table. */
   load$(batch: readonly number[]): Observable<unknown> {
     const merge$ = ({ rows, unchanged }: LoadedRows): Observable<unknown> => {
       const changed = batch.filter((bucket) => !unchanged.has(String(bucket)))
@@ -94,7 +94,7 @@ export class BucketRows {
     for (const [bucket, erasureMs] of this.#erasuresMs) if (erasureMs <= wallMs) this.dirty.add(bucket)
   }
 
-  /** Saves the entries that the table has at the subscription. */
+  /** Saves the given buckets as they are at subscription time. */
   save$(batch: readonly number[]): Observable<readonly SaveOutcome[]> {
     if (batch.length === 0) return of([])
     return defer(() => {
@@ -120,7 +120,7 @@ export class BucketRows {
 
   #outcomes$(batch: readonly number[], reply: StoreReply<ReadonlySet<string>>): Observable<readonly SaveOutcome[]> {
     if (reply.kind === 'store-failed' && reply.isPermanent) {
-      // The database does not say which row it refuses, so each is saved alone.
+      // The database doesn't say which row it rejected, so retry them one at a time.
       if (batch.length > 1) return concat(...batch.map((bucket) => this.save$([bucket]))).pipe(concatAll(), toArray())
       return of(batch.map((bucket): SaveOutcome => ({ kind: 'refused', bucket, reason: reply.reason })))
     }
@@ -135,7 +135,10 @@ export class BucketRows {
     return this.context.table.entriesIn(bucket).map((entry) => withoutExpiredValue(entry, wallMs))
   }
 
-  /** The delay counts from now at the earliest, so nodes whose clocks disagree do not keep undoing each other's saves. */
+  /**
+   * Records a row's version and schedules its erasure. The delay never starts in the past, so nodes with skewed clocks
+   * don't keep undoing each other's saves.
+   */
   #remember(bucket: number, version: number, entries: readonly MapEntry[]): void {
     const firstExpiryMs = entries
       .filter(({ value }) => value !== undefined)
@@ -173,7 +176,7 @@ export class BucketRows {
     for (const entry of entries) table.put(entry)
 
     const storedByKey = new Map(entries.map((entry) => [entry.key, entry]))
-    // A tombstone that another replica has purged is not missing. Otherwise replicas would keep undoing each other's saves.
+    // Don't treat a tombstone as missing if another replica purged it, or we'd keep undoing each other's saves.
     const horizonMs = limitedHorizon(purgedUntilMs, namespace.clock().wallMs)
     const isStored = (entry: MapEntry): boolean => {
       const stored = storedByKey.get(entry.key)
@@ -183,7 +186,7 @@ export class BucketRows {
     else this.dirty.add(bucket)
   }
 
-  /** Reports an unreadable row, and returns `undefined` for it. */
+  /** Decodes a row. If it's unreadable, reports a diagnostic and returns `undefined`. */
   #decode({ id, meta }: StoreRow): RowMeta | undefined {
     const json = parseJson(meta)
     const decoded = metaCodec.decode(json)

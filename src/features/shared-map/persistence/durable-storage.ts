@@ -1,20 +1,23 @@
 import type { Observable } from 'rxjs'
 
-/** Changes are collected for this long before a save, unless a caller waits for them. */
+/** How long to batch changes before saving, unless a caller is waiting for them. */
 export const saveDelayMs = 500
-/** How long a closing replica waits for a save if another replica keeps the entries. An outage must not block a deploy. */
+/**
+ * How long a closing replica waits for a save when another replica will keep the entries. This stops a storage outage
+ * from blocking a deploy.
+ */
 export const handoverSaveMs = 5000
 
-/** Keeps the entries of a map while no process runs. `MapFile` and `StoreSync` implement it. */
+/** Persists a map's entries across a full cluster restart. Implemented by `MapFile` and `StoreSync`. */
 export interface DurableStorage {
-  /** Whether the storage is known to have all entries of this replica. */
+  /** Whether all of this replica's entries are known to be saved. */
   readonly isSaved: boolean
-  /** Explains why a save is still outstanding, for an error message. */
+  /** Why a save is still pending. Used in error messages. */
   readonly problem: string
-  /** Completes when the replica may begin to compare its entries with its peers. */
+  /** Loads stored entries. Completes when the replica can start comparing with its peers. */
   load$(): Observable<unknown>
-  /** Emits once, when the writes that this node has made so far are durable. It may error if a save fails. */
+  /** Emits once all our writes so far are durable. May error if a save fails. */
   saveOwnWrites$(): Observable<unknown>
-  /** Saves all entries of this replica, whichever node has written them, and completes. It never errors. */
+  /** Saves all entries, no matter which node wrote them, then completes. Never errors. */
   saveAll$(): Observable<unknown>
 }

@@ -3,15 +3,15 @@ import { parseJson } from '../../../lib/pure/json.js'
 import { sliceBytes } from '../table/entries.js'
 
 export interface Line {
-  /** `undefined` if the line is no JSON. */
+  /** `undefined` if the line isn't valid JSON. */
   readonly json: unknown
-  /** With its newline. */
+  /** The line's size, including the newline. */
   readonly bytes: number
 }
 
 /**
- * The complete lines of a file from a position on. It reads one slice, or more if the first line is longer. So the result is empty only
- * at the end of the file, where a crash may have left a part of a line.
+ * Reads one slice's worth of complete lines starting at `position`, or more if the first line is longer than that.
+ * Returns an empty array only at the end of the file, ignoring any partial line left by a crash.
  */
 export const readLines = (path: string, position: number, maxBytes = sliceBytes): Line[] => {
   const data = readAt(path, position, maxBytes)

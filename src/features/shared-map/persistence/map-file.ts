@@ -14,37 +14,38 @@ import { fileFormat } from '../format.js'
 import { type Line, readLines } from './json-lines.js'
 
 /**
- * Appends, and returns when the disk has the data. It uses `O_SYNC`, because Node's permission model refuses `fsync`. On Windows, Node
- * has no `O_SYNC`, so it calls `fsync` there if that is permitted.
+ * `writeFile` options that append and wait for the data to reach the disk. We use `O_SYNC` because Node's permission
+ * model blocks `fsync`. Windows lacks `O_SYNC`, so there we use `fsync` if it's allowed.
  */
 const durably = { flag: 'as', mode: 0o600, flush: process.platform === 'win32' && !('permission' in process) }
 
 const headerCodec = t.type({ format: t.literal(fileFormat.version), map: t.string, purgedUntilMs: t.number })
 
 /**
- * Keeps a table in an append-only log of JSON lines: a header, and then slices of entries. A save appends the changes. It compacts the
- * log by replacing the file if that has grown to twice the size of the map, or if a crash has left a partial line.
+ * Persists a table as an append-only log of JSON lines: a header, followed by slices of entries. Saves normally append
+ * their changes. If the file has grown to twice the map's size, or a crash has left a partial line, we compact it by
+ * replacing the whole file.
  */
 export class MapFile implements DurableStorage {
   readonly problem = 'the file is not saved'
   /** Emits when there is something to save. */
   readonly #changes = new Subject<void>()
-  /** The changes that no save has taken yet, by key. */
+  /** Changes waiting for the next save, by key. */
   #unsaved = new Map<string, MapEntry>()
-  /** Whether the table has all that the file can give. */
+  /** Whether we've loaded everything we can from the file. */
   #isLoaded: boolean
-  /** The size of the complete lines that this node has read or written. */
+  /** The total size of the complete lines we've read or written. */
   #bytes = 0
-  /** The size of the file after a failed compaction, or 0. The next attempt waits until the file has doubled. */
+  /** The file's size when compaction last failed, or 0. We don't try again until it has doubled. */
   #uncompactedBytes = 0
-  /** Where to keep the damaged file before it is replaced. */
+  /** Where to back up a damaged file before replacing it. */
   #damagedPath: string | undefined
   /** The state of the latest save. After a failure, the next save writes the whole table. */
   #state: 'saved' | 'saving' | 'failed' = 'saved'
-  /** Saves run one after the other. */
+  /** The tail of a promise chain that runs saves one at a time. */
   #lastSave = Promise.resolve()
 
-  /** Throws a `ConfigError` if the path cannot serve this map. */
+  /** Throws a `ConfigError` if the file can't be used for this map. */
   constructor(
     private readonly path: string,
     private readonly context: MapContext,
@@ -65,7 +66,7 @@ export class MapFile implements DurableStorage {
     return this.#unsaved.size === 0 && this.#state === 'saved'
   }
 
-  /** Restores one slice in each turn, and completes at the end of the file. */
+  /** Loads one slice per event loop turn, and completes at the end of the file. */
   load$(): Observable<unknown> {
     return interval(0, this.context.namespace.scheduler).pipe(
       tap(() => this.#loadSlice()),
@@ -89,12 +90,12 @@ export class MapFile implements DurableStorage {
     return this.#lastSave
   }
 
-  /** Never rejects. A failure is on `diagnostics$` anyway. */
+  /** Like `#save`, but never rejects. Failures are already reported on `diagnostics$`. */
   #trySave(): Promise<void> {
     return this.#save().catch(() => undefined)
   }
 
-  /** Restores the next slice. The first invalid line ends the loading. */
+  /** Loads the next slice. Loading stops at the first invalid line. */
   #loadSlice(): void {
     if (this.#isLoaded) return
     try {
@@ -153,7 +154,7 @@ export class MapFile implements DurableStorage {
     }
   }
 
-  /** A save may come before `load$` has ended. It must not replace entries that the table has not read. */
+  /** Finishes loading, so a save that starts before `load$` completes can't overwrite entries we haven't read. */
   async #loadRest(): Promise<void> {
     this.#loadSlice()
     while (!this.#isLoaded) {
@@ -162,13 +163,16 @@ export class MapFile implements DurableStorage {
     }
   }
 
-  /** The file must have a header, must end with the last line that this node knows, and must not have grown too large. */
+  /** We can append if the file has a header, ends where we expect and hasn't grown too large. */
   #canAppendTo(fileBytes: number): boolean {
     const maxBytes = 2 * Math.max(this.context.table.sums.allBytes, this.#uncompactedBytes) + sliceBytes
     return fileBytes > 0 && fileBytes === this.#bytes && fileBytes < maxBytes
   }
 
-  /** Compacts the file, or else appends the whole table. Windows cannot replace a file that is open, and Linux one that is a mount. */
+  /**
+   * Compacts the file, falling back to appending the whole table if it can't be replaced. That happens on Windows if
+   * the file is open, and on Linux if it's a mount point.
+   */
   async #writeAll(file: Stats | undefined): Promise<void> {
     if (this.#damagedPath !== undefined) await copyFile(this.path, this.#damagedPath)
     this.#damagedPath = undefined
@@ -186,14 +190,14 @@ export class MapFile implements DurableStorage {
     }
   }
 
-  /** Writes the whole table into a new file, and renames that. So a crash leaves either the old file or the new one. */
+  /** Writes the whole table to a temporary file and renames it, so a crash leaves either the old or the new file. */
   async #replace(mode: number): Promise<void> {
     const temporary = `${this.path}.tmp`
     await mkdir(dirname(this.path), { recursive: true })
     await rm(temporary, { force: true })
     try {
       await this.#appendTable(temporary, { withHeader: true })
-      // A volume with fixed modes, such as an SMB share, refuses this.
+      // This fails on volumes with fixed permissions, such as SMB shares.
       await chmod(temporary, mode).catch(() => undefined)
       await rename(temporary, this.path)
     } finally {
@@ -209,7 +213,7 @@ export class MapFile implements DurableStorage {
   }
 }
 
-/** Throws a `ConfigError` if the map must not use the file. It may use a damaged one. */
+/** Checks whether the file exists, and throws a `ConfigError` if this map can't use it. Damaged files are allowed. */
 const inspect = (path: string, name: string): 'present' | 'missing' => {
   try {
     const header = readLines(path, 0)[0]?.json

@@ -32,7 +32,7 @@ import { type DurableStorage, saveDelayMs } from './durable-storage.js'
 import { bucketOf, buckets as allBuckets } from '../table/entry-table.js'
 import type { StoreGuard } from './store-guard.js'
 
-/** The context of those parts of a replica that depend on its store. */
+/** Context for the parts of a replica that depend on its store. */
 export interface MapStoreContext extends MapContext {
   readonly storeGuard: StoreGuard
   /** `undefined` unless the entries are kept in a store. */
@@ -41,35 +41,35 @@ export interface MapStoreContext extends MapContext {
 
 const pollIntervalMs = 5000
 const maxBatchBytes = 8 * 2 ** 20
-/** In a map of 128 MiB, this many rows hold about `maxBatchBytes`. */
+/** In a 128 MiB map, this many rows add up to about `maxBatchBytes`. */
 const rowsPerBatch = 64
 const outageBackoff = { firstMs: 100, maxMs: 1000 }
-/** The wait after a conflict stays short, because a writer that waits longer than its rivals keeps losing. */
+/** Keep the backoff after a conflict short, because a writer that waits longer than the others keeps losing. */
 const conflictBackoff = { firstMs: 10, maxMs: 100 }
 
-/** The sequence numbers of the first and the last write to a bucket that this node has yet to commit. */
+/** The sequence numbers of our first and last uncommitted writes to a bucket. */
 interface UncommittedWrites {
   readonly first: number
   readonly last: number
 }
 
-/** Syncs its buckets, one batch at a time. */
+/** Syncs a queue of buckets, one batch at a time. */
 interface Worker {
   readonly queue: Set<number>
-  /** Each bucket belongs to one worker at a time, or both would save it. */
+  /** Each bucket belongs to one worker at a time, so they don't both save it. */
   readonly owns: (bucket: number) => boolean
   readonly batchLimit: BatchLimit
-  /** Why its last call of the store has failed. */
+  /** Why the worker's last store call failed. */
   failure?: string | undefined
 }
 
 /**
- * Treats a store as one more replica of the map. Each batch of buckets is loaded, merged and, if necessary, saved. One worker does that
- * for the writes of this node. Another one periodically polls all other buckets, which is anti-entropy in both directions. So a slow
- * poll, or a row that fails in it, delays no write.
+ * Syncs with a store as if it were another replica. Each batch of buckets is loaded, merged and saved if necessary. One
+ * worker handles our own writes, while another polls the remaining buckets for two-way anti-entropy. That way, a slow
+ * or failing poll doesn't delay writes.
  *
- * Only a successful save by this node commits its writes. Finding them in a loaded row is not enough, because a failover of the database
- * can lose a row that is already visible.
+ * Our writes only count as committed once we've saved them ourselves. Seeing them in a loaded row isn't enough, because
+ * a database failover can lose rows that were already visible.
  */
 export class StoreSync implements DurableStorage {
   readonly #rows: BucketRows
@@ -81,12 +81,12 @@ export class StoreSync implements DurableStorage {
   /** All writes up to this sequence number are committed. */
   readonly #committedUpTo = new BehaviorSubject(0)
   readonly #saveRequests = new Subject<void>()
-  /** Emits the reason when the database refuses a row with a write of this node. */
+  /** Emits the reason when the database rejects a row containing one of our writes. */
   readonly #refusals = new Subject<string>()
-  /** The buckets that no worker has loaded yet, and that may have a row. */
+  /** Buckets that may have a row we haven't loaded yet. */
   readonly #unloaded = new Set(allBuckets)
   readonly #isLoaded = new BehaviorSubject(false)
-  /** Emits when `isLoaded` becomes true, also to later subscribers. */
+  /** Emits when `isLoaded` becomes true. Replays to late subscribers. */
   readonly loaded$: Observable<unknown> = this.#isLoaded.pipe(filter(Boolean), take(1))
 
   constructor(
@@ -106,7 +106,7 @@ export class StoreSync implements DurableStorage {
     concat(storeGuard.accepted$, syncs$).pipe(takeUntil(closed$)).subscribe()
   }
 
-  /** Whether the table has the stored entries, from the store or from a peer that has them. The map is not ready before. */
+  /** Whether we have the stored entries, either from the store or via a peer. The map isn't ready until we do. */
   get isLoaded(): boolean {
     return this.#isLoaded.value
   }
@@ -156,7 +156,10 @@ export class StoreSync implements DurableStorage {
     this.#uncommitted.set(bucket, { first, last: this.#lastWrite })
   }
 
-  /** Emits all buckets that have a row or need one: now, and then periodically. The writer then also repeats the refused rows. */
+  /**
+   * Emits the buckets that have or need a row, now and then periodically. Each poll also makes the writer retry
+   * rejected rows.
+   */
   #polls$(): Observable<readonly number[]> {
     return this.#retried$(this.#poller, this.#rows.list$()).pipe(
       tap((stored) => {
@@ -176,7 +179,7 @@ export class StoreSync implements DurableStorage {
     )
   }
 
-  /** Works off the queue, one batch at a time, and completes when it is empty. */
+  /** Processes the queue one batch at a time, and completes when it's empty. */
   #drainQueue$(worker: Worker): Observable<unknown> {
     if (worker.queue.size === 0) return EMPTY
     worker.batchLimit.forgetOutcomes()
@@ -198,8 +201,8 @@ export class StoreSync implements DurableStorage {
   }
 
   /**
-   * Emits the buckets whose save has had a conflict. It loads even before the first attempt to save: a writer that saved back to back
-   * would leave its rivals no time between their load and their save.
+   * Syncs one batch and emits the buckets that had a save conflict. Always loads first, even on the first attempt,
+   * because back-to-back saves would leave other writers no time to load and save in between.
    */
   #syncNextBatch$(worker: Worker): Observable<readonly number[]> {
     const batch = takeBatch(worker, Math.min(this.#batchSize, worker.batchLimit.maxRows))
@@ -216,7 +219,10 @@ export class StoreSync implements DurableStorage {
     )
   }
 
-  /** While all is saved, the rows are about as large as the buckets. The poll of a small map then needs only one load. */
+  /**
+   * The number of rows per batch. When everything is saved, we can estimate row sizes from the table, which lets us
+   * poll a small map with a single load.
+   */
   get #batchSize(): number {
     if (!this.isLoaded || !this.isSaved) return rowsPerBatch
     const rowBytes = this.context.table.sums.allBytes / allBuckets.length
@@ -232,7 +238,7 @@ export class StoreSync implements DurableStorage {
     )
   }
 
-  /** A bucket without a row needs no load. */
+  /** Marks buckets that have no row as loaded. */
   #recordList(stored: ReadonlySet<number>): void {
     this.#recordLoad([...this.#unloaded].filter((bucket) => !stored.has(bucket)))
   }
@@ -242,7 +248,7 @@ export class StoreSync implements DurableStorage {
     if (this.#unloaded.size === 0) this.markLoaded()
   }
 
-  /** The save has included all writes up to `lastWrite`. Later writes were made during the save. */
+  /** Records the outcome of a save that covered writes up to `lastWrite`. Later writes stay uncommitted. */
   #recordSave(outcomes: readonly SaveOutcome[], lastWrite: number): void {
     for (const { bucket } of outcomes.filter(({ kind }) => kind === 'committed')) {
       const last = this.#uncommitted.get(bucket)?.last ?? 0
@@ -271,7 +277,7 @@ const enqueue = ({ queue }: Worker, buckets: Iterable<number>): void => {
   for (const bucket of buckets) queue.add(bucket)
 }
 
-/** Also removes the buckets that have passed to the other worker while they waited. */
+/** Dequeues up to `size` buckets, dropping any that the other worker has taken over since they were queued. */
 const takeBatch = ({ queue, owns }: Worker, size: number): number[] => {
   const batch: number[] = []
   for (const bucket of queue) {

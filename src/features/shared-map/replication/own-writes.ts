@@ -17,24 +17,23 @@ import type { EntryExchange } from './entry-exchange.js'
 import type { RemoteReplica, MapReplicaSet } from './replica-set.js'
 import type { MapStoreContext } from '../persistence/store-sync.js'
 
-/** The log keeps the keys of at least this many writes, and of at most twice as many. */
+/** How many recent writes the log retains. It can grow to twice this length before it's trimmed. */
 const logLength = 10_000
 
 /**
- * Replicates the writes of this node, which have sequence numbers from 1 on. Each replica gets the writes that it has not
- * acknowledged, one slice at a time and at its own pace. If the log does not reach back far enough, the replica pulls them by a
- * comparison.
+ * Replicates our own writes, which are numbered from 1. Each replica is sent its unacknowledged writes one slice at a
+ * time, at its own pace. If the log doesn't go back far enough, we ask the replica to compare and pull instead.
  */
 export class OwnWrites {
-  /** The number of the last write. */
+  /** The sequence number of the last write. */
   count = 0
-  /** Whether the last `add` still lacks its first acknowledgement. */
+  /** True until at least one replica acknowledges the last `add`. */
   isUnacked = false
-  /** Emits now, after each acknowledgement, and after each change of the replica set. */
+  /** Emits on subscription, after each acknowledgement and whenever the replica set changes. */
   readonly progress$: Observable<unknown>
-  /** The keys of the latest writes. The last one is that of the write `count`. */
+  /** The keys of recent writes, ending with write number `count`. */
   #log: string[] = []
-  /** The number of the last `add`. Unlike `count`, this ignores `addWholeTable`. */
+  /** The sequence number of the last `add`. Unlike `count`, it isn't affected by `addWholeTable`. */
   #lastAdded = 0
   /** The sequence number up to which each replica has acknowledged all writes. A new replica has none. */
   readonly #acked = new WeakMap<RemoteReplica, number>()
@@ -45,7 +44,7 @@ export class OwnWrites {
     private readonly replicaSet: MapReplicaSet,
     private readonly exchange: EntryExchange,
   ) {
-    // The writes of one turn travel together.
+    // Batch writes made in the same event loop turn.
     const due$ = this.#added.pipe(auditTime(0, context.namespace.scheduler), share(), startWith('now'))
     const sendAll$ = (replica: RemoteReplica) => this.#sendNext$(replica).pipe(expand(() => this.#sendNext$(replica)))
     const sends$ = replicaSet.each$((replica) => due$.pipe(exhaustMap(() => sendAll$(replica))))
@@ -54,12 +53,12 @@ export class OwnWrites {
     this.progress$ = merge(acks$, replicaSet.changed$)
   }
 
-  /** The live replicas that have not acknowledged the write with this number. */
+  /** Returns the live replicas that haven't acknowledged the given write. */
   lacking(write: number): RemoteReplica[] {
     return [...this.replicaSet.live.values()].filter((replica) => (this.#acked.get(replica) ?? 0) < write)
   }
 
-  /** Logs a write. The log holds only the key, so replicas get the entry that is current when it is sent. */
+  /** Logs a write. Only the key is logged, so replicas get whichever entry is current at send time. */
   add(key: string): void {
     this.#log.push(key)
     if (this.#log.length > 2 * logLength) this.#log.splice(0, logLength)
@@ -70,8 +69,8 @@ export class OwnWrites {
   }
 
   /**
-   * Counts the whole table as one write, and returns its sequence number. A handover needs that, because this node may have the last
-   * copy of another node's write.
+   * Treats the whole table as a single write and returns its sequence number. Used for handovers, because we may hold
+   * the last copy of another node's write.
    */
   addWholeTable(): number {
     this.#log = []
@@ -80,7 +79,7 @@ export class OwnWrites {
     return this.count
   }
 
-  /** Sends the next writes, and emits at their acknowledgement. Empty if the replica has all writes. */
+  /** Sends the next batch and emits when it's acknowledged. Just completes if the replica is up to date. */
   #sendNext$(replica: RemoteReplica): Observable<unknown> {
     if (this.count === 0) this.#acked.set(replica, 0)
     const acked = this.#acked.get(replica)

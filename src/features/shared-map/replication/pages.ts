@@ -1,10 +1,10 @@
-// A pull fetches buckets in pages of one slice each. The responder keeps no state between two pages.
+// Pulls are paginated, one slice per page. The responder keeps no state between pages.
 import { type MapEntry, takeSlice } from '../table/entries.js'
 import type { MapRequests } from './requests.js'
 import { type Hashes, hashIn } from '../table/entry-sums.js'
 import { bucketOf, type EntryTable } from '../table/entry-table.js'
 
-/** `next` is the first key that did not fit. The last page has none. */
+/** Builds one page of a pull. `next` is the first key that didn't fit, and is omitted on the last page. */
 export const pageFor = (
   table: EntryTable,
   hashes: Hashes,
@@ -16,14 +16,14 @@ export const pageFor = (
   return next === undefined ? { entries } : { entries, next: next.key }
 }
 
-/** How many of the wanted buckets are complete after a page with this `next`. */
+/** Returns how many of the requested buckets have fully arrived, given the latest page's `next` key. */
 export const completeBuckets = (buckets: readonly number[], next: string | undefined): number =>
   next === undefined ? buckets.length : buckets.indexOf(bucketOf(next))
 
 type PageRequest = MapRequests['pull']['request']
 export type WantedBucket = PageRequest['wanted'][number]
 
-/** The keys of a bucket are sorted, so that a pull can continue inside a bucket with large values. */
+/** Yields the requested entries, sorted by key within each bucket so a pull can resume partway through a bucket. */
 function* entriesFor(table: EntryTable, hashes: Hashes, { wanted, from }: PageRequest): Generator<MapEntry, undefined> {
   for (const [index, [bucket, hash]] of wanted.entries()) {
     if (table.isEmpty(bucket) || hash === hashIn(hashes.buckets, bucket)) continue

@@ -6,16 +6,16 @@ import { msBetween, PauseDetector } from '../../common/pause-detector.js'
 import type { MapContext } from '../context.js'
 
 /**
- * The pauses of this process, and the messages that have waited for their end. An expiry travels as a duration, so a message that has
- * waited would make its values last too long.
+ * Tracks process pauses and how long they may have delayed incoming messages. Expiries are sent as durations, so
+ * without a correction, the values in a delayed message would live too long.
  */
 export class Pauses {
-  /** Emits after each pause. `maxWaitMs` is right only while this has a subscriber. */
+  /** Emits after each pause. Must be subscribed for `maxWaitMs` to be accurate. */
   readonly pauses$: Observable<unknown>
   readonly #detector: PauseDetector
   /** When the first pause since the last catch-up began; `undefined` if there was none. */
   #pausedSince: Instant | undefined
-  /** The peers that have answered a request since the last pause. Such an answer follows the messages of its peer that have waited. */
+  /** Peers that have responded since the last pause. Their delayed messages arrived before that response. */
   readonly #answered = new Set<PeerName>()
 
   constructor(private readonly context: MapContext) {
@@ -28,7 +28,7 @@ export class Pauses {
     this.#detector.check()
   }
 
-  /** The longest time that a message which this process now reads from a peer can have waited because of a pause. */
+  /** Returns the longest that a pause could have delayed a message we're now reading from this peer. */
   maxWaitMs(peer: PeerName): number {
     this.check()
     if (this.#pausedSince === undefined || this.#answered.has(peer)) return 0

@@ -5,23 +5,23 @@ import { takeUpTo } from '../../common/slices.js'
 import { isCount } from '../../common/guards.js'
 
 /**
- * The latest write of a key: a last-writer-wins register. A deletion or an expired value is a tombstone. Entries are immutable, so
- * they can be the keys of a `WeakMap`.
+ * The latest write to a key (a last-writer-wins register). Deletions and expired values act as tombstones. Entries are
+ * immutable, so they can be used as `WeakMap` keys.
  */
 export interface MapEntry {
   readonly key: string
-  /** Unix time in microseconds, and higher than the stamp of the entry that the writer replaced: a hybrid logical clock per key. */
+  /** A per-key hybrid logical clock: Unix time in microseconds, bumped if needed to exceed the previous stamp. */
   readonly stamp: number
   /** The id of the replica that made the write. It breaks ties between equal stamps. */
   readonly writerId: number
-  /** Absent in a deletion, and in an expired entry that comes from a store. `null` is an ordinary value. */
+  /** Omitted for deletions and for expired entries loaded from a store. `null` is an ordinary value. */
   readonly value?: Json
   /**
-   * When the entry becomes a tombstone, in Unix ms by the clock of its writer. It is the same on all replicas, so they agree on
-   * whether a horizon covers the entry. A deletion expires at its stamp. Absent if the value never expires.
+   * When the entry becomes a tombstone, in Unix ms on the writer's clock. It's the same on every replica, so they agree
+   * on which side of a horizon the entry falls. Deletions expire at their stamp. Omitted if the value never expires.
    */
   readonly expiresAt?: number
-  /** The Unix ms at which an expiring value disappears, by the clock of this node. It travels as a duration. 0 if it arrived expired. */
+  /** When the value disappears, in Unix ms on our clock, or 0 if it arrived expired. Sent to peers as a duration. */
   readonly visibleUntil?: number
 }
 
@@ -32,14 +32,14 @@ export const deletionOf = (key: string, stamp: number, writerId: number): MapEnt
   expiresAt: Math.floor(stamp / 1000),
 })
 
-/** `undefined` if there is no entry, or it is a deletion or has expired. */
+/** Returns an entry's value, or `undefined` if the entry is missing, deleted or expired. */
 export const valueAt = (entry: MapEntry | undefined, wallMs: number): Json | undefined =>
   (entry?.visibleUntil ?? Infinity) > wallMs ? entry?.value : undefined
 
 export const isDeletion = ({ value, visibleUntil }: MapEntry): boolean =>
   value === undefined && visibleUntil === undefined
 
-/** An entry whose value is erased. It still defeats older writes and has the same hash, and it is expired by any clock. */
+/** Strips an entry's value. The result keeps its hash and still beats older writes, but is expired on any clock. */
 const erased = ({ key, stamp, writerId, expiresAt = 0 }: MapEntry): MapEntry => ({
   key,
   stamp,
@@ -52,8 +52,8 @@ export const withoutExpiredValue = (entry: MapEntry, wallMs: number): MapEntry =
   (entry.visibleUntil ?? Infinity) <= wallMs ? erased(entry) : entry
 
 /**
- * Corrects an entry whose message may have waited, so that its duration is too long. The value then ends at the date that its writer
- * gave it. The clock of the writer may be behind, so the value loses at most `maxWaitMs`.
+ * Shortens an entry's TTL to make up for a possibly delayed message, so it expires at the time its writer intended. The
+ * writer's clock may be behind, so we never take off more than `maxWaitMs`.
  */
 export const afterWait = (entry: MapEntry, maxWaitMs: number): MapEntry => {
   const { expiresAt = Infinity, visibleUntil = 0 } = entry
@@ -63,10 +63,11 @@ export const afterWait = (entry: MapEntry, maxWaitMs: number): MapEntry => {
 export const { maxDepth } = defaults.limits
 
 /**
- * An entry in a message or in durable storage. It is a tuple, because field names would be a third of a small entry.
+ * An entry as encoded in messages and durable storage. It's a tuple because field names would take up a third of a
+ * small entry.
  *
- * `visibleForMs` counts from a time that the functions below call `fromMs`: the wall clock of this node for a message, and
- * `storageEpochMs` for durable storage. An entry with `expiresAt` but without `visibleForMs` is erased.
+ * `visibleForMs` is relative to the `fromMs` parameter below, which is our wall clock for messages and `storageEpochMs`
+ * for storage. An entry with `expiresAt` but no `visibleForMs` has had its value erased.
  */
 type EncodedEntry = readonly [
   key: string,
@@ -77,10 +78,10 @@ type EncodedEntry = readonly [
   visibleForMs?: number,
 ]
 
-/** Values must also expire while no process runs, so the durations in durable storage count from 1970. */
+/** Stored durations are relative to the Unix epoch, so values expire even while no process is running. */
 export const storageEpochMs = 0
 
-/** Written by hand, because it runs for each entry of a large map, and io-ts has no tuples with optional elements. */
+/** Handwritten because it runs on every entry of a large map, and io-ts doesn't support optional tuple elements. */
 const isEncodedEntry = (json: unknown): json is EncodedEntry => {
   if (!Array.isArray(json)) return false
   const [key, stamp, writerId, value, expiresAt, visibleForMs = 0] = json as unknown[]
@@ -95,7 +96,7 @@ const decodeEntry = (
   if (value === undefined) return deletionOf(key, stamp, writerId)
   if (expiresAt === undefined) return { key, stamp, writerId, value }
   if (visibleForMs === undefined) return erased({ key, stamp, writerId, expiresAt })
-  // An expired value must not count as having expired just now, or each copy would keep it for another hour.
+  // Don't treat an expired value as if it had only just expired, or every copy would keep it for another hour.
   const visibleUntil = visibleForMs === 0 ? 0 : Math.min(Math.floor(fromMs) + visibleForMs, Number.MAX_SAFE_INTEGER)
   return { key, stamp, writerId, value, expiresAt, visibleUntil }
 }
@@ -115,7 +116,7 @@ export const stringifyEntries = (entries: readonly MapEntry[], fromMs: number): 
 export const entriesOf = (json: unknown, fromMs: number): MapEntry[] | undefined =>
   Array.isArray(json) && json.every(isEncodedEntry) ? json.map((encoded) => decodeEntry(encoded, fromMs)) : undefined
 
-/** A list of entries inside a message or a row. `wallMs` turns the expiry of an entry into a duration, and back. */
+/** Returns a codec for the entries in a message or row. Expiries are encoded as durations relative to `wallMs`. */
 export const entriesCodecOf = (wallMs: () => number) =>
   new t.Type<readonly MapEntry[], readonly EncodedEntry[]>(
     'a list of entries',
@@ -134,8 +135,8 @@ export const entriesCodecOf = (wallMs: () => number) =>
 export const bytesOf = (entry: MapEntry | undefined): number =>
   entry === undefined ? 0 : Buffer.byteLength(JSON.stringify(encodeEntry(entry, storageEpochMs)))
 
-/** A slice is a batch of entries for one message, or for one turn of the event loop. Its last entry may exceed this size. */
+/** The target size of a slice, a batch of entries for one message or event loop turn. The last entry may overshoot. */
 export const sliceBytes = 128 * 1024
 
-/** Takes entries until they fill a slice. The others stay in the iterator. The slice is empty only if the iterator has ended. */
+/** Takes one slice of entries, leaving the rest in the iterator. Returns an empty slice only when none are left. */
 export const takeSlice = (entries: Iterator<MapEntry, unknown>): MapEntry[] => takeUpTo(sliceBytes, entries, bytesOf)

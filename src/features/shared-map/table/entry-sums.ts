@@ -4,55 +4,61 @@ import { bytesOf, type MapEntry } from './entries.js'
 export const bucketCount = 1024
 export const minuteMs = 60_000
 
-/** The hashes cover a tombstone for this long, so that anti-entropy brings it to all replicas. */
+/** How long tombstones stay in the hashes, giving anti-entropy time to spread them to all replicas. */
 const gcGraceMs = 3_600_000
 
-/** The horizon of a clock: a whole minute, about an hour ago. An entry that has expired by then is in no hash, and takes no room. */
+/**
+ * Returns the horizon: an hour before `wallMs`, rounded down to the minute. Entries that expired by then are excluded
+ * from the hashes and the size limit.
+ */
 export const horizonAt = (wallMs: number): number => wholeMinuteOf(wallMs) - gcGraceMs
 
-/** A clock that is hours ahead must not hide live values, so a node moves a wanted horizon no further than its own present. */
+/** Caps a requested horizon at the current minute, so a peer whose clock is hours ahead can't hide live values. */
 export const limitedHorizon = (wantedMs: number, wallMs: number): number => Math.min(wantedMs, wholeMinuteOf(wallMs))
 
 const wholeMinuteOf = (ms: number): number => Math.floor(ms / minuteMs) * minuteMs
 
-/** A Merkle tree with two levels. Replicas compare it to find the entries in which they differ. */
+/** A two-level Merkle tree that replicas compare to find out which buckets differ. */
 export interface Hashes {
-  /** The sum of the hashes of all buckets. */
+  /** The sum of all bucket hashes. */
   readonly root: number
-  /** Four bytes for each bucket: the sum of the hashes of its entries. */
+  /** Four bytes per bucket, holding the sum of its entries' hashes. */
   readonly buckets: Buffer
 }
 
 export const hashIn = (buckets: Buffer, bucket: number): number => buckets.readInt32LE(4 * bucket)
 
-/** What the entries that expire within one minute add to the sums. */
+/** Subtotals for the entries that expire in a given minute. */
 interface MinuteSums {
   bytes: number
   readonly hashByBucket: Map<number, number>
 }
 
 /**
- * The hashes and the size of those entries of a table that expire after a horizon, or never. Each comparison may have another
- * horizon, so the sums are also kept for each minute, and a change of the horizon reads no entry.
+ * Maintains the hashes and total size of the entries that haven't expired by a given horizon. Each comparison can use a
+ * different horizon, so we keep per-minute subtotals that let us move it without rereading any entries.
  */
 export class EntrySums {
-  /** The size of all entries as JSON, whatever their expiry. */
+  /** The total JSON size of all entries, expired or not. */
   allBytes = 0
-  /** No horizon is earlier than this whole minute, so the old tombstones that a table keeps need no sums for their minutes. */
+  /** The earliest allowed horizon, as a whole minute. Older tombstones don't need per-minute subtotals. */
   #floorMs = -Infinity
   /** The next three fields cover the entries that expire after this time. */
   #horizonMs = -Infinity
   #bytes = 0
   #root = 0
   readonly #buckets = Buffer.alloc(4 * bucketCount)
-  /** By the end of the minute, in Unix ms. */
+  /** Subtotals keyed by the end of their minute, in Unix ms. */
   readonly #minutes = new Map<number, MinuteSums>()
 
   get floorMs(): number {
     return this.#floorMs
   }
 
-  /** To lower the floor, remove the entries that expire between the two floors first, and add them again afterwards. */
+  /**
+   * Moves the floor. When lowering it, first remove the entries that expire between the old and new floors, then add
+   * them back afterwards.
+   */
   moveFloor(floorMs: number): void {
     this.#floorMs = floorMs
     this.#moveHorizon(this.#horizonMs)

@@ -12,18 +12,27 @@ const bucketsPerTurn = 64
 
 export const bucketOf = (key: string): number => mixed(fnv(key)) % bucketCount
 
-/** Behind the horizon, a bucket keeps this many small deletions and as many expired entries, so that an old file cannot resurrect their keys. */
+/**
+ * How many small tombstones of each kind (deleted and expired) a bucket keeps beyond the horizon, so an old file can't
+ * resurrect their keys.
+ */
 const keptPerBucket = 10
 const maxKeptBytes = 4096
 
-/** If the clock of its writer is hours behind, a value can be behind the horizon while it is still visible here. */
+/**
+ * Whether an entry has expired on both its writer's clock and ours. If the writer's clock is hours behind, a value can
+ * be older than the horizon yet still visible here.
+ */
 const hasEndedBy = ({ expiresAt = Infinity, visibleUntil = 0 }: MapEntry, wallMs: number): boolean =>
   Math.max(expiresAt, visibleUntil) <= wallMs
 
-/** Positive if `a` wins, and negative if `b` wins. For 0, the last write wins. It must be the same on all nodes. */
+/**
+ * Returns a positive number if `a` wins, a negative one if `b` wins, or 0 to let the last write win. All nodes must use
+ * the same order.
+ */
 export type EntryOrder = (a: MapEntry, b: MapEntry) => number
 
-/** The table has accepted an entry. Neither an expiry nor the purge of a tombstone is a change. */
+/** Emitted when the table accepts an entry. Expiries and tombstone purges don't count as changes. */
 export interface MapEntryChange {
   readonly entry: MapEntry
   /** The replaced entry, which may be a tombstone. */
@@ -34,17 +43,17 @@ export interface MapEntryChange {
 /** The in-memory hash table of a map's entries, including tombstones. */
 export class EntryTable {
   readonly sums = new EntrySums()
-  /** The expiry, in Unix ms, of the newest tombstone that this table or the source of its full copy has purged. */
+  /** The expiry (in Unix ms) of the newest tombstone purged by us or by the replica we copied the map from. */
   purgedUntilMs = 0
-  /** A bucket gets its map with its first entry. */
+  /** Each bucket's map is created lazily. */
   readonly #buckets = new Array<Map<string, MapEntry> | undefined>(bucketCount)
-  /** Tombstones up to this time, in Unix ms, may be purged. It reads the clock at each call, because the clock may have gone back. */
+  /** Returns the cutoff for purging tombstones, in Unix ms. Not cached, because the clock can go backwards. */
   #purgeLimitMs = (): number => -Infinity
   readonly #arrivals = new Subject<MapEntryChange>()
-  /** Emits inside `put`, before anything changes. A subscriber may write, and the entry may then lose after all. */
+  /** Emits during `put`, before anything changes. The entry can still lose if a subscriber writes the same key. */
   readonly arrivals$ = this.#arrivals.asObservable()
   readonly #changes = new Subject<MapEntryChange>()
-  /** Emits inside `put`, when the table has the entry. */
+  /** Emits during `put`, after the entry is stored. */
   readonly changes$ = this.#changes.asObservable()
 
   constructor(private readonly order?: EntryOrder) {}
@@ -67,11 +76,14 @@ export class EntryTable {
 
   wins(entry: MapEntry, current: MapEntry): boolean {
     const lead = this.order?.(entry, current) || entry.stamp - current.stamp || entry.writerId - current.writerId
-    // A write wins over its own erased form, which repairs an early erasure by a node with a wrong clock.
+    // An entry beats its own erased copy. This restores values erased too early by a node with a skewed clock.
     return lead === 0 ? entry.value !== undefined && current.value === undefined : lead > 0
   }
 
-  /** Stores an entry if it wins, and freezes its value. Returns the current entry of the key, which a subscriber may have replaced. */
+  /**
+   * Stores an entry if it wins, freezing its value. Returns the key's current entry, which a subscriber may already
+   * have replaced.
+   */
   put(entry: MapEntry, { isFromFile = false } = {}): MapEntry {
     const bucket = bucketOf(entry.key)
     const entries = this.#buckets[bucket] ?? new Map<string, MapEntry>()
@@ -85,14 +97,14 @@ export class EntryTable {
     entries.set(entry.key, entry)
     if (previous !== undefined) this.sums.remove(bucket, previous)
     this.sums.add(bucket, entry)
-    // A row or a peer may bring back a tombstone that this table has purged. With an order, that tombstone can defeat a new write. So it
-    // stays until the next sweep, and the writer can read it.
+    // The store or a peer may send back a tombstone we've already purged. With a custom order, that tombstone could
+    // beat a new write, so keep it until the next sweep to let the writer see it.
     if (this.order === undefined && hasEndedBy(entry, this.#purgeLimitMs())) this.#purgeSurplus(bucket)
     if (previous !== undefined || entries.has(entry.key)) this.#changes.next({ entry, previous, isFromFile })
     return entries.get(entry.key) ?? entry
   }
 
-  /** Purges tombstones one minute after they have passed the horizon of this node, so that no running comparison covers them. */
+  /** Purges tombstones a minute after they pass our horizon, so comparisons in progress aren't affected. */
   garbageCollection$(ticks$: Observable<unknown>, node: Pick<Namespace, 'clock' | 'scheduler'>): Observable<never> {
     const sweep$ = (): Observable<never> =>
       slices$(buckets, node.scheduler, bucketsPerTurn).pipe(
@@ -111,7 +123,7 @@ export class EntryTable {
     })
   }
 
-  /** The floor of the sums follows the limit of the purge, also backwards if the clock was set back. */
+  /** Moves the sums' floor to match the purge cutoff, even if that means going backwards after a clock change. */
   #moveFloor(floorMs: number): void {
     const beforeMs = this.sums.floorMs
     const isBetween = ({ expiresAt = Infinity }: MapEntry): boolean => expiresAt > floorMs && expiresAt <= beforeMs
@@ -121,7 +133,7 @@ export class EntryTable {
     for (const entry of returning) this.sums.add(bucketOf(entry.key), entry)
   }
 
-  /** Keeps the newest small tombstones of those that may be purged, and purges the others. */
+  /** Purges a bucket's tombstones that are past the cutoff, except for the newest small ones. */
   #purgeSurplus(bucket: number): void {
     if (this.isEmpty(bucket)) return
     const limitMs = this.#purgeLimitMs()
