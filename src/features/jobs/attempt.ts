@@ -1,4 +1,4 @@
-// One attempt at a run: the node claims the run, calls the work under the lease, and records the outcome.
+// A single attempt at a run: claim it, call the job's function while holding the lease, and record the outcome.
 import {
   catchError,
   concat,
@@ -34,20 +34,20 @@ import type { JobEvent, JobRun, JobWork } from './types.js'
 
 type AttemptOutcome = Pick<JobEvent, 'kind' | 'error'>
 
-/** A run that starts later than this is reported. */
+/** Runs that start more than this late are reported as `job-late`. */
 const lateAfterMs = 5000
-/** An attempt that delays the next run by this much is reported, and then again each day. */
+/** How long an attempt may delay the next run before we report it. The report repeats daily. */
 const overrunMs = 60_000
 const dayMs = 86_400_000
 
-/** Completes when the claim has lost, or when the outcome of the work is recorded. It never errors. */
+/** Makes one attempt. Completes when the claim loses or the outcome has been recorded. Never errors. */
 export const attempt$ = (job: Job, claim: RunRecord, controller: AbortController): Observable<unknown> => {
   const { backend, clock } = job.context
   const started: RunRecord = { ...claim, state: 'started' }
   return backend.claim$(job, claim).pipe(
     switchMap((lease) => {
-      // Meanwhile the node may have begun to drain, and the answers of its peers may have corrected its time. It must not give up its
-      // claim any earlier, because that record would replace the claim of a competitor that has won.
+      // Recheck, because while claiming we may have started draining or had our clock corrected by peers. We can't
+      // release the claim any sooner, since that write could overwrite another node's winning claim.
       if (job.mayRunHere && claim.atMs <= clock.nowMs() + clockToleranceMs) return run$(job, started, lease, controller)
       return job.write$(started, { ...claim, state: 'pending', attempt: claim.attempt - 1 })
     }),
@@ -67,7 +67,8 @@ const run$ = (job: Job, started: RunRecord, lease: Lease, controller: AbortContr
     attempt,
   }
 
-  // An abort makes way for the next attempt. So the last one goes on without its lease, unless another node has the same run.
+  // We abort to make way for the next attempt. The final attempt has none, so it keeps running without its lease unless
+  // another node has claimed the same run.
   const isLast = !job.hasAttemptAfter(interrupted(started, { isGraceful: false }))
   const mayBeReopened = job.schedule === undefined && job.hasAttemptAfter(reopened(started))
   const expired$ = lease.expired$.pipe(filter(() => !isLast || mayBeReopened))
@@ -90,11 +91,11 @@ const run$ = (job: Job, started: RunRecord, lease: Lease, controller: AbortContr
 
   const record$ = ({ kind, error }: AttemptOutcome): Observable<never> => {
     if (gossip.status === 'stopped') return EMPTY
-    // The success of the last attempt also replaces the failure that a peer has recorded when the lease expired.
+    // If the final attempt succeeds, also overwrite any failure that a peer recorded when our lease expired.
     const previous: RunRecord = isLast ? { ...started, state: 'failed' } : started
     if (kind === 'completed') return job.write$(previous, { ...started, state: 'completed' })
     if (kind === 'failed') return job.failAttempt$(started, messageOf(error), stackOf(error))
-    // After a partition, this write would replace the claim of the competitor that has preempted this node.
+    // If another node preempted us, as can happen after a partition, don't overwrite its claim.
     if (!records.isOwn(job.key)) return EMPTY
     return job.write$(started, interrupted(started, { isGraceful: signal.reason !== leaseLost }))
   }
@@ -106,12 +107,12 @@ const run$ = (job: Job, started: RunRecord, lease: Lease, controller: AbortContr
       job.thrown = outcome.error
       if (outcome === timeout) controller.abort(outcome.error)
     }),
-    // The write begins first, because a subscriber of the event may stop the node.
+    // Start the write before emitting, because a subscriber may stop the node.
     switchMap((outcome) => merge(record$(outcome), emit$(outcome))),
   )
 }
 
-/** An attempt that `retry` has asked for is neither late nor a surprise, so it is not reported. */
+/** Reports a late or repeated start. Attempts scheduled by the `retry` option are expected, so they don't count. */
 const reportStart = (job: Job, { atMs, attempt, failures }: RunRecord): void => {
   const id = job.idOf(atMs)
   const lateMs = job.schedule === undefined || failures > 0 ? 0 : job.context.clock.nowMs() - atMs
@@ -128,10 +129,10 @@ const reportOverrun$ = (job: Job, { atMs, nextMs = Infinity }: RunRecord): Obser
   return timer(firstMs, dayMs, namespace.scheduler).pipe(perform(() => job.report('job-late', message)))
 }
 
-/** Does the work of one attempt. Emits the outcome, and never errors. */
+/** Calls the job's function and emits the outcome. Never errors. */
 const outcome$ = (run: JobRun, work: JobWork, scheduler: SchedulerLike): Observable<AttemptOutcome> => {
   const work$ = defer(() => {
-    run.signal.throwIfAborted() // a subscriber of `runs$` may have closed the jobs
+    run.signal.throwIfAborted() // a `runs$` subscriber may have called `close`
     const result = inEmptyContext(() => work(run))
     const end$ = endOf$(result, run.signal)
     return isThenable(result) ? merge(refuseStall$(run, scheduler), end$) : end$
@@ -143,8 +144,9 @@ const outcome$ = (run: JobRun, work: JobWork, scheduler: SchedulerLike): Observa
 }
 
 /**
- * Fails a test that advances virtual time synchronously while the job waits for a promise, because the job would stand still in silence.
- * The error comes from a timer, so the call that advances the time throws it. In real time, a promise always precedes that timer.
+ * Fails a test that advances virtual time synchronously while a job is waiting on a promise, since the job would
+ * silently hang. We throw from a timer, so the error surfaces in the call that advances time. In real time, the
+ * microtask always cancels the timer first.
  */
 const refuseStall$ = ({ name }: JobRun, scheduler: SchedulerLike): Observable<never> =>
   new Observable((subscriber) => {
@@ -157,7 +159,10 @@ const refuseStall$ = ({ name }: JobRun, scheduler: SchedulerLike): Observable<ne
     }, 1)
   })
 
-/** Completes or errors as the result of the work does. An abort unsubscribes from an Observable. A promise has to end by itself. */
+/**
+ * Completes or errors along with the job's result. Aborting unsubscribes from an Observable, but we have to wait for a
+ * promise to settle.
+ */
 const endOf$ = (result: unknown, signal: AbortSignal): Observable<never> => {
   if (isObservable(result)) {
     const aborted$ = fromEvent(signal, 'abort').pipe(tap(() => signal.throwIfAborted()))
@@ -166,7 +171,7 @@ const endOf$ = (result: unknown, signal: AbortSignal): Observable<never> => {
   return (isThenable(result) ? from(result) : of(result)).pipe(tap(refuseLazy), ignoreElements())
 }
 
-/** A result that does nothing until it is started would otherwise count as completed work. */
+/** Throws if the result is lazy, such as a generator. Otherwise, work that never ran would count as completed. */
 const refuseLazy = (result: unknown): void => {
   const object = Object(result) as { readonly [Symbol.toStringTag]?: string; readonly constructor?: { name: string } }
   const type = object[Symbol.toStringTag] ?? object.constructor?.name ?? ''

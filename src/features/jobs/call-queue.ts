@@ -1,23 +1,26 @@
 import { Observable, type SchedulerLike } from 'rxjs'
 
-/** A pool of `pg` has ten connections, which also serve the running attempts, the other features and the application. */
+/** A default `pg` pool has ten connections, so leave some for running attempts, other features and the application. */
 const maxConcurrentCalls = 4
 
-/** Keeps jobs that are due together from taking all connections to the database. It holds at most one call for each job. */
+/**
+ * Limits concurrent store calls, so jobs that are due at the same time can't exhaust the connection pool. Holds at most
+ * one call per job.
+ */
 export class CallQueue {
   readonly #waiting = { high: new Set<() => void>(), low: new Set<() => void>() }
   #running = 0
 
   constructor(private readonly scheduler: SchedulerLike) {}
 
-  /** Subscribes to the call after those of a higher priority, and after earlier ones of the same priority. */
+  /** Queues a call. High-priority calls run first, and calls with the same priority run in order. */
   enqueue$<T>(priority: 'high' | 'low', call$: Observable<T>): Observable<T> {
     return new Observable((subscriber) => {
       const waiting = this.#waiting[priority]
       const start = (): void => {
         waiting.delete(start)
         this.#running += 1
-        // The next call starts in a later turn, so that the subscriber can first enqueue its next step.
+        // Release the slot in a later turn, so the subscriber can enqueue its next step first.
         subscriber.add(() => this.scheduler.schedule(() => this.#release()))
         call$.subscribe(subscriber)
       }

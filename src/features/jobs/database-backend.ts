@@ -1,6 +1,6 @@
-// Jobs with a store. Each change of a record is a compare-and-set on its row, and a claim is a lease that the runner renews.
-// The replicated records serve as a cache, so that no node polls between runs. A node publishes a record there only after its own save
-// of that record has succeeded, because a row that is merely visible may still be lost in a failover of the database.
+// The backend for jobs with a store. Every record update is a compare-and-set on its row, and a claim is a lease that
+// the runner keeps renewing. The replicated records act as a cache, so nobody has to poll between runs. We only publish
+// a record after saving it ourselves, because a row we've merely read could still be lost in a database failover.
 import {
   catchError,
   defer,
@@ -47,29 +47,31 @@ import { replicatedBackend } from './replicated-backend.js'
 import { type JobRow, JobRows, type StoredRecord } from './rows.js'
 
 const renewalIntervalMs = 5000
-/** The runner loses its lease this long after it has sent the last renewal that succeeded. */
+/** How long a lease lasts, measured from when the runner sent its last successful renewal. */
 const leaseMs = 20_000
-/** Another process ends the attempt when its lease has this age, well after the runner has noticed the loss. */
+/** The lease age at which another process may take over, well after the runner has noticed the expiry. */
 const takeoverAgeMs = 1.5 * leaseMs
 /**
- * A younger process may be in a restart loop, so it takes over only at its first poll. Otherwise each attempt could begin at the same
- * late point of a short life, and be killed again. The length of a life is unknown, so this time doubles with each interruption.
+ * The uptime a process needs to take over a lease, unless the lease had already expired at its first poll. Without
+ * this, a process in a restart loop could start every attempt just before being killed. We don't know how long such a
+ * process lives, so the threshold doubles with each interruption.
  */
 const minUptime = { firstMs: 15_000, maxMs: 960_000 }
-/** Each renewal also reaches the runner's peers and restarts their watch. So they poll the row only while a renewal is overdue. */
+/** Renewals are replicated to the runner's peers, so they only poll the row after this long without one. */
 const overdueMs = 1.5 * renewalIntervalMs
-/** A poll that is a little late still counts in full. */
+/** A little under `maxAgeStepMs`, so a slightly late poll still counts fully toward the lease's age. */
 const pollIntervalMs = maxAgeStepMs - 400
 const retryBackoff = { firstMs: 100, maxMs: 3000 }
-/** An outage must not keep `close` waiting. */
+/** Limits retries while closing, so a store outage can't block `close`. */
 const maxRetriesWhileClosing = 2
 const concurrentImports = 4
 
 /**
- * Claims, renews and ends the runs of jobs in the rows of a store.
+ * Claims, renews and finishes job runs using rows in a store.
  *
- * Renewals and outcomes never wait in the queue, because their lease could expire there. A claim goes before the refreshes of other jobs.
- * Those arrive in the order of this node's rank, so the node makes its own runs before it competes for the late runs of its peers.
+ * Renewals and outcomes bypass the call queue, because the lease could expire while they wait. Claims take priority
+ * over refreshes. Refreshes are queued in order of our rank for each job, so we handle our own runs before competing
+ * for runs that peers are late on.
  */
 export class DatabaseJobBackend implements JobBackend {
   readonly #rows: JobRows
@@ -83,7 +85,7 @@ export class DatabaseJobBackend implements JobBackend {
     this.#rows = new JobRows(client, context.namespace)
     this.#queue = new CallQueue(context.namespace.scheduler)
     this.#importAll$().subscribe()
-    // A claim in the store asks no peer, so the clock of the cluster must ask for their times itself.
+    // Claiming through the store doesn't contact peers, so we have to ask for their clock readings separately.
     const refresh$ = interval(clockRefreshMs, context.namespace.scheduler).pipe(
       filter(() => context.clock.isOwnWrong),
       share(),
@@ -107,7 +109,7 @@ export class DatabaseJobBackend implements JobBackend {
     return this.#queue.enqueue$('high', claim$).pipe(
       this.#retrying(),
       map((sentMs) => ({ expired$: this.#leaseExpired$(sentMs, renewal$) })),
-      // Only a claim gives up. An outcome is retried, because its work would otherwise run again.
+      // Only claims give up when a row is rejected. Outcomes keep retrying, or the job would run again.
       takeUntil(this.failOnRefusal$(job)),
     )
   }
@@ -119,7 +121,7 @@ export class DatabaseJobBackend implements JobBackend {
   }
 
   failover$(job: Job, running: RunRecord): Observable<never> {
-    // In the deploy that adds the store, an old process holds no lease.
+    // During the deploy that adds a store, old processes run jobs without a lease.
     if (!this.isCommitted(running)) return replicatedBackend.failover$(job, running)
     const { namespace, replica } = this.context
     const watch = new LeaseWatch(this.client, namespace.clock, recordsName, job.key)
@@ -167,7 +169,10 @@ export class DatabaseJobBackend implements JobBackend {
     return this.#save$(row, running, this.#withExpiry(job, job.takenOver))
   }
 
-  /** The renewals go on after an expiry, so that work which is slow to abort does not overlap the next attempt. */
+  /**
+   * Renews the lease, and emits if it expires or is superseded. Renewals continue after expiry, so a job that's slow to
+   * abort doesn't overlap the next attempt.
+   */
   #leaseExpired$(claimedMs: number, renewal$: Observable<number>): Observable<unknown> {
     const { scheduler } = this.context.namespace
     return timer(renewalIntervalMs, scheduler).pipe(
@@ -180,7 +185,10 @@ export class DatabaseJobBackend implements JobBackend {
     )
   }
 
-  /** Replaces `previous`, and emits when the successful save was sent. Completes without a value if a later record is in the way. */
+  /**
+   * Replaces `previous` and emits the time at which the successful save was sent. Completes without emitting if the row
+   * has a newer record.
+   */
   #commit$(key: string, previous: RunRecord | undefined, next: StoredRecord): Observable<number> {
     return this.#loadUnlessSuperseded$(key, previous, next.record).pipe(
       switchMap((row) => this.#save$(row, previous, next)),
@@ -192,9 +200,10 @@ export class DatabaseJobBackend implements JobBackend {
   }
 
   /**
-   * Emits the row, unless it has a later record than `known`. It then saves that record again to make it durable, and publishes it.
+   * Loads and emits the row. If its record is newer than `known`, we instead save that record again to make sure it's
+   * durable, publish it and complete without emitting.
    *
-   * @param intended The record that the caller wants to write. The row may have it already, from a save whose reply was lost.
+   * @param intended The record the caller wants to write. The row may already have it if an earlier reply was lost.
    */
   #loadUnlessSuperseded$(key: string, known: RunRecord | undefined, intended?: RunRecord): Observable<JobRow> {
     const supersedes = ({ record }: StoredRecord): boolean =>
@@ -210,7 +219,7 @@ export class DatabaseJobBackend implements JobBackend {
       )
   }
 
-  /** Saves a record and publishes it. It gives way if a process without a store has claimed the run meanwhile. */
+  /** Saves a record, then publishes it unless a process without a store has claimed the run in the meantime. */
   #save$(row: JobRow, known: RunRecord | undefined, next: StoredRecord): Observable<number> {
     const { records } = this.context
     const record: RunRecord = { ...next.record, isStored: true }
@@ -224,7 +233,7 @@ export class DatabaseJobBackend implements JobBackend {
     )
   }
 
-  /** Copies the records of processes without a store into the store, even those of jobs that this node has not registered. */
+  /** Imports records written by processes that have no store, even for jobs we haven't registered. */
   #importAll$(): Observable<unknown> {
     const { replica, nextTurn$ } = this.context
     const queued = new Set<string>()
@@ -254,7 +263,10 @@ export class DatabaseJobBackend implements JobBackend {
     )
   }
 
-  /** A running attempt is copied only after its end, because its row would look like a lease that is never renewed. */
+  /**
+   * Returns the record if it needs importing. Running attempts are skipped until they finish, because their rows would
+   * look like leases that nobody renews.
+   */
   #importable(key: string): StoredRecord | undefined {
     const entry = this.context.replica.table.get(key)
     const record = recordOf(entry)
@@ -262,7 +274,7 @@ export class DatabaseJobBackend implements JobBackend {
     return { record, expiresAt: entry?.expiresAt ?? Infinity }
   }
 
-  /** A run that has not ended never expires, so it keeps its count of attempts however long all processes are down. */
+  /** Adds an expiry to a record. Unfinished runs never expire, so their attempt count survives any downtime. */
   #withExpiry(job: Job, record: RunRecord): StoredRecord {
     return {
       record,
@@ -270,7 +282,7 @@ export class DatabaseJobBackend implements JobBackend {
     }
   }
 
-  /** Retries with backoff until the store answers or the jobs close. */
+  /** Retries with backoff until the store responds or we close. */
   #retrying<T>(): MonoTypeOperatorFunction<T> {
     const { namespace, replica } = this.context
     const backoff$ = (error: unknown, failures: number): Observable<unknown> => {

@@ -1,5 +1,5 @@
 /**
- * Scheduled and one-time jobs that run on one node of the cluster, through deploys and crashes.
+ * Scheduled and one-time jobs that run on one node in the cluster, with failover during deploys and crashes.
  *
  * @see docs/guides/scheduled-jobs.md
  * @experimental

@@ -1,4 +1,4 @@
-// How a call of `once` ends. It follows the record of its job, whichever node does the work.
+// Settles a `once` call by watching the job's record, no matter which node runs the job.
 import { EMPTY, filter, merge, type Observable, of, retry, switchMap, take, throwError } from 'rxjs'
 import { GossipError } from '../../gossip/index.js'
 import { show } from '../../lib/show.js'
@@ -7,7 +7,12 @@ import type { Job } from './job.js'
 import { hasEnded, jobsFormat, reopened, type RunRecord } from './record.js'
 import type { JobRegistry } from './registry.js'
 
-/** The work of `once` has failed, or this node cannot read or save its record. On the node that ran it, `cause` is what it threw. @experimental */
+/**
+ * A `once` job failed, or this node can't read or save its record. On the node that ran the job, `cause` is the error
+ * it threw.
+ *
+ * @experimental
+ */
 export class JobError extends GossipError {
   readonly code = 'JOB'
 }
@@ -15,11 +20,13 @@ export class JobError extends GossipError {
 /** Emits once when the run has completed on any node, or errors with a `JobError`. */
 export const completion$ = (job: Job, registry: JobRegistry): Observable<unknown> => {
   const { namespace, replica, records, backend } = job.context
-  /** A caller that has seen the run before its end gets its failure, whatever the clocks say. */
+  /**
+   * Whether we saw the run in progress. If so, we pass on its failure instead of rerunning it, regardless of clocks.
+   */
   let hasWaited = false
 
   const afterFailure$ = (failed: RunRecord): Observable<never> => {
-    // The peers may have given up on an attempt of this node that can still succeed.
+    // Peers may have given up on our attempt even though it can still succeed.
     if (registry.hasAttempt(job)) return EMPTY
     if (!hasWaited && mayReopen(job, failed)) return reopen$(job, failed)
     const message = `the job ${show(job.name)} failed on ${failed.node}: ${failed.error}`
@@ -44,7 +51,10 @@ export const completion$ = (job: Job, registry: JobRegistry): Observable<unknown
   )
 }
 
-/** A process that has started after the work failed tries again, or one passing error would stop every later start. */
+/**
+ * Whether to rerun a failed job. A process that started after the failure tries again, so one transient error can't
+ * break every future startup.
+ */
 const mayReopen = (job: Job, failed: RunRecord): boolean => {
   const { clock, createdMs } = job.context
   const { failedAtMs } = failed

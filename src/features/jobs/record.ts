@@ -1,4 +1,4 @@
-// The record of a job describes its latest run. Records have a total order, so all nodes agree on which of two records is the later one.
+// A job's record describes its latest run. Records are totally ordered, so all nodes agree on which is newer.
 import * as t from 'io-ts'
 import { Format } from '../../gossip/for-features.js'
 import type { MapEntry } from '../shared-map/for-features.js'
@@ -6,48 +6,51 @@ import type { JobStatus } from './types.js'
 
 const maxPredecessors = 5
 
-/** The name of the shared map with the records, and the type of their rows in a store. */
+/** The name of the shared map that holds job records. Also used as their row type in a store. */
 export const recordsName = 'grapevine-rx:jobs'
 export const jobsFormat = new Format('jobs', 1)
 
 const unixMs = t.refinement(t.number, (ms) => !Number.isNaN(new Date(ms).getTime()), 'Unix ms')
 
-/** The states of an attempt, in their order. A `pending` run has not ended, and waits for its next attempt. */
+/** Attempt states, in order. A `pending` run is unfinished and waiting for its next attempt. */
 const states = { claimed: 0, started: 1, pending: 2, failed: 3, completed: 4 }
 
 export const runRecord = t.intersection([
   t.type({
     format: t.literal(jobsFormat.version),
-    /** Rises when a job starts over, because its record has expired or lay in the future. All releases have it. */
+    /** Incremented when a job starts over because its record expired or was future-dated. Present in all releases. */
     epoch: t.number,
     /** The scheduled time; 0 for `once`. */
     atMs: unixMs,
-    /** Rises with each claim of this run. 0 in the first record of a schedule, which only marks the time of its registration. */
+    /**
+     * Incremented with each claim on this run. It's 0 in a schedule's initial record, which only marks when the job was
+     * registered.
+     */
     round: t.number,
-    /** Counts the claims whose work may have begun. */
+    /** The number of claims that may have started running. */
     attempt: t.number,
-    /** Counts the attempts that a crash or a lost lease has ended. */
+    /** The number of attempts cut short by a crash or lost lease. */
     interruptions: t.number,
-    /** Counts the attempts that have thrown or timed out, and were given a retry. */
+    /** The number of attempts that threw or timed out and were retried. */
     failures: t.number,
     state: t.keyof(states),
-    /** The runner: the node and the process of the latest claim. */
+    /** The runner, meaning the node and process that made the latest claim. */
     node: t.string,
     processId: t.number,
-    /** The latest runners before this one, the newest first, each with its last run. They reveal runs that a partition has repeated. */
+    /** Previous runners and their last runs, newest first. Used to detect runs duplicated by a partition. */
     predecessors: t.array(t.type({ processId: t.number, atMs: unixMs })),
   }),
   t.partial({
-    /** The time of the next run, by the writer's expression. */
+    /** The time of the next run, according to the writer's cron expression. */
     nextMs: unixMs,
-    /** The period before this run in which the writer's expression has no run. Another expression may have some. */
+    /** The period before this run when the writer had nothing scheduled. Other nodes' expressions may differ. */
     gap: t.type({ fromMs: unixMs, untilMs: unixMs }),
-    /** The writer's option `role`. It reveals two services that use one name. */
+    /** The writer's `role` option. Used to detect two services sharing a job name. */
     role: t.string,
     error: t.string,
-    /** When a node recorded the failure of the run. */
+    /** When the run was recorded as failed. */
     failedAtMs: unixMs,
-    /** The end of the backoff of a pending run whose last attempt has failed. */
+    /** When to retry a pending run whose last attempt failed. */
     retryAtMs: unixMs,
     /** Present if a store has committed this record. */
     isStored: t.literal(true),
@@ -60,14 +63,14 @@ export const hasEnded = ({ state }: RunRecord): boolean => states[state] >= stat
 
 export const isRunning = ({ state }: RunRecord): boolean => states[state] < states.pending
 
-/** The record of an attempt that has ended without an outcome. Any node may claim the run again. */
+/** Returns the record for an attempt that stopped without an outcome. Any node may claim the run again. */
 export const interrupted = (running: RunRecord, { isGraceful }: { readonly isGraceful: boolean }): RunRecord => ({
   ...running,
   state: 'pending',
   interruptions: running.interruptions + (isGraceful ? 0 : 1),
 })
 
-/** The record of a failed run that gets another attempt, and all its retries and interruptions again. */
+/** Returns a record that gives a failed run another attempt, resetting its failure and interruption counts. */
 export const reopened = ({ error: _error, failedAtMs: _failedAtMs, ...failed }: RunRecord): RunRecord => ({
   ...failed,
   state: 'pending',
@@ -82,18 +85,18 @@ export const predecessorsAfter = ({ round, processId, atMs, predecessors }: RunR
   return [{ processId, atMs }, ...others].slice(0, maxPredecessors)
 }
 
-/** Whether the writer of `next` knew of the latest run that has begun according to `last`. */
+/** Whether the writer of `next` knew about the most recent run that `last` shows as started. */
 export const followsFrom = (next: RunRecord, last: RunRecord): boolean => {
   const hasBegun = last.state !== 'claimed' && last.attempt > 0
   const [run] = hasBegun ? predecessorsAfter(last) : last.predecessors
   if (run === undefined) return true
-  // A run before the oldest predecessor may be known or not.
+  // If the run is too old to be in the predecessor list, we can't tell, so assume it was known.
   return predecessorsAfter(next).some(
     ({ processId, atMs }, i) => (processId === run.processId || i === maxPredecessors - 1) && atMs >= run.atMs,
   )
 }
 
-/** The sort keys of records, the most significant first. A failure does not end a later attempt, but a success does. */
+/** Sort keys for records, most significant first. A success outranks later attempts, but a failure doesn't. */
 const criteria: readonly ((record: RunRecord) => number | string | boolean)[] = [
   ({ epoch }) => epoch,
   ({ round }) => round > 0,
@@ -105,7 +108,7 @@ const criteria: readonly ((record: RunRecord) => number | string | boolean)[] = 
   ({ processId }) => processId,
 ]
 
-/** Positive if `a` is the later record, and negative if `b` is. Any record is later than none. */
+/** Returns a positive number if `a` is newer or `b` is missing, and a negative one if `b` is newer. */
 export const compareRecords = (a: RunRecord, b: RunRecord | undefined): number => {
   if (b === undefined) return 1
   const decisive = criteria.find((of) => of(a) !== of(b))
@@ -115,15 +118,15 @@ export const compareRecords = (a: RunRecord, b: RunRecord | undefined): number =
 export const recordOf = (entry: MapEntry | undefined): RunRecord | undefined =>
   runRecord.is(entry?.value) ? entry.value : undefined
 
-/** The two properties that the records of all releases have. Each is 0 if it is missing. */
+/** Extracts the two properties that records have in every release. Missing ones default to 0. */
 export const envelopeOf = (entry: MapEntry | undefined): { readonly epoch: number; readonly format: number } => {
   const { epoch, format } = Object(entry?.value) as Record<string, unknown>
   return { epoch: typeof epoch === 'number' ? epoch : 0, format: typeof format === 'number' ? format : 0 }
 }
 
 /**
- * Orders entries by progress instead of time, so that a late write about an earlier run changes nothing. Within an epoch, a record that
- * this node cannot read wins over those that it can write.
+ * Orders entries by progress rather than timestamp, so a late write about an older run has no effect. Within an epoch,
+ * a record we can't read beats any that we could write.
  */
 export const byProgress = (one: MapEntry, other: MapEntry): number => {
   const first = envelopeOf(one)

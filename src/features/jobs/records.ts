@@ -10,10 +10,10 @@ import type { ClusterClock } from '../common/cluster-clock.js'
 import { envelopeOf, followsFrom, hasEnded, nameOf, recordOf, type RunRecord, statusOf } from './record.js'
 import type { JobStatus } from './types.js'
 
-/** A record expires when its job has been due for this long, because then no node has the job any more. */
+/** Once a job is this far overdue, we assume it's no longer registered anywhere and expire its record. */
 const abandonedAfterMs = 7 * 86_400_000
 
-/** This node's replica of the records of all jobs, under the keys `schedule:NAME` and `once:NAME`. */
+/** Our replica of all job records, keyed by `schedule:NAME` or `once:NAME`. */
 export class Records {
   readonly statuses$: Observable<JobStatus>
   readonly #changes = new KeyedSubject<void>()
@@ -34,19 +34,19 @@ export class Records {
       filter(({ now, before }) => !isDeepStrictEqual(now, before)),
       map(({ now }) => now),
     )
-    // A change may overtake the slice with its job. That slice then repeats the new status.
+    // A job may change before its slice is emitted, in which case the slice just repeats the new status.
     const current$ = defer(() => slices$(replica.table.entries(), replica.namespace.scheduler)).pipe(
       concatMap((entries) => entries.map(this.#statusOf)),
     )
     this.statuses$ = merge(current$, changed$).pipe(filter(Boolean))
   }
 
-  /** Emits after each change of the record, and after `touch`. */
+  /** Emits whenever the record changes or `touch` is called. */
   changesOf$(key: string): Observable<void> {
     return this.#changes.of$(key)
   }
 
-  /** Makes the job of this key read its record again, although the record has not changed. */
+  /** Makes the job reread its record, even though it hasn't changed. */
   touch(key: string): void {
     this.#changes.next(key)
   }
@@ -61,12 +61,15 @@ export class Records {
     return recordOf(this.replica.table.get(key))
   }
 
-  /** The epoch in which a job starts over. */
+  /** Returns the epoch to use if the job starts over. */
   nextEpoch(key: string): number {
     return envelopeOf(this.replica.table.get(key)).epoch + 1
   }
 
-  /** Describes a record that this release cannot read, until it expires. Ask this before you take `undefined` from `get` for no record. */
+  /**
+   * Describes an unexpired record that this release can't read. `get` returns `undefined` for these, so check this
+   * before concluding that there's no record.
+   */
   unreadable(key: string): Unreadable | undefined {
     const entry = this.replica.table.get(key)
     if (entry?.value === undefined || recordOf(entry) !== undefined || this.#hasExpired(entry)) return undefined
@@ -75,38 +78,38 @@ export class Records {
     return { subject: `the record of the job "${name}"`, version: versionOf(entry.value), consequence, key: name }
   }
 
-  /** Whether the latest claim is of this process. */
+  /** Whether this process made the latest claim. */
   isOwn(key: string): boolean {
     return this.last(key)?.processId === this.replica.id
   }
 
-  /** When a record that is written now expires, in Unix ms. `keepMs` applies once the run has ended. */
+  /** Returns the expiry for a record written now, in Unix ms. `keepMs` only applies to finished runs. */
   expiryOf(record: RunRecord, keepMs?: number): number {
     const nowMs = this.clock.nowMs()
     if (keepMs !== undefined && hasEnded(record)) return nowMs + keepMs
     return Math.max(nowMs, record.nextMs ?? 0, record.retryAtMs ?? 0) + abandonedAfterMs
   }
 
-  /** Sends a record to all nodes. It does nothing if this node has a later one. */
+  /** Writes and replicates a record, unless we already have a newer one. */
   write(key: string, record: RunRecord, expiresAt: number): void {
     try {
       this.replica.write(key, copyJson(record, maxDepth), expiresAt, this.clock.nowMs())
     } catch (cause) {
-      // The map advises to delete keys or to raise its option, and jobs offer neither.
+      // Replace the map's advice to delete keys or raise `maxMapBytes`, since neither is possible for jobs.
       if (!(cause instanceof ValueError) || cause.limit?.name !== 'maxMapBytes') throw cause
       const advice = 'if you call "once" with ever new names, set "keepMs", or their records never expire'
       throw new ValueError(`the records of all jobs have filled their ${cause.limit.max / 2 ** 20} MiB; ${advice}`)
     }
   }
 
-  /** Notices a record from the other side of a partition, whose writer did not know of the run that it replaces. */
+  /** Detects a record written on the other side of a partition, without knowledge of the run it replaces. */
   #detectConflict(entry: MapEntry, previous: MapEntry | undefined): void {
     const { key } = entry
     const next = recordOf(entry)
     const last = this.#unlessExpired(previous)
     if (next === undefined || last === undefined) return
     if (next.epoch > last.epoch) {
-      // A node that was alone with a slow clock may have reset a valid record, so this node restores it.
+      // An isolated node with a slow clock may have reset a valid record. If so, restore it.
       const isValid = next.atMs < last.atMs && !this.clock.isInFuture(last.atMs)
       if (isValid) this.write(key, { ...last, epoch: next.epoch + 1 }, this.expiryOf(last))
       return
@@ -116,7 +119,7 @@ export class Records {
     this.replica.namespace.report({ kind: 'job-repeated', key: nameOf(key), message })
   }
 
-  /** A record expires at a date, like the runs of a schedule, because all nodes with jobs follow the clock of the cluster. */
+  /** Uses the absolute expiry time rather than the TTL, since all nodes that run jobs follow the cluster clock. */
   #hasExpired(entry: MapEntry | undefined): boolean {
     return entry?.expiresAt !== undefined && entry.expiresAt <= this.clock.nowMs()
   }

@@ -1,6 +1,6 @@
-// Jobs without a store. A node sends its claim to every live replica of the records, and each answers with the best claim that it knows.
-// Of two competing nodes, at least one therefore learns of the other, and all nodes order claims alike. This needs no bound on latency.
-// It is not consensus, though: each side of a partition accepts its own claim.
+// The backend for jobs without a store. We send our claim to every live replica, and each replies with the best claim
+// it has seen. If two nodes compete, at least one finds out about the other, and all nodes rank claims the same way.
+// This works at any latency, but it isn't consensus: each side of a partition accepts its own claim.
 import {
   combineLatest,
   concat,
@@ -46,11 +46,11 @@ export const replicatedBackend: JobBackend = {
     )
   },
 
-  // A node that takes no work does this, too, because a newer node may never have known the runner.
+  // Do this even if we aren't accepting work, because newer nodes may never have heard of the runner.
   failover$: (job, running) =>
     lostRunner$(job, running).pipe(
       take(1),
-      filter(() => job.context.replica.isCurrent()), // this process may have been paused while it waited
+      filter(() => job.context.replica.isCurrent()), // the process may have paused while we were waiting
       switchMap((status) =>
         status === 'unresponsive' && job.options.timeoutMs !== undefined
           ? job.failAttempt$(running, `${running.node} was unresponsive for longer than "timeoutMs"`)
@@ -59,7 +59,7 @@ export const replicatedBackend: JobBackend = {
     ),
 }
 
-/** The record may derive from that of a peer with a store, so the write removes `isStored`. */
+/** Writes a record, dropping any `isStored` flag inherited from a peer that has a store. */
 const write$ = (
   { context: { records }, key, options }: Job,
   { isStored: _, ...record }: RunRecord,
@@ -70,11 +70,12 @@ const write$ = (
   })
 
 /**
- * What the failure detector knows about the process that makes an attempt.
+ * What the failure detector knows about the process running an attempt.
  *
- * - `left`: it has shut down gracefully.
- * - `crashed`: its port refuses connections or is unreachable, or another process has its name.
- * - `unresponsive`: it has failed, but its port accepts connections, so the job may only be blocking its event loop.
+ * - `left`: it shut down gracefully.
+ * - `crashed`: its port is unreachable or refuses connections, or another process has taken its name.
+ * - `unresponsive`: it was declared failed but still accepts connections, so the job may just be blocking its event
+ *   loop.
  */
 type RunnerStatus = 'running' | 'left' | 'crashed' | 'unresponsive'
 
@@ -84,7 +85,7 @@ const runnerStatus$ = (job: Job, { node, processId }: RunRecord): Observable<Run
     map(([peers, isCurrent]): RunnerStatus => {
       const { status, lastFailure } = peers.get(node) ?? {}
       if (status === 'left') return 'left'
-      // The runner's registration may still be on its way, so only current values prove that a live peer is another process.
+      // The runner's registration may still be in flight. Only conclude that it restarted once we're up to date.
       if (status === 'alive') return isCurrent ? 'crashed' : 'running'
       const { refused = 0, unreachableFrom = [] } = lastFailure?.evidence ?? {}
       return node === gossip.name || refused + unreachableFrom.length > 0 ? 'crashed' : 'unresponsive'
@@ -93,7 +94,7 @@ const runnerStatus$ = (job: Job, { node, processId }: RunRecord): Observable<Run
   const isRegistered = (): boolean => replica.replicaSet.live.get(node)?.id === processId
   return replica.replicaSet.changed$.pipe(
     switchMap(() => (job.hasRole && !isRegistered() ? byMembership$ : of('running' as const))),
-    debounceTime(0, namespace.scheduler), // the streams may disagree within a step of the node
+    debounceTime(0, namespace.scheduler), // the streams can disagree partway through a node step
     distinctUntilChanged(),
   )
 }
@@ -102,7 +103,7 @@ const runnerStatus$ = (job: Job, { node, processId }: RunRecord): Observable<Run
 const lostRunner$ = (job: Job, running: RunRecord): Observable<RunnerStatus> => {
   const graceMs = job.options.timeoutMs ?? backoffMs(running.interruptions + 1, gracePeriod)
   const warning = `${running.node} is unresponsive, but its process may exist: "${job.idOf(running.atMs)}" may block it, so this node waits for up to ${graceMs / 1000} s`
-  // A pause of this process does not count. The runner may recover during it, and this node would not know.
+  // Don't count time when we were paused, because the runner could have recovered without our noticing.
   const steps = Math.ceil(graceMs / 1000)
   const grace$ = afterSteps$(steps, Math.ceil(graceMs / steps), job.context.namespace.scheduler)
   return runnerStatus$(job, running).pipe(

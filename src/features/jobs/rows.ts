@@ -1,4 +1,4 @@
-// The row of a job in a store. Its id is the key of the record, its state is the record, and its meta has the expiry and the last renewal.
+// Stores one row per job: `id` is the record's key, `state` is the record, and `meta` has its expiry and last renewal.
 import * as t from 'io-ts'
 import { defer, map, type Observable, Subject, tap } from 'rxjs'
 import type { Namespace } from '../../gossip/index.js'
@@ -11,7 +11,7 @@ export interface StoredRecord {
   readonly record: RunRecord
   /** In Unix ms, or `Infinity`. */
   readonly expiresAt: number
-  /** The row version that last renewed the lease of a running attempt. A save without it renews the lease. */
+  /** The row version that last renewed a running attempt's lease. Omit it when saving to renew the lease. */
   readonly renewal?: number | undefined
 }
 
@@ -24,10 +24,10 @@ export interface JobRow {
 
 const metaCodec = t.partial({ expiresAt: t.number, renewal: t.number })
 
-/** Loads and saves the rows of jobs. Each stream emits once, or fails with a `RetryableError`. */
+/** Loads and saves job rows. Each stream emits once or fails with a `RetryableError`. */
 export class JobRows {
   readonly #refusals = new Subject<{ readonly key: string; readonly reason: string }>()
-  /** Emits when the database refuses the contents of a row, just before that save fails. */
+  /** Emits when the database rejects a row's contents, just before the save fails. */
   readonly refusals$ = this.#refusals.asObservable()
 
   constructor(
@@ -44,7 +44,9 @@ export class JobRows {
     )
   }
 
-  /** Replaces the row by compare-and-set. Emits the monotonic time at which the save was sent, from which a lease counts. */
+  /**
+   * Replaces the row using compare-and-set. Emits the monotonic time the save was sent, which is when a lease starts.
+   */
   save$({ key, version: expectedVersion }: JobRow, { record, expiresAt, renewal }: StoredRecord): Observable<number> {
     return defer(() => {
       const sentMs = this.namespace.clock().monotonicMs

@@ -5,7 +5,7 @@ import { messageOf, show } from '../../lib/show.js'
 
 const minuteMs = 60_000
 const dayMs = 86_400_000
-/** A step without an upper bound, like `0/5`, is a wildcard, too. */
+/** Matches wildcard fields, including open-ended steps like `0/5`. */
 const wildcard = /[*?]|^\d*\/|@hourly/i
 
 /** A parsed expression takes 80 kB, so all schedules share this small cache. */
@@ -14,7 +14,7 @@ const parsed = new BoundedMap<string, Cron>(4)
 const nextMatch = (expression: string, timezone: string, afterMs: number): number => {
   const key = `${timezone} ${expression}`
   const zone = timezone === 'UTC' ? { utcOffset: 0 } : { timezone }
-  // `sloppyRanges` accepts steps like `0/5`, as Quartz and the `@Cron` of NestJS do.
+  // `sloppyRanges` allows steps like `0/5`, as Quartz and NestJS's `@Cron` do.
   const cron = parsed.get(key) ?? new Cron(expression, { ...zone, sloppyRanges: true })
   parsed.set(key, cron)
   if (cron.getOnce() !== null) throw new Error('it is a date')
@@ -22,17 +22,18 @@ const nextMatch = (expression: string, timezone: string, afterMs: number): numbe
 }
 
 /**
- * The times at which a scheduled job is due, in Unix ms.
+ * Computes when a scheduled job is due, in Unix ms.
  *
- * An expression without a wildcard in its time of day names fixed times, and each is due once on the days when the clocks change: a
- * repeated time at its first occurrence, and missing times at the moment of the change, 1 ms apart. Other expressions follow the clock.
+ * If the expression has no wildcards in its time of day, each time fires exactly once across daylight saving changes. A
+ * repeated time fires at its first occurrence, and skipped times fire at the transition, 1 ms apart. Other expressions
+ * simply follow local time.
  */
 export class Schedule {
   readonly #hasFixedTimes: boolean
-  /** Caches the last result of `after`, because a waiting job repeats that call and time zones are slow. */
+  /** Caches the last result of `after`, because waiting jobs repeat the call and time zone conversion is slow. */
   #latest = { afterMs: NaN, nextMs: NaN }
 
-  /** @throws `ConfigError` if the expression or the time zone is invalid, or the expression matches no time. */
+  /** @throws `ConfigError` if the expression or time zone is invalid, or the expression never matches. */
   constructor(
     private readonly expression: string,
     private readonly timezone: string,
@@ -54,7 +55,7 @@ export class Schedule {
     }
   }
 
-  /** The first time after `afterMs`, or `Infinity`. */
+  /** Returns the first scheduled time after `afterMs`, or `Infinity` if there is none. */
   after(afterMs: number): number {
     if (this.#latest.afterMs === afterMs) return this.#latest.nextMs
     const nextMs = this.#hasFixedTimes ? this.#nextFixed(afterMs) : nextMatch(this.expression, this.timezone, afterMs)
@@ -62,7 +63,7 @@ export class Schedule {
     return nextMs
   }
 
-  /** The run to start in place of the one that is due at `dueMs`: the newest that is more than `catchUpMs` late, if there is one. */
+  /** Returns the run to start next: the newest one that's more than `catchUpMs` late, or `dueMs` if there is none. */
   catchUp(dueMs: number, nowMs: number): number {
     const limitMs = nowMs - this.catchUpMs
     // A binary search, because a job may have missed millions of runs.
@@ -77,7 +78,10 @@ export class Schedule {
     return newestMs
   }
 
-  /** Matches local times as if they were UTC. It begins early enough to count all missing times of a change that has just happened. */
+  /**
+   * Finds the next fixed time by matching local times as if they were UTC. Starts a little early, to include any times
+   * skipped by a daylight saving change that just happened.
+   */
   #nextFixed(afterMs: number): number {
     let localMs = afterMs - 5000 + this.#offsetAt(afterMs - 5000)
     let nextMs = -Infinity
@@ -88,7 +92,7 @@ export class Schedule {
     return nextMs
   }
 
-  /** When the clocks of the zone first show this time or a later one. */
+  /** Returns the first instant at which local time is at or past `localMs`. */
   #firstInstantOf(localMs: number): number {
     let unixMs = localMs - Math.max(this.#offsetAt(localMs - dayMs), this.#offsetAt(localMs + dayMs))
     while (unixMs + this.#offsetAt(unixMs) < localMs) {

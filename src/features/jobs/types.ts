@@ -3,141 +3,159 @@ import type { RetryOptions } from './retry.js'
 import type { Store } from '../storage/for-features.js'
 
 /**
- * Jobs that run on one of the nodes that have registered them. Each run starts once, unless it has `retry`, its attempt is
- * interrupted, or the network splits while the jobs have no `store`.
+ * Runs each job on one of the nodes that registered it. A run starts only once, unless it's retried (see `retry`), it's
+ * interrupted, or the network partitions and there's no `store`.
  */
 export interface Jobs extends AsyncDisposable {
   /**
-   * Runs `work` at the times of a cron expression. Each run waits until the previous one has ended or lost its lease. Unsubscribing
-   * removes the job from this node, after a run that has begun. Only ready nodes that have registered the job run it, so two
-   * versions of a service may have different jobs.
+   * Runs `work` on a cron schedule. Each run waits for the previous one to finish or lose its lease. Unsubscribing
+   * removes the job from this node but lets a run in progress finish. A job only runs on ready nodes that have
+   * registered it, so different versions of a service can have different jobs.
    *
-   * @param name Identifies the job in the cluster, whatever its role.
-   * @param expression Five fields, or six with seconds first, in the syntax of croner.
-   * @throws `ConfigError` for an invalid expression, time zone or option; `LifecycleError` if this node has scheduled the name
-   *   already, and after `close`.
+   * @param name Identifies the job across the whole cluster, regardless of its role.
+   * @param expression A cron expression in Croner's syntax: five fields, or six with seconds first.
+   * @throws `ConfigError` if the expression, time zone or an option is invalid. `LifecycleError` if this node has
+   * already scheduled a job with this name, or after `close`.
    * @example jobs.schedule('report', '0 3 * * *', ({ scheduledAt }) => sendReport(scheduledAt), { timezone: 'Europe/Berlin' })
    */
   schedule(name: string, expression: string, work: JobWork, options?: ScheduleOptions): Unsubscribable
   /**
-   * Runs `work` on one of the nodes that call this with the same name. Resolves on all of them when it has ended, also on nodes that
-   * call it later. The result of `work` is not kept. If the work has failed, also by crashes, the call of a process that has started
-   * since then runs it again, within `maxAttempts`. A draining node still does the work, so that a request can finish, unless the call
-   * came before the node was ready, or the node already hands over its state.
+   * Runs `work` on one of the nodes that call `once` with this name. When it completes, the promise resolves on all of
+   * them, including nodes that call later. The return value of `work` is discarded.
    *
-   * Rejects with a `JobError` if the work has failed or this release cannot read its record, a `ConfigError` for an invalid option, or a `LifecycleError` if the jobs close
-   * or the node stops first.
+   * If the job fails, even through repeated crashes, it runs again when called from a process that started after the
+   * failure, subject to `maxAttempts`. A draining node still runs the job so that requests can finish, unless you
+   * called `once` before the node was ready or the node is already handing over its state.
+   *
+   * Rejects with a `JobError` if the job fails or this release can't read its record, a `ConfigError` if an option is
+   * invalid, or a `LifecycleError` if you call `close` or the node stops first.
    *
    * @example await jobs.once('import:2027-01', importPrices)
    */
   once(name: string, work: JobWork, options?: OnceOptions): Promise<void>
   /**
-   * Resolves when this node has the records of all its peers. Jobs wait for that by themselves.
+   * Resolves once this node has synced job records with all its peers. Jobs wait for this automatically.
    *
-   * Rejects with a `ConfigError` if the store belongs to another cluster or the peers use another store, and with a `LifecycleError`
-   * after `close`. After such a `ConfigError`, the jobs of this node are closed.
+   * If the store belongs to another cluster or peers use a different store, this rejects with a `ConfigError` and the
+   * `Jobs` instance closes. After `close`, it rejects with a `LifecycleError`.
    */
   ready(): Promise<void>
-  /** Removes all jobs from this node, aborts its runs, and resolves when their work has ended. Other nodes repeat them. Idempotent. */
+  /**
+   * Removes all jobs from this node and aborts any runs in progress, leaving other nodes to repeat them. Resolves once
+   * those runs have stopped. Idempotent.
+   */
   close(): Promise<void>
-  /** The start and the end of each attempt on this node. No replay. Completes on `close`, and when the node stops. */
+  /**
+   * Emits when an attempt starts or ends on this node. Past events aren't replayed. Completes when you call `close` or
+   * the node stops.
+   */
   readonly runs$: Observable<JobEvent>
   /**
-   * How far the cluster has come with its jobs, also with those that only other nodes have registered. A new subscriber gets the status
-   * of each job, and then each change. Completes with `runs$`.
+   * Emits the current status of every job in the cluster, then each change. This includes jobs registered only on other
+   * nodes. Completes when you call `close` or the node stops.
    *
    * @example jobs.statuses$.pipe(filter(({ lastRun }) => lastRun?.state === 'failed')).subscribe(alert)
    */
   readonly statuses$: Observable<JobStatus>
 }
 
-/** What the cluster remembers of a job. */
+/** A job's cluster-wide status. */
 export interface JobStatus {
   readonly name: string
   /** The method that registered the job. */
   readonly kind: 'schedule' | 'once'
-  /** The latest attempt on any node; `undefined` before the first. */
+  /** The latest attempt on any node, or `undefined` if the job hasn't run yet. */
   readonly lastRun: LastRun | undefined
-  /** The time of the next run or retry; `undefined` if there is none. It is in the past while the run waits, or no node has the job. */
+  /**
+   * When the next run or retry is due, or `undefined` if there is none. This can be in the past if the run is delayed
+   * or no node has the job registered.
+   */
   readonly nextRunAt: Date | undefined
 }
 
 /** The latest attempt at a job. */
 export interface LastRun {
-  /** `undefined` for `once`. */
+  /** When the run was scheduled to start, or `undefined` for a `once` job. */
   readonly scheduledAt: Date | undefined
-  /** Starts at 1. */
+  /** The attempt number, starting at 1. */
   readonly attempt: number
   /** The name of the node that made the attempt. */
   readonly node: string
-  /** If that node dies, the state stays `running` until another node takes over. */
+  /** The attempt's state. If its node dies, this stays `running` until another node takes over. */
   readonly state: 'running' | 'completed' | 'failed'
-  /** Why the attempt failed, in at most 500 characters. */
+  /** Why the attempt failed, truncated to 500 characters. */
   readonly error: string | undefined
 }
 
 /**
- * The work of a job. It ends when it returns, when its promise settles, or when its RxJS Observable ends. Any other result that
- * waits to be started, such as a generator or an Effect, fails the run.
+ * The function that does a job's work. If it returns a promise or an RxJS Observable, the run lasts until that
+ * finishes. Returning any other lazy value, such as a generator or an Effect, fails the run.
  */
 export type JobWork = (run: JobRun) => unknown
 
-/** One attempt at one run of a job. */
+/** Details of the current attempt, passed to the job's function. */
 export interface JobRun {
   /** The name of the job. */
   readonly name: string
-  /** The same on all nodes and in all attempts, like `report@2027-01-05T02:00:00.000Z`. For `once`, the name. */
+  /**
+   * The run's ID, such as `report@2027-01-05T02:00:00.000Z`. It's the same on every node and for every attempt. For a
+   * `once` job, it's the job's name.
+   */
   readonly id: string
-  /** The time that the expression gives, also if the run is late. For `once`, the time of the call on this node. */
+  /** When the run was scheduled to start, even if it's late. For a `once` job, when this node called `once`. */
   readonly scheduledAt: Date
-  /** Starts at 1. A higher number means that another attempt may have done a part of the work. */
+  /** The attempt number, starting at 1. If it's higher, an earlier attempt may have done some of the work. */
   readonly attempt: number
   /**
-   * Aborts after `timeoutMs`, on `close`, and when this node stops or loses the lease of a run that has attempts left. Work
-   * that ends early because of it must throw, as `signal.throwIfAborted()` does. Work that returns counts as completed.
+   * Aborts when `timeoutMs` elapses, you call `close`, the node stops, or the node loses the lease on a run that has
+   * attempts left. If you stop early, you must throw, for example with `signal.throwIfAborted()`. Returning normally
+   * marks the run as completed.
    */
   readonly signal: AbortSignal
 }
 
-/** The start or the end of an attempt. */
+/** Emitted when an attempt starts or ends. */
 export interface JobEvent extends Omit<JobRun, 'signal'> {
   /**
-   * - `started`, `completed`.
-   * - `failed`: the work threw, or took longer than `timeoutMs`. Only `retry` or a later `once` makes another attempt.
-   * - `aborted`: this node stopped or lost the run. The cluster repeats the run unless it has ended elsewhere.
+   * What happened to the attempt:
+   *
+   * - `started`: it began running.
+   * - `completed`: it finished successfully.
+   * - `failed`: it threw or exceeded `timeoutMs`. It's only repeated by the `retry` option or a later `once` call.
+   * - `aborted`: this node stopped or lost its claim. The cluster repeats the run unless it has finished elsewhere.
    */
   readonly kind: 'started' | 'completed' | 'failed' | 'aborted'
-  /** What the work threw. */
+  /** The error thrown by the job, if any. */
   readonly error?: unknown
 }
 
-/** The options of `createJobs`. */
+/** Options for `createJobs`. */
 export interface JobsOptions {
   /**
-   * A database that keeps the records of the runs and decides each claim. An attempt then starts on at most one process, also during a
-   * partition, and the records survive the end of all processes. Runs wait while the database is down, and the run of a crashed process
-   * is repeated after about 40 s. It excludes `file`.
+   * A database that stores run records and decides which node gets each run. With a store, each attempt starts on at
+   * most one process, even during a partition, and records survive a full cluster restart. Runs wait while the database
+   * is down, and a crashed process's run is repeated after about 40 s. Can't be combined with `file`.
    *
    * @defaultValue The nodes decide among themselves, so each side of a partition may run a job.
    * @example createJobs(gossip, { store: postgresStore(pool) })
    */
   readonly store?: Store | undefined
   /**
-   * The path of a file in which this node keeps the records of the runs, so that they survive a stop of the whole cluster.
+   * The path of a file where this node saves run records, so they survive a full cluster restart.
    *
-   * @defaultValue The records are in the memory of the nodes.
+   * @defaultValue Records are only kept in memory.
    */
   readonly file?: string | undefined
   /**
-   * Whether the node becomes ready only after `ready()` of the jobs has resolved. That never waits for a run. It applies to jobs that are
-   * created before `start`, or while the node still waits for other work.
+   * Whether the node waits for `jobs.ready()` before becoming ready. It doesn't wait for any job to run. Only applies
+   * if you call `createJobs` before `start`, or while the node is still waiting for other work.
    *
    * @defaultValue `true`
    */
   readonly delaysReady?: boolean | undefined
 }
 
-/** The options of every job. */
+/** Options shared by `schedule` and `once`. */
 export interface JobOptions {
   /**
    * Only nodes with this role run the job.
@@ -146,60 +164,65 @@ export interface JobOptions {
    */
   readonly role?: string | undefined
   /**
-   * Retries a run whose work has thrown or timed out, on any node with the job. Later runs of a schedule wait meanwhile. Retries
-   * count towards `maxAttempts`, if that is set.
+   * Retries a run that throws or times out, on any node that has the job. Later scheduled runs wait until the retries
+   * are over. Retries count toward `maxAttempts`, if set.
    *
    * @defaultValue No retry.
    */
   readonly retry?: RetryOptions | undefined
   /**
-   * The most attempts that one run may have, whatever has ended the earlier ones: a failure, a crash or a shutdown. The run then
-   * fails. With `1`, work that has begun is not repeated. The last attempt goes on if it loses its lease, so the next run can overlap it.
+   * The maximum number of attempts per run, counting failures, crashes and shutdowns alike. Once they're used up, the
+   * run fails. Set it to `1` to avoid repeating work that has already started. The final attempt keeps running even if
+   * it loses its lease, so it can overlap the next run.
    *
-   * @defaultValue A run fails after five attempts whose process has crashed or lost its lease, so that a job cannot kill all
-   * processes in turn. A later process gives a failed `once` five more. `retry` has its own limit, and graceful shutdowns have none.
+   * @defaultValue A run fails after five crashes or lost leases, so a job can't take down every process in turn. A
+   * failed `once` job gets five more from a process that starts later. `retry` has its own limit, and graceful
+   * shutdowns don't count.
    */
   readonly maxAttempts?: number | undefined
   /**
-   * An attempt fails if it takes longer than this, also if it blocks its process. In milliseconds, from 1 to 2 ** 31 - 1. Its
-   * `signal` then aborts. The next run does not wait for work that ignores the signal.
+   * How long an attempt may take before it fails and its `signal` aborts. In milliseconds, from 1 to 2 ** 31 - 1. The
+   * attempt fails even if it's blocking its event loop. If it ignores the signal, the next run won't wait for it.
    *
-   * @defaultValue No limit. Another node repeats a run that blocks its process for a minute, the next one after two more, and so on.
-   *   The nodes also wait this long after a crash that they cannot tell from a blocked process: one behind a proxy, or one that happened
-   *   before any of them had joined. With a `store`, an attempt that blocks its process for 15 s may lose its lease instead.
+   * @defaultValue No limit, but if an attempt blocks its process for a minute, another node repeats it. That wait
+   * doubles each time. It also applies to crashes that look like a blocked process: those behind a proxy, or from
+   * before any current node joined. With a `store`, an attempt that blocks for 15 s may lose its lease instead.
    */
   readonly timeoutMs?: number | undefined
 }
 
-/** The options of `schedule`. */
+/** Options for `schedule`. */
 export interface ScheduleOptions extends JobOptions {
   /**
-   * The IANA time zone of the expression, like `'Europe/Berlin'`.
+   * The IANA time zone for the cron expression, such as `'Europe/Berlin'`.
    *
-   * When the clocks change, a job at fixed times, such as `0 2,14 * * *`, still runs once for each of them: a skipped time runs at the
-   * moment of the change, and a repeated time runs at its first occurrence. An expression with a `*` in its time of day follows the clock.
+   * Across daylight saving changes, a job with fixed times (such as `0 2,14 * * *`) still runs once for each time. A
+   * skipped time runs at the transition, and a repeated time runs at its first occurrence. Expressions with a `*` in
+   * their time of day simply follow local time.
    *
    * @defaultValue `'UTC'`, so that machines with different settings agree.
    */
   readonly timezone?: string | undefined
   /**
-   * Of the runs that are later than this, only the newest starts. The others are reported as skipped. In milliseconds, 0 or more.
+   * How far back to catch up on missed runs. In milliseconds, 0 or more. If several runs are more than this late, only
+   * the newest of them starts, and the rest are reported as skipped.
    *
    * @defaultValue `60000`
    */
   readonly catchUpMs?: number | undefined
 }
 
-/** The options of `once`. */
+/** Options for `once`. */
 export interface OnceOptions extends JobOptions {
   /**
-   * How long the cluster remembers that the job has ended. A later call runs it again. In milliseconds, at least 1000.
+   * How long the cluster remembers that the job has finished. After that, calling `once` runs it again. In
+   * milliseconds, at least 1000.
    *
    * @defaultValue `Infinity`
    */
   readonly keepMs?: number | undefined
   /**
-   * Lets a node run the job before it is ready. Set it if the start of the application waits for the job, as for a migration.
+   * Allows the job to run before the node is ready. Set this if your startup waits for the job, as with a migration.
    *
    * @defaultValue `false`
    */

@@ -5,26 +5,29 @@ import type { Directory } from './delivery/directory.js'
 import type { Losses } from './delivery/losses.js'
 import type { Topics } from './topics.js'
 
-/** The options of `createMessages`, with their defaults. */
+/** The `createMessages` options, with defaults applied. */
 export interface MessagesSettings {
-  /** Names the channels and the gossip keys of these messages. */
+  /** The name used for this instance's channels and gossip namespace. */
   readonly service: string
   readonly topics: Topics
   readonly maxPayloadBytes: number
   readonly maxUnackedBytes: number
   /** Whether light traffic shares its connections with other namespaces. */
   readonly isMultiplexed: boolean
-  /** Whether gossip shows the topics that this node answers. Only `requestAny` and `streamAny` need that. */
+  /** Whether to advertise our handlers' topics through gossip. Only needed for `requestAny` and `streamAny`. */
   readonly publishesTopics: boolean
   readonly asksSilentPeers: boolean
-  /** Whether `leave` ends by refusing new requests. The features need theirs for their handovers, and expect some to fail in a deploy. */
+  /**
+   * Whether `leave` eventually rejects new requests. Off for built-in features, which need requests for their handovers
+   * and tolerate failures during deploys.
+   */
   readonly refusesLateRequests: boolean
 }
 
-/** Messages and calls are `waiting` until the node has joined, because it knows no peers before. */
+/** While `waiting`, messages and calls are held back, because the node doesn't know any peers until it has joined. */
 export type Phase = 'waiting' | 'open' | 'closed'
 
-/** The state that all parts of one node's messages share. It has no references back to those parts. */
+/** State shared by the components of a `Messages` instance. It holds no references back to them. */
 export interface MessagesContext extends MessagesSettings {
   readonly gossip: Gossip
   readonly host: Host

@@ -13,20 +13,21 @@ import { MessageNode } from './node.js'
 import { isMessageSchema, type MessageSchema, Topics, type TopicsOf, type TypedMessages } from './topics.js'
 import type { Messages } from './types.js'
 
-/** The schema and the limits of messages. The port, encryption and `admit` are those of the gossip node. */
+/** Options for `createMessages`. The port, encryption and `admit` settings come from the gossip node. */
 export interface MessagesOptions {
   /**
-   * Gives a library messages of its own, with their own topics, queues and gaps. They reach only the same namespace of
-   * other nodes. It has 1 to 100 characters. By default, the messages are those of the application.
+   * Gives a library its own topics, queues and gaps, separate from the application's. Messages only reach the same
+   * namespace on other nodes. Must be 1 to 100 characters, with no slashes. Omit it in application code.
    */
   readonly namespace?: string | undefined
-  /** What the values about each topic must be: io-ts codecs or Standard Schema validators. Both sides check every value. */
+  /** An io-ts codec or Standard Schema validator for each topic. Both the sender and receiver validate every value. */
   readonly schema?: MessageSchema | undefined
-  /** The largest encoded value that this node sends, from 4 KiB to 32 MiB. Default 8 MiB. */
+  /** The maximum encoded size of a value sent by this node, from 4 KiB to 32 MiB. Default 8 MiB. */
   readonly maxPayloadBytes?: number | undefined
   /**
-   * The memory for messages that peers have not acknowledged yet, at least 4 KiB. A broadcast counts once. A peer that has stopped acknowledging
-   * gets an eighth of it. At the limit, only queues below an equal share take further messages. Default 64 MiB.
+   * The memory limit for messages that peers haven't acknowledged yet, at least 4 KiB. A broadcast counts only once,
+   * and a peer that stops acknowledging is limited to an eighth of the total. Once the limit is reached, only queues
+   * using less than an equal share accept new messages. Default 64 MiB.
    */
   readonly maxUnackedBytes?: number | undefined
 }
@@ -35,10 +36,12 @@ const MiB = 1024 * 1024
 const minBytes = 4096
 
 /**
- * Messages, requests and remote Observables between the nodes of a cluster. They begin to work when the gossip node has joined.
+ * Lets this node exchange messages, requests and Observable streams with its peers. Delivery starts once the node has
+ * joined the cluster.
  *
- * @typeParam T The types of the topics, if there is no schema.
- * @throws `ConfigError` for an invalid option; `LifecycleError` if the node has stopped, or has these messages already.
+ * @typeParam T Maps each topic to its value type, if you don't pass a schema.
+ * @throws `ConfigError` if an option is invalid, or `LifecycleError` if the node has stopped or already has an open
+ * instance for this namespace.
  * @see docs/guides/messages.md
  * @example
  * const messages = createMessages<{ chat: string }>(gossip)
@@ -58,15 +61,15 @@ export function createMessages(gossip: Gossip, options: MessagesOptions = {}): o
 }
 
 /**
- * Messages for a feature that names the peer of each request. Gossip does not carry their topics, which would be most of a node's state.
- * So `requestAny` and `streamAny` find no node.
+ * Creates messages for a built-in feature that always addresses a specific peer. Topics aren't advertised, since they
+ * would make up most of the node's gossip state, so `requestAny` and `streamAny` won't find any nodes.
  */
 export const createFeatureMessages = ((gossip: Gossip, options: MessagesOptions = {}): object =>
   openMessages(gossip, options)) as typeof createMessages
 
 /**
- * Like `createFeatureMessages`, for an adapter that must not miss the first broadcast of any peer. `ready` also waits for an exchange of
- * gossip with each peer that seems to have sent no broadcast, which costs a connection to that peer.
+ * Like `createFeatureMessages`, for adapters that can't afford to miss a peer's first broadcast. `ready` also waits for
+ * a gossip exchange with every peer that doesn't appear to have broadcast yet, at the cost of one connection each.
  */
 export const createAdapterMessages = ((gossip: Gossip, options: MessagesOptions = {}): object =>
   openMessages(gossip, options, { asksSilentPeers: true })) as typeof createMessages
@@ -92,7 +95,7 @@ const openMessages = (gossip: Gossip, options: MessagesOptions, variant?: Partia
   return messagesOf(new MessageNode(gossip, settings))
 }
 
-/** The methods that the application calls. They check their arguments, and pass them to the parts of the node. */
+/** Builds the public API, which validates arguments and delegates to the node's components. */
 const messagesOf = (node: MessageNode): Messages => {
   const { context, inbox, sendQueues } = node
   const { requests, answers } = node.calls
@@ -126,10 +129,10 @@ const messagesOf = (node: MessageNode): Messages => {
   }
 }
 
-/** Returns a topic of the application, and throws for a reserved one. */
+/** Returns the topic, or throws if it's reserved. */
 const own = (topic: string): string => unreserved(topic, 'topic')
 
-/** A mistyped option would otherwise do nothing. All methods take `headers`, and some one more option. */
+/** Rejects unknown options, so typos aren't silently ignored. Only `headers` and `other` are allowed. */
 const checked = <O extends object>(options: O | undefined, other?: keyof O & string): Partial<O> => {
   if (options === undefined) return {}
   if (Object(options) === options && Object.keys(options).every((key) => key === 'headers' || key === other))

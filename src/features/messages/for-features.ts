@@ -1,4 +1,4 @@
-// All that other features may import from this one. It is not published.
+// The only messaging exports that other features may import. Not part of the public API.
 export { createAdapterMessages, createFeatureMessages } from './create-messages.js'
 export { endpointKey } from './delivery/registration.js'
 export { RequestError, type RequestOptions, type TopicsOf, type TypedMessages } from './index.js'

@@ -1,5 +1,5 @@
 /**
- * Messages between the nodes of a cluster: broadcasts, messages to one peer, requests, and Observables across processes.
+ * Messaging between nodes: broadcasts, direct messages, requests and Observable streams across processes.
  *
  * @see docs/guides/messages.md
  * @module
@@ -8,7 +8,7 @@ export { type RemoteError, RequestError } from './calls/request-error.js'
 export { createMessages, type MessagesOptions } from './create-messages.js'
 export type { MessageSchema, TopicsOf, TypedMessages } from './topics.js'
 
-// Parts of the signatures of this entry point.
+// Helper types that appear in this entry point's signatures.
 export type {
   Args,
   CallArgs,

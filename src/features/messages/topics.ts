@@ -7,16 +7,16 @@ import type * as Plain from './types.js'
 
 export type Validator = Schema[string]
 
-/** The topic of a request or a stream. Any other type is that of a message. */
+/** The types for a request or stream topic. A topic with any other type carries plain messages. */
 export interface CallTypes<Q = unknown, R = unknown> {
   readonly request: Q
   readonly response: R
 }
 
-/** What the values about a topic must be: one entry as in the schema of a gossip node, or two for a request or a stream. */
+/** A topic's schema: a single validator for messages, or `{ request, response }` for requests and streams. */
 export type TopicSchema = Validator | CallTypes<Validator, Validator>
 
-/** What the values about each topic must be. */
+/** Maps each topic to the schema for its values. */
 export type MessageSchema = { readonly [topic: string]: TopicSchema }
 
 const isTopicSchema = (entry: Partial<CallTypes> | undefined): boolean =>
@@ -25,7 +25,7 @@ const isTopicSchema = (entry: Partial<CallTypes> | undefined): boolean =>
 export const isMessageSchema = (schema: unknown): boolean =>
   typeof schema === 'object' && schema !== null && !isCodec(schema) && Object.values(schema).every(isTopicSchema)
 
-/** The types of the topics that a schema describes: as receivers get them, or with `'input'` as senders pass them. */
+/** Infers each topic's type from a schema. Gives the types you receive, or with `'input'`, the types you send. */
 export type TopicsOf<S extends MessageSchema, Side extends 'input' | 'output' = 'output'> = {
   readonly [K in keyof S]: S[K] extends CallTypes<infer Q, infer R>
     ? CallTypes<TypeOf<Q, Side>, TypeOf<R, Side>>
@@ -41,8 +41,8 @@ export type Args<V, Options> = undefined extends V ? [value?: V, options?: Optio
 export type CallArgs<C, Options = Plain.SendOptions> = Args<RequestOf<C>, Options>
 
 /**
- * {@link Messages} whose topics have types. Receivers get those in `T`, and senders pass those in `W`, which differ if a schema
- * transforms its input.
+ * {@link Messages} with typed topics. `T` maps each topic to the type you receive, and `W` to the type you send. They
+ * differ if the schema transforms its input.
  *
  * @example createMessages<{ chat: string; price: { request: string; response: number } }>(gossip)
  */
@@ -62,17 +62,17 @@ export interface TypedMessages<T, W = T> extends AsyncDisposable, Pick<Plain.Mes
 }
 
 /**
- * A node that drains asks its peers about this reserved topic, to which no schema applies. A peer replies once it knows that the node
- * drains, and so after the last request that it has routed there.
+ * A reserved topic, exempt from the schema, on which a draining node calls its peers. Each peer replies once it knows
+ * the node is draining, so the reply arrives after the last request it routed there.
  */
 export const drainTopic = '\0drain'
 
-/** A message counts as a request here. */
+/** Plain messages use the `request` direction. */
 type Direction = keyof CallTypes
 
 const anyCall = { request: anyValue, response: anyValue }
 
-/** The schema of one node's messages. Without a schema, any topic may have any JSON. */
+/** Applies the message schema. Without a schema, any topic can carry any JSON. */
 export class Topics {
   readonly #codecs: ReadonlyMap<string, CallTypes<ValueCodec, ValueCodec>> | undefined
 
@@ -99,7 +99,7 @@ export class Topics {
     return this.#codecsOf(topic)[direction].decode(value as Json)
   }
 
-  /** Throws an `UnknownKeyError` or a `ValueError` unless the topic may be used. */
+  /** Throws an `UnknownKeyError` or `ValueError` if the topic isn't allowed. */
   check(topic: string): void {
     this.#codecsOf(topic)
   }

@@ -1,12 +1,12 @@
 import type { PeerName } from '../../../gossip/index.js'
 
-/** A node that keeps failing still gets one call in this many rounds, and so can show that it works again. */
+/** Caps how many rounds a failing node is skipped, so it still gets a chance to show that it has recovered. */
 const maxSkippedRounds = 10
 
 /**
- * Balances the calls of one topic: it picks the node with the fewest outstanding calls, and breaks ties round-robin.
+ * Load-balances one topic's calls by picking the node with the fewest in flight, breaking ties round-robin.
  *
- * A node that fails fast never has an outstanding call, and would attract most calls. So it is skipped for one round per consecutive
+ * A node that fails fast would look idle and attract most of the calls, so we skip it for one round per consecutive
  * failure.
  */
 export class Balancer {
@@ -14,7 +14,7 @@ export class Balancer {
   #calls = 0
   #lastIndex = -1
 
-  /** @param openCallsOf Is `Infinity` for a node that cannot take the call. */
+  /** @param openCallsOf Returns a node's in-flight call count, or `Infinity` if it can't take the call. */
   choose(nodes: readonly PeerName[], openCallsOf: (peer: PeerName) => number): PeerName | undefined {
     for (const peer of this.#failing.keys()) if (!nodes.includes(peer)) this.#failing.delete(peer)
     const isSkipped = (peer: PeerName): boolean => {

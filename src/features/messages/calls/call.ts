@@ -11,38 +11,41 @@ import { type RemoteError, RequestError } from './request-error.js'
 /** The target of a call that any node may answer. */
 export const anyNode = Symbol('any node')
 
-/** The arguments of a request or a stream. All its subscriptions share them. */
+/** The arguments of a request or stream, shared by all its subscriptions. */
 export interface CallSpec {
   readonly kind: CallKind
   readonly target: PeerName | undefined | typeof anyNode
   readonly topic: string
   readonly payload: Payload
-  /** For a stream, this only limits the search for a node. */
+  /** For streams, this only limits how long we look for an available node. */
   readonly timeoutMs: number
 }
 
-/** The routing state of a call to `anyNode`. The call moves from peer to peer for as long as no handler has run. */
+/** Routing state for a call to `anyNode`. The call can move between peers as long as no handler has run. */
 export interface Routing {
   readonly balancer: Balancer
   readonly tried: Set<PeerName>
   waitedMs: number
 }
 
-/** One subscription to a request or a stream, at the caller. Its subscriber always runs in the context in which it subscribed. */
+/**
+ * The client side of one subscription to a request or stream. The subscriber is always called in the async context it
+ * subscribed from.
+ */
 export class Call {
   readonly #context = captureContext()
-  /** What the subscriber has seen last. A caller that has its response often unsubscribes before the completion. */
+  /** The latest outcome. Also set by `next`, because callers often unsubscribe as soon as they get a response. */
   result: RequestResult | undefined
 
   // These describe the current attempt.
   peer: PeerName | undefined
   id = 0
-  /** The entry of the first envelope in the send queue for the peer. */
+  /** The send queue entry for the envelope that starts this attempt. */
   entry: QueueEntry | undefined
   hasValues = false
-  /** How long the peer has said nothing about a stream. */
+  /** How long it's been since we heard from the peer about this stream. */
   quietMs = 0
-  /** The current wait of the attempt: for the join, for an available node, or for the deferred delivery of its error. */
+  /** What the attempt is waiting for: the join, an available node or the deferred delivery of its error. */
   waiting: Subscription | undefined
 
   /** @param routing Only for `anyNode`. */
@@ -54,7 +57,7 @@ export class Call {
     this.peer = spec.target === anyNode ? undefined : spec.target
   }
 
-  /** While this is `false`, the peer has certainly not seen the current attempt. */
+  /** If false, the peer definitely hasn't seen the current attempt. */
   get wasWritten(): boolean {
     return this.entry?.wasWritten === true
   }

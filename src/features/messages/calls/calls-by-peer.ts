@@ -1,6 +1,6 @@
 import type { PeerName } from '../../../gossip/index.js'
 
-/** The open calls of one side, by the peer at the other side and then by id. */
+/** Open calls, indexed by remote peer and then by ID. */
 export class CallsByPeer<T extends { readonly id: number }> {
   readonly #byPeer = new Map<PeerName, Map<number, T>>()
 
@@ -8,7 +8,7 @@ export class CallsByPeer<T extends { readonly id: number }> {
     return this.#byPeer.get(peer)?.get(id)
   }
 
-  /** A copy, in the order in which the calls were added. */
+  /** Returns a copy of a peer's calls, in insertion order. */
   of(peer: PeerName): T[] {
     return [...(this.#byPeer.get(peer)?.values() ?? [])]
   }
@@ -27,11 +27,11 @@ export class CallsByPeer<T extends { readonly id: number }> {
     else calls.set(call.id, call)
   }
 
-  /** Leaves another call with the same id alone, because the next process of a peer counts from the start. */
+  /** Removes this exact call. Matching by ID isn't enough, because a restarted peer reuses IDs. */
   delete(peer: PeerName, call: T): void {
     const calls = this.#byPeer.get(peer)
     if (calls?.get(call.id) === call) calls.delete(call.id)
-    // A new Map is cheaper than a reused one: in V8's old generation, a Map keeps deleted calls alive until a full collection.
+    // Don't reuse empty Maps: once in V8's old generation, they keep deleted calls alive until a full GC.
     if (calls?.size === 0) this.#byPeer.delete(peer)
   }
 }

@@ -4,7 +4,7 @@ import { inEmptyContext } from '../../../lib/async-context.js'
 import type { CallKind, CallStart } from '../delivery/envelope.js'
 import type { Caller, MessageHeaders } from '../types.js'
 
-/** One call, at the node that answers it. The handler gets it as its `Caller`. */
+/** The server side of one call. Passed to the handler as its `Caller`. */
 export class HandlerRun implements Caller {
   readonly id: number
   readonly kind: CallKind
@@ -41,7 +41,7 @@ export class HandlerRun implements Caller {
     inEmptyContext(() => this.#ensureController().abort())
   }
 
-  /** A signal is expensive, and most handlers use none. */
+  /** Creates the controller lazily, because signals are expensive and most handlers don't use them. */
   #ensureController(): AbortController {
     this.#controller ??= new AbortController()
     return this.#controller

@@ -16,7 +16,7 @@ interface Listener {
   readonly accept: ChannelOptions['accept']
 }
 
-/** Opens and accepts the channels of one node's messages: to its peers over the network, and to itself in memory. */
+/** Opens and accepts message channels: network channels to peers, and an in-memory one to ourselves. */
 export class Connector {
   #listener: Listener | undefined
 
@@ -26,7 +26,7 @@ export class Connector {
     return this.#listener !== undefined
   }
 
-  /** Throws or rejects if the node cannot have channels. */
+  /** Starts accepting channels. Throws or rejects if the node doesn't support them. */
   listen(accept: ChannelOptions['accept']): Promise<unknown> {
     const { host, service, isMultiplexed } = this.context
     const dedicated = host.openChannels({ service, maxFrameBytes, accept })
@@ -35,12 +35,12 @@ export class Connector {
     return Promise.all([dedicated.listening, multiplexed?.listening])
   }
 
-  /** Whether a queue of this size may use the connection that the namespaces share. */
+  /** Whether a queue of this size may use the connection shared between namespaces. */
   canMultiplex(peer: PeerName, queuedBytes: number): boolean {
     return this.context.isMultiplexed && queuedBytes <= maxMultiplexedBytes && peer !== this.context.gossip.name
   }
 
-  /** Call it only after `listen`. */
+  /** Opens a channel to a peer. Call `listen` first. */
   connect(peer: PeerName, address: Address, isMultiplexed: boolean, events: DialledChannelEvents): Channel {
     if (this.#listener === undefined) throw new Error('the messages send before they listen')
     const { dedicated, multiplexed = dedicated, accept } = this.#listener
@@ -53,7 +53,7 @@ export class Connector {
     this.#listener?.multiplexed?.close()
   }
 
-  /** With a channel, what a node sends to itself has the same order, limits and encoding as everything else. */
+  /** Opens a loopback channel, so messages to ourselves get the same ordering, limits and encoding as any others. */
   #connectLocally(dialler: DialledChannelEvents, accept: ChannelOptions['accept']): Channel {
     const { scheduler, gossip } = this.context
     let isOpen = true

@@ -1,14 +1,14 @@
 /**
- * The protocol between two endpoints. An envelope is a record in memory, and a list of its fields on the wire. The decoder is written
- * by hand, because it runs for every message and request.
+ * The protocol between two endpoints. Envelopes are objects in memory and arrays of fields on the wire. The decoder is
+ * handwritten because it runs on every message and request.
  *
- * A later release may add kinds, and fields at the end of a list. This one skips both.
+ * Newer releases may add kinds or trailing fields, so we ignore any we don't recognize.
  */
 import * as t from 'io-ts'
 import { isCount } from '../../common/guards.js'
 import type { MessageHeaders } from '../types.js'
 
-/** A value and its headers, as they travel. JSON has no `undefined`, so the property is absent then. */
+/** A value and its headers in wire form. JSON can't represent `undefined`, so in that case `value` is omitted. */
 export interface Body {
   readonly value?: unknown
   readonly headers?: MessageHeaders | undefined
@@ -20,10 +20,10 @@ export interface MessageEnvelope {
   readonly body: Body
 }
 
-/** A request has one response, and a stream any number of values. */
+/** A request has one response, while a stream can have any number of values. */
 export type CallKind = 'request' | 'stream'
 
-/** Starts a call. The ids of a caller ascend. */
+/** Starts a call. Each caller uses increasing IDs. */
 export interface CallStart {
   readonly kind: CallKind
   readonly id: number
@@ -52,12 +52,12 @@ export type Reply =
 export type CallEnvelope =
   | CallStart
   | Reply
-  /** The caller of a stream sends `check`, and expects `running`. */
+  /** A stream's caller periodically sends `check` and expects `running` in reply. */
   | { readonly kind: 'cancel' | 'check'; readonly id: number }
-  /** The sender has ended all its own calls to the receiver, and the receiver's calls up to this id. */
+  /** The sender has ended all its calls to the receiver, as well as the receiver's calls up to `lastId`. */
   | { readonly kind: 'reset'; readonly lastId: number }
 
-/** The sender has dropped envelopes, or has broadcast without the receiver. The next envelope has this number. */
+/** Jumps to sequence number `number`, because the sender dropped envelopes or left the receiver out of broadcasts. */
 export interface Skip {
   readonly kind: 'skip'
   readonly number: number
@@ -65,7 +65,10 @@ export interface Skip {
   readonly broadcastsBefore: number
 }
 
-/** Opens each connection. With the address, the receiver can reply before gossip lists the sender. */
+/**
+ * The first envelope on a connection. It includes the sender's address, so the receiver can reply before hearing about
+ * the sender through gossip.
+ */
 export interface Hello {
   readonly kind: 'hello'
   /** The endpoint ids of the sender and the receiver. */
@@ -76,25 +79,25 @@ export interface Hello {
   readonly port: number
 }
 
-/** A cumulative acknowledgement: the receiver expects this sequence number next. The first ack of a connection answers the hello. */
+/** A cumulative ack carrying the next expected sequence number. A connection's first ack is the reply to `hello`. */
 export interface Ack {
   readonly kind: 'ack'
   readonly number: number
 }
 
-/** Messages and the envelopes of calls have sequence numbers. Both sides count them, so the numbers are not transmitted. */
+/** Messages and call envelopes have implicit sequence numbers, which both sides track by counting. */
 export type Envelope = MessageEnvelope | CallEnvelope | Skip | Hello | Ack
 
-/** An envelope of a later release has the kind `unknown`. */
+/** Envelope kinds from newer releases are decoded as `unknown`. */
 export type ReceivedEnvelope = Envelope | { readonly kind: 'unknown' }
 
-/** Every node accepts envelopes of this size, so nodes with different limits work together. */
+/** Every node accepts envelopes up to this size, so nodes with different limits can work together. */
 export const maxEnvelopeBytes = 32 * 1024 * 1024
 
 export const isMessage = (envelope: Envelope): envelope is MessageEnvelope =>
   envelope.kind === 'message' || envelope.kind === 'broadcast'
 
-/** The form of an envelope on the wire. */
+/** Converts an envelope to its wire form. */
 export const toFields = (envelope: Envelope): readonly unknown[] => {
   switch (envelope.kind) {
     case 'message':
@@ -173,7 +176,7 @@ export const fromFields = (fields: unknown): ReceivedEnvelope => {
   }
 }
 
-/** Takes the fields after the kind, one with each call. Throws if the next field has another type. */
+/** Returns a function that reads the fields after the kind one by one, throwing if a field has the wrong type. */
 const readerOf = (fields: readonly unknown[]) => {
   let index = 0
   return <T>(isValid: (field: unknown) => field is T): T => {

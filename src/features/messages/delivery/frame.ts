@@ -1,6 +1,6 @@
 /**
- * A frame is a JSON array of envelopes, a NUL byte, and the binary parts of their values. So it needs one write, one encryption and one
- * `JSON.parse`, however many messages it holds.
+ * A frame consists of a JSON array of envelopes, a NUL byte and any binary parts. However many messages it holds, it
+ * takes just one write, one encryption and one `JSON.parse`.
  */
 import { types } from 'node:util'
 import { copyJson } from '../../../lib/pure/json.js'
@@ -17,14 +17,14 @@ import {
   toFields,
 } from './envelope.js'
 
-/** The binary parts of a value, in the order in which its JSON has the placeholder in their place. */
+/** A value's binary parts, in the order their placeholders appear in its JSON. */
 export interface Binaries {
-  /** Random, so that no string of the value equals it. */
+  /** Random, so it won't collide with a string in the value. */
   readonly placeholder: string
   readonly parts: Buffer[]
 }
 
-/** A copy of what the application sends, so that it may change its value afterwards. */
+/** A copy of the value being sent, so the application is free to mutate the original. */
 export interface Payload {
   readonly body: Body
   readonly binaries: Binaries | undefined
@@ -34,25 +34,25 @@ export interface Payload {
 export interface EncodedEnvelope {
   readonly json: string
   readonly parts: readonly Buffer[] | undefined
-  /** The size of both together. */
+  /** The combined size of the JSON and binary parts. */
   readonly bytes: number
 }
 
-/** The form in a frame of an envelope that has binary parts. */
+/** How an envelope with binary parts is represented in a frame. */
 interface WithBinaries {
   readonly fields: unknown
   readonly placeholder: string
   readonly sizes: readonly unknown[]
 }
 
-/** A frame ends with the first envelope that fills it to this size. */
+/** We stop adding envelopes to a frame once it reaches this size. */
 export const fullFrameBytes = 64 * 1024
 export const maxFrameBytes = maxEnvelopeBytes + 2 * fullFrameBytes
 
-/** Far below the depth at which a receiver would run out of stack. */
+/** The nesting limit for values, well below the depth that would overflow a receiver's stack. */
 const maxDepth = 1000
 
-/** Throws if the value or the headers would arrive changed. */
+/** Copies a value for sending. Throws if the value or headers wouldn't survive serialization. */
 export const payloadOf = (original: unknown, headers?: MessageHeaders): Payload => {
   if (headers !== undefined && !isHeaders(headers))
     throw new Error(`headers must be strings by name, not ${showRedacted(headers)}`)
@@ -82,7 +82,7 @@ export const encode = (envelope: Envelope, binaries?: Binaries): EncodedEnvelope
 
 export const frameOf = (envelopes: readonly EncodedEnvelope[]): Buffer => {
   const json = `[${envelopes.map(({ json }) => json).join()}]\0`
-  // ASCII has the same bytes in Latin-1, which Node copies instead of encoding it.
+  // Fast path: ASCII is valid Latin-1, which Node can copy without encoding.
   if (envelopes.every(isAscii)) return Buffer.from(json, 'latin1')
   return Buffer.concat([Buffer.from(json), ...envelopes.flatMap(({ parts }) => parts ?? [])])
 }

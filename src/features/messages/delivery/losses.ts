@@ -23,7 +23,7 @@ interface LossCount {
   count: number
 }
 
-/** The first loss becomes a diagnostic at once. Further ones are summed up for this long. */
+/** The first loss is reported immediately. Later ones are aggregated over this interval. */
 const reportIntervalMs = 10_000
 
 const advice: Readonly<Record<LossCause['reason'], string>> = {
@@ -35,7 +35,7 @@ const advice: Readonly<Record<LossCause['reason'], string>> = {
 }
 const gapAdvice = 'it could not reach this node in time; subscribe to gaps$ to repair the effects'
 
-/** Reports lost messages: one by one on `lost$`, by gap on `gaps$`, and summed up on the `diagnostics$` of the gossip node. */
+/** Reports lost messages individually on `lost$`, per gap on `gaps$` and in aggregate on the node's `diagnostics$`. */
 export class Losses {
   readonly #lost = new Subject<LostMessage>()
   readonly #gaps = new Subject<Gap>()
@@ -55,24 +55,24 @@ export class Losses {
     this.#reports = this.#counted.pipe(paced(pace, scheduler)).subscribe(() => this.#reportCounts())
   }
 
-  /** Reports an envelope that this node has dropped. It ignores calls, because they end with an error. */
+  /** Reports an envelope that we dropped. Calls are ignored, because they fail with their own error. */
   lost(peer: PeerName, { topic, isMulticast }: OutgoingEnvelope, cause: LossCause): void {
     if (topic === undefined) return
-    // No subscriber runs during a `send`, because it may send again.
+    // Don't call subscribers during a `send`, because they may send again.
     if (this.#unreported.length === 0) this.scheduler.schedule(() => this.#emitLost())
     this.#unreported.push({ peer, topic, ...cause })
-    // In every deploy, broadcasts are on their way to processes that end.
+    // Skip the diagnostic, since every deploy has broadcasts in flight to processes that are exiting.
     if (isMulticast && cause.reason === 'gone') return
     this.#count('messages-lost', peer, 1, `${cause.detail}; ${advice[cause.reason]}`)
   }
 
-  /** Messages of a peer are missing. A gap that may be empty causes no diagnostic, because each crash causes one. */
+  /** Reports a gap in a peer's messages. Gaps of unknown size don't get a diagnostic, since every crash causes one. */
   missed({ peer, count }: Gap): void {
     if (peer !== undefined && count !== undefined) this.#count('messages-missed', peer, count, gapAdvice)
     inEmptyContext(() => this.#gaps.next({ peer, count }))
   }
 
-  /** A message of a peer fails validation. It counts before the subscribers run, because they may close the messages. */
+  /** Reports a message that failed validation. Counts it before notifying subscribers, which may call `close`. */
   invalid(peer: PeerName, topic: string, detail: string): void {
     this.#count('messages-missed', peer, 1, `a value about ${show(topic)} is invalid (${detail}); ${advice.invalid}`)
     inEmptyContext(() => this.#lost.next({ peer, topic, reason: 'invalid', detail }))

@@ -13,31 +13,34 @@ import { SendQueue } from './queue.js'
 
 /** What a sender reports about its peer. */
 export type DeliveryEvent =
-  /** A connection has ended, could not be opened, or takes seconds to open. The queue stays. */
+  /** A connection closed, failed to open or is taking seconds to open. The queue is kept. */
   | { readonly kind: 'disconnected'; readonly peer: PeerName }
-  /** The peer has failed, or the sender has emptied its queue. The peer may come back. */
+  /** The peer failed, or we discarded its queue. It may still come back. */
   | { readonly kind: 'interrupted'; readonly peer: PeerName; readonly detail: string }
-  /** The endpoint is gone, and its queue with it. */
+  /** The endpoint is gone, and its queue was discarded. */
   | { readonly kind: 'ended'; readonly peer: PeerName; readonly detail: string }
 
 export interface SenderContext {
   readonly connector: Connector
-  /** A sender removes itself at its end. */
+  /** Senders remove themselves when they end. */
   readonly byPeer: Map<PeerName, PeerSender>
-  /** The size of all queues. */
+  /** The total size of all queues. */
   bytes: number
   readonly events: Subject<DeliveryEvent>
   /** Emits when a queue has shrunk, or its peer has changed. */
   readonly shrunk: Subject<void>
 }
 
-/** Gossip spreads the endpoint of a new peer well within this time. */
+/** How long to wait for a new peer's endpoint. Gossip normally delivers it much sooner. */
 const endpointTimeoutMs = 3000
 const warnAfterMs = 10_000
-/** An interruption of 30 s, and time to connect again after it. */
+/** Long enough to ride out a 30 s outage and reconnect afterwards. */
 const giveUpAfterMs = 45_000
 const idleTimeoutMs = 10_000
-/** A connection without acknowledgements is replaced: a NAT may have forgotten it, and TCP would retransmit for a quarter of an hour. */
+/**
+ * The minimum time without an ack before we replace a connection. A NAT may have dropped it, in which case TCP would
+ * keep retransmitting for 15 minutes.
+ */
 const stallTimeoutMs = 2000
 const redialBackoff = { firstMs: 25, maxMs: 1000 }
 
@@ -46,16 +49,16 @@ interface OutgoingConnection {
   readonly isMultiplexed: boolean
   /** Closes the connection, which causes a reconnect. */
   readonly close: (detail: string) => void
-  /** `handshake` lasts until the receiver has said where to resume. */
+  /** Stays `handshake` until the receiver tells us where to resume. */
   state: 'handshake' | 'ready' | 'congested'
   silentMs: number
-  /** Whether the receiver has said since the last tick that a long frame is arriving. */
+  /** Whether the receiver has signalled, since the last tick, that it's still receiving a large frame. */
   isArriving: boolean
 }
 
-/** Delivers one queue to one endpoint, over as many connections as that takes. It has no connection and no timer while it is idle. */
+/** Delivers a queue to one endpoint, reconnecting as needed. An idle sender holds no connection or timer. */
 export class PeerSender {
-  /** The peer has failed and its queue was given up. Further messages are lost at once. */
+  /** Set when the peer has failed and we've discarded its queue. New messages are dropped immediately. */
   isSuspended = false
   readonly queue: SendQueue
   /** `undefined` until the directory knows the peer. */
@@ -65,10 +68,10 @@ export class PeerSender {
   #connection: OutgoingConnection | undefined
   /** The time since the last tick, on the load-aware clock. */
   #sinceTickMs: (() => number) | undefined
-  /** These five describe the time since the last new acknowledgement. */
+  /** The next five fields reset whenever an ack makes progress. */
   #failedDials = 0
   #waitedMs = 0
-  /** The part of `#waitedMs` that load does not explain. Only it is a sign of a broken link. */
+  /** The part of `#waitedMs` not explained by load. Only this part suggests a broken link. */
   #silentMs = 0
   #idleMs = 0
   #lastFailure: string | undefined
@@ -87,12 +90,12 @@ export class PeerSender {
     return (this.#lastFailure !== undefined || this.isStalled) && !this.queue.isFullyAcked
   }
 
-  /** Whether the peer has acknowledged nothing for a whole tick. */
+  /** Whether we've been waiting more than a tick for an ack. */
   get isStalled(): boolean {
     return this.#waitedMs > tickMs
   }
 
-  /** Takes the current address and status of the endpoint from the directory. */
+  /** Updates the endpoint's address and status from the directory. */
   follow(): void {
     const { directory } = this.context
     const before = this.endpoint
@@ -105,14 +108,15 @@ export class PeerSender {
     if (now.isAlive) this.isSuspended = false
     else if (this.queue.isFullyAcked) this.#stop()
     this.endpoint = now
-    // The requests to a failed peer have failed, so its socket must not deliver them later. A recovered peer is dialled at once.
+    // Reconnect when the route or status changes. A failed peer's old socket must not deliver requests that we've
+    // already failed, and a recovered peer should be dialled immediately.
     const isSameRoute = before?.isAlive === now.isAlive && isSameAddress(before.address, now.address)
     if (this.#ticks !== undefined && !isSameRoute) this.#dial()
     if (before?.isAlive !== false && !now.isAlive) this.#reportInterruption(causes.failed.detail)
     this.senders.shrunk.next()
   }
 
-  /** Writes what waits, and connects if necessary. */
+  /** Writes any queued envelopes, connecting first if necessary. */
   flush(toFrame = frameOf): void {
     if (this.queue.isFullyAcked || this.isSuspended) return
     if (this.#ticks === undefined) {
@@ -122,7 +126,7 @@ export class PeerSender {
     const connection = this.#connection
     while (connection?.state === 'ready') {
       if (connection.isMultiplexed && !this.senders.connector.canMultiplex(this.peer, this.queue.bytes)) {
-        // The backlog would delay the other namespaces, so the queue resumes on a connection of its own.
+        // This backlog would delay other namespaces, so switch to a dedicated connection.
         connection.channel.end()
         return this.#dial()
       }
@@ -133,7 +137,7 @@ export class PeerSender {
     }
   }
 
-  /** A reply will follow, so the connection is not idle. */
+  /** Resets the idle timeout, because we're about to send a reply. */
   keepOpen(): void {
     this.#idleMs = 0
   }
@@ -147,7 +151,7 @@ export class PeerSender {
     this.senders.shrunk.next()
   }
 
-  /** Empties the queue. A live peer is then told what it has missed. */
+  /** Discards the queue. If the peer is alive, tells it what it missed. */
   #giveUp(detail: string): void {
     const { losses } = this.context
     this.#stop()
@@ -177,7 +181,7 @@ export class PeerSender {
     this.#idleMs = 0
   }
 
-  /** Replaces the connection, and again whenever it ends. */
+  /** Replaces the connection, and reconnects whenever it closes. */
   #dial(): void {
     const { scheduler, namespace } = this.context
     const redial$ = (): Observable<unknown> => {
@@ -189,7 +193,7 @@ export class PeerSender {
     this.#dials = connections$?.subscribe()
   }
 
-  /** One connection. Completes when it has closed or stalled. */
+  /** Opens one connection. Completes when it closes or stalls. */
   #connect$({ endpointId, address }: Endpoint): Observable<never> {
     const { peer, queueId } = this
     const { connector } = this.senders
@@ -197,7 +201,7 @@ export class PeerSender {
     return new Observable((subscriber) => {
       const closed = (detail: string): void => {
         this.#lastFailure = detail
-        // A connection that has worked is replaced even while it is idle, because the way through a relay takes seconds to open.
+        // If the connection was working, reconnect even when idle, because going through a relay can take seconds.
         if (this.queue.isFullyAcked && connection.state === 'handshake') this.#stop()
         subscriber.complete()
         this.#reportDisconnection()
@@ -254,7 +258,7 @@ export class PeerSender {
     this.senders.shrunk.next()
   }
 
-  /** Timeouts count ticks, so a pause of this process counts as one tick at most. */
+  /** Advances the timeouts. They're counted in ticks, so a process pause adds at most one tick. */
   #tick(): void {
     const elapsedMs = Math.min(tickMs, Math.ceil(this.#sinceTickMs?.() ?? tickMs))
     this.#sinceTickMs = this.context.host.stopwatch()
@@ -286,11 +290,11 @@ export class PeerSender {
     if (this.#connection !== undefined) return this.#countSilenceOf(this.#connection, elapsedMs)
     if (!this.isStalled) return
     this.#reportDisconnection()
-    // One probe is enough for a slow dial. The peer may be overloaded, and each failed dial causes a further probe.
+    // Probe only once for a slow dial. The peer may be overloaded, and each failed dial triggers its own probe.
     if (isProbeDue) context.gossip.suspect(peer)
   }
 
-  /** Each further connection gets more time, because the peer may just be busy. */
+  /** Closes a silent connection. The timeout grows with each reconnect, because the peer may just be busy. */
   #countSilenceOf(connection: OutgoingConnection, elapsedMs: number): void {
     connection.silentMs += elapsedMs
     if (connection.silentMs > Math.max(stallTimeoutMs, this.#silentMs / 2)) connection.close('no reply')

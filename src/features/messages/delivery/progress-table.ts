@@ -2,20 +2,20 @@ import type { PeerName } from '../../../gossip/index.js'
 import { BoundedMap } from '../../../lib/pure/bounded-map.js'
 import { type Directory, maxRememberedEndpoints } from './directory.js'
 
-/** How far this node has read the queue of a sender. It outlives the connections. */
+/** How far we've read in a sender's queue. Persists across connections. */
 export interface ReceiveProgress {
-  /** Names the endpoint of the sender. It includes the name of the peer, because only that is authenticated. */
+  /** Identifies the sending endpoint. Includes the peer's name, because the endpoint ID isn't authenticated. */
   readonly key: string
   queueId: number
   nextNumber: number
   messages: number
-  /** The broadcasts that have arrived, were reported as a gap, or came before this node was ready. They count across queues. */
+  /** Broadcasts accounted for: received, reported as a gap or sent before we were ready. Not reset by a new queue. */
   broadcasts: number
 }
 
 /**
- * The progress of each sender. The table never forgets an endpoint that the directory has, however long that is quiet. Of the other
- * endpoints it remembers the latest ones, because their last frames and their final count of broadcasts may still arrive.
+ * Tracks our progress for each sender. Endpoints in the directory are kept no matter how long they're idle. We also
+ * keep the most recent other endpoints, because their last frames and final broadcast count may still arrive.
  */
 export class ProgressTable {
   readonly #present = new Map<PeerName, ReceiveProgress>()
@@ -25,7 +25,7 @@ export class ProgressTable {
     directory.changes$.subscribe((peer) => this.#follow(peer))
   }
 
-  /** The progress of an unknown endpoint begins at 0. */
+  /** Returns an endpoint's progress, starting at 0 if it's new. */
   of(peer: PeerName, endpointId: string): ReceiveProgress {
     const key = JSON.stringify([peer, endpointId])
     const present = this.#present.get(peer)

@@ -1,13 +1,13 @@
 import type { Envelope, Skip } from './envelope.js'
 import { encode, type EncodedEnvelope, fullFrameBytes } from './frame.js'
 
-/** An encoded envelope. For a broadcast, the queues of all peers share one such object. */
+/** An encoded envelope. For a broadcast, all peers' queues share the same object. */
 export interface OutgoingEnvelope {
   readonly encoded: EncodedEnvelope
   readonly kind: Envelope['kind']
-  /** The topic of a message; `undefined` for the envelopes of calls. */
+  /** The message's topic, or `undefined` for call envelopes. */
   readonly topic: string | undefined
-  /** Whether the message goes to all peers, or to a list of them. */
+  /** True for broadcasts and for messages sent to a list of peers. */
   readonly isMulticast: boolean
   /** How many queues hold it. */
   refCount: number
@@ -19,19 +19,19 @@ export interface QueueEntry extends Position {
   readonly queue: SendQueue
   /** `undefined` once it is acknowledged or dropped. */
   outgoing: OutgoingEnvelope | undefined
-  /** While this is `false`, the peer has certainly not seen the envelope. */
+  /** If false, the peer definitely hasn't seen the envelope. */
   wasWritten: boolean
 }
 
-/** A queued envelope counts with this many bytes beyond its encoded size, for the objects around it. */
+/** The estimated memory overhead per queued envelope, on top of its encoded size. */
 const overheadBytes = 100
 
 /**
- * The envelopes that one endpoint has not acknowledged yet.
+ * Holds the envelopes that an endpoint hasn't acknowledged yet.
  *
- * Each envelope takes the next number, even if it is dropped. Where numbers are missing, the queue writes a `skip`, from which the
- * receiver computes how many messages it has missed. Broadcasts count from the start of the sender, so the receiver also learns of those
- * that were never queued for it.
+ * Every envelope uses up a sequence number, even if it's dropped. We send a `skip` in place of missing numbers, so the
+ * receiver can work out how many messages it missed. Broadcasts are counted from when the sender started, which also
+ * reveals those that were never queued for this receiver.
  */
 export class SendQueue {
   bytes = 0
@@ -44,7 +44,7 @@ export class SendQueue {
   #writtenNumber = 0
   #writtenEntries = 0
 
-  /** @param total The size of all queues of the node, in which a shared envelope counts once. */
+  /** @param total The combined size of all our queues, counting shared envelopes once. */
   constructor(private readonly total: { bytes: number }) {}
 
   get isFullyAcked(): boolean {
@@ -101,7 +101,10 @@ export class SendQueue {
     return envelopes
   }
 
-  /** Frees the entries below a number. Returns whether the number is new. Throws if it was never given out. */
+  /**
+   * Frees the entries below `number`, and returns whether the ack made progress. Throws if it covers envelopes that
+   * don't exist yet.
+   */
   ack(number: number): boolean {
     if (number > this.nextNumber) throw new Error('the peer acknowledges more messages than it was sent')
     if (number <= this.ackedNumber) return false
@@ -113,13 +116,13 @@ export class SendQueue {
     return true
   }
 
-  /** Starts over for a new connection, whose receiver has just acknowledged this number. */
+  /** Rewinds for a new connection, resuming from the number that the receiver just acknowledged. */
   rewind(number: number): void {
     this.#writtenNumber = number
     this.#writtenEntries = 0
   }
 
-  /** The envelopes for the next frame, if any. They count as written from now on. */
+  /** Returns the envelopes for the next frame, if any, and marks them as written. */
   nextFrame(): EncodedEnvelope[] {
     const frame: EncodedEnvelope[] = []
     let bytes = 0
@@ -131,7 +134,7 @@ export class SendQueue {
     while (this.#writtenNumber < this.nextNumber && bytes < fullFrameBytes) {
       const entry = this.#entries[this.#writtenEntries]
       if (entry === undefined) {
-        // A gap at the end may still grow. It waits until the receiver has caught up, so that it is reported once.
+        // A trailing gap may still grow, so hold it until the receiver catches up and report it just once.
         if (this.#writtenNumber <= this.ackedNumber) push(skipTo(this.#nextPosition), this.nextNumber)
         break
       }
