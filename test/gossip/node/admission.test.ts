@@ -86,3 +86,10 @@ test.each([
 ])('a certificate for %s does not name the peer %s', (issued, peer) => {
   expect(isNamed(peer, ['other', issued])).toBe(false)
 })
+
+test("a rejected sender's own refusal isn't answered with another one", () => {
+  const { cluster, sender } = rumor('b').message
+  const refusal = { type: 'refusal', cluster, sender, reason: 'cluster', expected: 'one', received: 'other' } as const
+  const { content } = admitted({ ...fromB, content: right(refusal) }, () => false)
+  expect(content).toEqual(left({ kind: 'not-admitted', detail: expect.any(String) as string }))
+})

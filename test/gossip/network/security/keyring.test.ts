@@ -39,7 +39,7 @@ test('a keyring sends with its first key, and accepts only the listed keys', () 
 // All versions must agree on these values. They were computed with Python's hashlib and hmac.
 test('the id and the derived secret of a key match the test vector', () => {
   const known = readKey('AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=')!
-  expect(known.id).toBe('3fe0f00b')
+  expect([known.id, known.idBytes.toString('hex')]).toEqual(['3fe0f00b', '3fe0f00b'])
   expect(known.secretOf('0a'.repeat(16), 'gossip dialler').export().toString('hex')).toBe(
     'd7c24f2b844acaa5070fb5183d59eb90b251ffecbda50e4e0a89d7a1b6ed0823',
   )
