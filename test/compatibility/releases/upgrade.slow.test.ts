@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { reservePorts } from '../../support/ports.js'
 import { usePostgres } from '../../support/postgres.js'
 import { breakingChanges } from './breaking-changes.js'
-import { buildApplication, type Edit, extractPreviousRelease, root } from './builds.js'
+import { buildApplication, type Edit, extractOldestRelease, root } from './builds.js'
 import { type Breakage, upgradeAndRollBack } from './deploy.js'
 
 const timeoutMs = 600_000
@@ -14,7 +14,7 @@ const deployWith = async (edits: readonly Edit[]): Promise<Breakage | undefined>
   const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-releases-'))
   const builds = { previous: join(folder, 'previous.cjs'), today: join(folder, 'today.cjs') }
   try {
-    extractPreviousRelease(join(folder, 'previous'))
+    extractOldestRelease(join(folder, 'previous'))
     await buildApplication(join(folder, 'previous'), builds.previous)
     await buildApplication(root, builds.today, edits)
     await admin.query('DROP SCHEMA public CASCADE; CREATE SCHEMA public')
@@ -25,7 +25,7 @@ const deployWith = async (edits: readonly Edit[]): Promise<Breakage | undefined>
 }
 
 test(
-  "every feature works through an upgrade from the previous release to today's build, and through a rollback",
+  "every feature works through an upgrade from the oldest compatible release to today's build, and through a rollback",
   async () => expect(await deployWith([])).toBeUndefined(),
   timeoutMs,
 )

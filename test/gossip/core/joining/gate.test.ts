@@ -35,7 +35,10 @@ test('the gate reports invalid data with advice, and answers only another protoc
       v: { kind: 'unknown-version', detail: 'so it was', versions: [2, 2] },
       r: like({ reason: 'protocol-version', expected: 'protocol version 1', received: 'protocol version 2' }),
       w: report('refused-message', /^10.0.0.9:1234: so it was; find out which program connects to this port$/),
-      u: report('refused-message', /upgrade one major version of grapevine-rx at a time$/),
+      u: report(
+        'refused-message',
+        /upgrade all nodes to the last release of their major version of grapevine-rx before moving to the next$/,
+      ),
     })
   }))
 

@@ -1,0 +1,11 @@
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { oldestCompatibleRelease, root } from './builds.js'
+
+test('upgrades are tested from the oldest release that the upgrade promise covers', () => {
+  const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { version: string }
+  const first = `${parseInt(version, 10)}.0.0`
+  // A new major version can't be tested against its own tag until it's released.
+  const expected: unknown = version.startsWith(first) ? expect.any(String) : `v${first}`
+  expect(oldestCompatibleRelease).toEqual(expected)
+})
