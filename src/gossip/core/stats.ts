@@ -4,30 +4,33 @@ import type { Outcome } from './rounds/exchange.js'
 import type { PeerName } from './state/messages/message.js'
 import type { State } from './state/node-state.js'
 
-/** Figures for monitoring. Counts and sums only rise while the node runs. @experimental */
+/** Statistics for monitoring. The exchange counts and sums are cumulative over the node's lifetime. @experimental */
 export interface Stats {
-  /** Exchanges that this node started, probes included, by result. One with a late reply counts as `timedOut` and as `answered`. */
+  /**
+   * The number of exchanges this node has started, including probes, by result. A reply that arrives after the timeout
+   * counts as both `timedOut` and `answered`.
+   */
   readonly exchanges: { readonly answered: number; readonly timedOut: number; readonly unreachable: number }
-  /** The sum of the round-trip times of the answered exchanges. */
+  /** The total round-trip time of all answered exchanges. */
   readonly roundTripSumMs: number
-  /** The sum of the times by which this node's heartbeats were late, because the process was blocked or suspended. */
+  /** The total delay to this node's heartbeats caused by the process being blocked or suspended. */
   readonly pauseSumMs: number
-  /** The longest time for which this node has learned no newer heartbeat of a live peer. */
+  /** The time since the last new heartbeat or ack from whichever live peer has been silent longest. */
   readonly stalenessMs: number
-  /** The longest time for which this node has been waiting for writes of a live peer that it has heard of. */
+  /** How long this node has been waiting for writes it knows about, for the live peer it's furthest behind on. */
   readonly replicationLagMs: number
-  /** That time for each live peer whose writes this node waits for. */
+  /** The replication lag per live peer. Only includes peers that this node is behind on. */
   readonly lagMsByPeer: ReadonlyMap<PeerName, number>
-  /** The size of the state of all peers, which `maxStateBytes` limits. */
+  /** The combined size of all peers' state, limited by `maxStateBytes`. */
   readonly stateBytes: number
-  /** The keys that have a value, of this node and all peers. Keys of namespaces count, too. */
+  /** The number of keys that have a value, across this node and all peers. Includes keys in namespaces. */
   readonly keys: number
 }
 
-/** A shorter delay of a timer does not count as a pause. */
+/** Timer delays shorter than this don't count as pauses. */
 const minPauseMs = 50
 
-/** Keeps the counters up to date. It measures pauses at the heartbeats, because a timer of its own would wake an idle process. */
+/** Updates the counters. Pauses are measured on heartbeats, because a separate timer would wake an idle process. */
 export const counting = (
   outcomes$: Observable<Outcome>,
   heartbeats$: Observable<unknown>,

@@ -8,16 +8,19 @@ import { maxReporters, minProbingMs, refutationMargin, timeToRefute } from '../s
 import type { Evaluation } from './phi-evaluations.js'
 import { isOutageTolerated } from './probes.js'
 
-/** A node follows so many others that have declared a confirmed suspect failed. A single one may be the faulty node. */
+/** How many peers must declare a confirmed suspect failed before we follow suit. A single peer may itself be faulty. */
 const declarationQuorum = 2
 
-/** For this many rounds after a refutation by an unreachable peer, a suspected crash gets the longer timeout. */
+/** Suspected crashes get a longer timeout for this many rounds after an unreachable peer refutes a suspicion. */
 const recentRefutationRounds = 5
 
-/** A suspicion without a confirmation lasts twice as long, because the reporter may be the faulty node. */
+/** An unconfirmed suspicion lasts twice as long, because the reporter may be the faulty node. */
 const unconfirmedFactor = 2
 
-/** Declares a suspect failed when its time to refute is over, and emits it. Each report and evaluation recomputes that time. */
+/**
+ * Declares a suspect failed and emits it once it runs out of time to refute. The deadline is recomputed on every report
+ * and evaluation.
+ */
 export const failures = (
   suspects$: Observable<Replica>,
   evaluations$: Observable<Evaluation>,
@@ -26,7 +29,7 @@ export const failures = (
 ): Observable<Replica> => {
   const { peers, settings } = state
   const remainingMs = (peer: Replica): number => expiresMs(state, peer) - scheduler.now()
-  // The peer may never have received an unconfirmed suspicion, so it fails only if its heartbeats have stopped too.
+  // An unconfirmed suspicion may never have reached the peer, so also require its heartbeats to have stopped.
   const isCredible = (peer: Replica): boolean =>
     (peer.liveness.suspicion?.reporters.length ?? 0) >= Math.min(2, peers.live.size) || isSilent(state, peer)
   const expiringSoon$ = evaluations$.pipe(
@@ -40,23 +43,24 @@ export const failures = (
   )
 }
 
-/** Tells other nodes of each failure, so that an overloaded one can follow without waiting for its rounds. */
+/** Gossips each failure, so an overloaded peer can follow suit without waiting for its own rounds. */
 export const failureRumors = (failures$: Observable<Replica>): Observable<Rumor> =>
   failures$.pipe(map((peer) => ({ kind: 'rumor', topic: 'status', peer, pushes: declarationQuorum })))
 
 /**
- * When the suspicion of a peer expires, in awake time. Each confirmation shortens the timeout (Lifeguard, section IV.B).
+ * Returns when a suspicion expires, in awake time. Each confirmation shortens the timeout (Lifeguard, section IV.B).
  *
- * The short timeout for crashes does not apply soon after an unreachable peer has refuted. That suggests that the network causes false
- * suspicions. When there are many, refutations spread more slowly.
+ * We don't use the short crash timeout if an unreachable peer recently refuted a suspicion. That suggests the network
+ * is causing false suspicions, and refutations spread more slowly when there are many.
  *
- * An overloaded node waits longer, because its awake time runs slowly and its round trips are long. Declarations of other nodes end
- * only that extra time: they may come from the other side of a partition that has just healed.
+ * An overloaded node waits longer, because its awake time runs slowly and its round trips are long. Failure
+ * declarations from peers only cancel that extra wait, since they may come from the far side of a partition that just
+ * healed.
  */
 const expiresMs = (state: State<'peers' | 'roundTrips'>, peer: Replica): number => {
   const { suspicion, failedProbes, slowestRefutationMs } = peer.liveness
   if (suspicion === undefined) return Infinity
-  const { live, refutedMs } = state.peers // `live` has the suspect and not this node, so its size counts the possible reporters
+  const { live, refutedMs } = state.peers // counts the possible reporters: it includes the suspect but not us
   const { roundIntervalMs, pauseToleranceMs } = state.settings
   const declarations = failedProbes?.reportedFailedBy.size ?? 0
   const isDeclared = declarations >= declarationQuorum && suspicion.isConfirmed(live.size)
@@ -64,7 +68,7 @@ const expiresMs = (state: State<'peers' | 'roundTrips'>, peer: Replica): number 
   if (suspicion.isCrash(live.size)) {
     const isRecent = suspicion.sinceMs - refutedMs < recentRefutationRounds * roundIntervalMs
     const time = isRecent ? timeToRefute.crashAfterRefutation : timeToRefute.crash
-    // No probe measures the round trip to a peer whose port is blocked, and that peer may be much farther away than the others.
+    // We can't measure the round trip to a peer whose port is blocked, and it may be much farther away than the rest.
     const distanceMs = refutationMargin * slowestRefutationMs
     const crashMs = Math.max(time.rounds * roundIntervalMs, distanceMs)
     if (isDeclared && ageMs >= crashMs) return suspicion.sinceMs
@@ -80,7 +84,7 @@ const expiresMs = (state: State<'peers' | 'roundTrips'>, peer: Replica): number 
   return suspicion.sinceMs + factor * Math.max(pauseMs, travelMs(state, timeToRefute.pause))
 }
 
-/** The time that a suspicion and its refutation may need on this network. */
+/** Estimates how long a suspicion and its refutation take to travel on this network. */
 const travelMs = (
   { settings, roundTrips }: State<'roundTrips'>,
   time: { readonly roundTrips: number; readonly pushes: number },

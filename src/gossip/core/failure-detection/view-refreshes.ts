@@ -21,17 +21,18 @@ import { type Delay, viewAfter } from './local-health.js'
 
 type ViewState = DigestState & State<'health' | 'requests'>
 
-/** How many peers a woken node asks with each heartbeat. Some of those that it knows may be gone by now. */
+/** How many peers to ask per heartbeat after a pause. Some of the ones we know may be gone by now. */
 const askedPeers = 3
 
 /**
- * Keeps a node from owning keys after a pause that its peers do not tolerate. They may have declared it failed and taken its keys.
+ * Stops this node from owning keys after a pause longer than its peers tolerate, since they may have declared it failed
+ * and taken over its keys.
  *
- * The view is stale until the node completes an exchange that began after the pause. That exchange shows the responder that the node is
- * alive, and brings the members that joined meanwhile. Emits the requests for such exchanges.
+ * The view stays stale until we complete an exchange that started after the pause. That exchange shows the responder
+ * we're alive, and tells us who joined in the meantime. Emits the requests for these exchanges.
  *
- * If the pause may have been short enough, the view is only in doubt, and the streams do not change the owners. It becomes stale when a
- * peer reports this node as failed, or when the first requests get no reply.
+ * If the pause might have been short enough, the view is only in doubt and the streams keep their current owners. It
+ * turns stale if a peer reports us as failed or the first requests go unanswered.
  */
 export const viewRefreshes = (
   delays$: Observable<Delay>,
@@ -45,7 +46,7 @@ export const viewRefreshes = (
     const refreshed$ = control$.pipe(
       filter(({ message, hasAllPeers }) => hasAllPeers && message.type === 'reply' && message.exchange > lastBefore),
     )
-    // The first requests wait for a timer, too. Otherwise each late input would add to the load of an overloaded process.
+    // Put even the first requests on a timer, or every late input would add load to an overloaded process.
     return timer(0, settings.heartbeatIntervalMs, scheduler).pipe(
       takeWhile(() => peers.live.size > 0),
       tap((attempt) => {

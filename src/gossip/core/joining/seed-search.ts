@@ -31,20 +31,24 @@ import type { SeedFailure, Seed } from '../state/peers/seeds.js'
 
 type SeedState = DigestState & State<'seeds' | 'joining'>
 
-/** A node that knows no member asks another seed after this time, without waiting for an answer from the last one. */
+/** How long to wait for a seed's answer before also trying the next one. */
 const nextSeedMs = 100
 
-/** The first seeds are asked without that delay while each fails at once, as closed ports do. The transport limits new addresses. */
+/**
+ * Limits how many attempts can skip that delay by failing fast, as closed ports do. The transport rate-limits new
+ * addresses.
+ */
 const maxQuickAttempts = 32
 
-/** For this many rounds after its move, a node assumes that peers which do not answer have moved as well. */
+/** For this many rounds after our address changes, we assume that unresponsive peers have moved too. */
 const searchRounds = 5
 
 /**
- * A node that knows no member does not wait for its rounds: it asks one seed after another, each as often as its backoff allows.
+ * Tries seeds one after another while we don't know any member, instead of waiting for rounds. Each seed is retried as
+ * often as its backoff allows.
  *
- * @param occasions$ Emits when the node may have lost its last member.
- * @param newSeeds$ Emits when the list of seeds has changed.
+ * @param occasions$ Emits when we may have lost our last peer.
+ * @param newSeeds$ Emits when the seed list changes.
  */
 export const seedSearch = (
   occasions$: Observable<unknown>,
@@ -55,7 +59,7 @@ export const seedSearch = (
 ): Observable<never> =>
   defer(() => {
     const { seeds } = state
-    // Each attempt subscribes again, which must not restart a timer among the occasions.
+    // Shared so that resubscribing for each attempt doesn't restart a timer in `occasions$`.
     const triggers$ = merge(occasions$, newSeeds$).pipe(share())
     let attempts = 0
     /** Emits when the next attempt is due. */
@@ -84,7 +88,7 @@ export const seedSearch = (
     )
   })
 
-/** Records what the node has found at the address of each seed, and emits the problems of a node that knows no member. */
+/** Records the result of each attempt to reach a seed. Emits problems only while we don't know any member. */
 export const seedResults = (outcomes$: Observable<Outcome>, state: SeedState): Observable<CoreDiagnostic> =>
   outcomes$.pipe(
     handle((outcome, emit) => {
@@ -92,7 +96,8 @@ export const seedResults = (outcomes$: Observable<Outcome>, state: SeedState): O
       if (seed === undefined) return
       const problem = recordResult(state, seed, outcome)
       if (problem !== undefined && isSearching(state)) emit(problem)
-      // A member with peers needs no seed, and DNS may still list nodes that have left. So the silence counts only once it is alone.
+      // Only count a seed's silence once we're alone. Until then we don't need it, and DNS may list nodes that have
+      // left.
       if (state.joining.hasJoined && !isSearching(state)) seed.failingSinceMs = Infinity
     }),
   )
@@ -103,10 +108,10 @@ const recordResult = ({ seeds, joining }: SeedState, seed: Seed, outcome: Outcom
   const problem = (kind: CoreDiagnostic['kind'], text: string) => ({ kind, message: `${subject} ${text}`, address })
   const failed = (result: SeedFailure, detail: string): CoreDiagnostic | undefined => {
     seed.failed(result)
-    // Most ports of a node's own range are unused, so they do not explain why it waits.
+    // Most ports in our own range are unused, so a closed one isn't worth reporting.
     const isInOwnRange = seed.entry.isInRange === true && seed.entry.isLocal === true && seeds.ownSinceMs < Infinity
     if (result === 'closed' && isInOwnRange && seed.member === undefined) return undefined
-    // Lists often name more addresses than there are nodes, so a member does not report those at which it never found one.
+    // Seed lists often include spare addresses, so after joining, only report those where we've seen a member.
     if (!seed.takeReport() || (joining.hasJoined && seed.member === undefined)) return undefined
     const advice = 'or correct "seeds"'
     return seed.entry.isUnresolved === true
@@ -136,10 +141,11 @@ const recordResult = ({ seeds, joining }: SeedState, seed: Seed, outcome: Outcom
 }
 
 /**
- * Handles new addresses of this node. A move is neither a restart nor a failure. It takes a version, as a write does, so gossip brings
- * every node a delta with the address.
+ * Handles changes to our address. A move is neither a restart nor a failure. It bumps our version like a write, so
+ * gossip carries the new address to every node.
  *
- * If all nodes have moved at once, only a seed's host name leads to the others. So this emits requests for seeds while exchanges fail.
+ * If all nodes moved at once, a seed's hostname is the only way to find them, so this emits seed requests while
+ * exchanges keep failing.
  */
 export const moves = (
   addresses$: Observable<Address>,

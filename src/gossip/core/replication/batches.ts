@@ -14,7 +14,7 @@ type BatchState = HandOverState & State<'joining'>
 type Parts = Map<PeerState, BatchPart>
 
 /**
- * Sends the rewrites of many writers in one message, because a message costs far more than an entry in it.
+ * Combines rewrites from many writers into one message, since a message costs far more than an extra entry.
  *
  * ```
  * writer ─┐               ┌─ relay ─── ...
@@ -22,8 +22,9 @@ type Parts = Map<PeerState, BatchPart>
  * writer ─┘               └─ ...
  * ```
  *
- * A collector sends what it is handed down its own tree: at once, and then once in each `batchMs`. Relays do not wait. Any node collects
- * what it is handed, so the writers need not agree on a collector. Rounds and `renewalChecks` repair the losses of a relay.
+ * A collector sends the first batch down its own tree immediately, then one every `batchMs`. Relays forward without
+ * waiting. Any node will act as a collector, so writers don't have to agree on one. Rounds and `renewalChecks` repair
+ * anything a relay drops.
  */
 export const batches = (
   merged$: Observable<Merged>,
@@ -59,7 +60,7 @@ const countWrites = ({ own, joining, now }: BatchState, { changes }: Merged): vo
     own.rewrites.count(peer.maxVersion - fromVersion, now.monotonicMs)
 }
 
-/** The children need all parts of a hand-over or a batch, also those that this node had already. */
+/** Queues every part of a hand-over or batch for our children, including parts we already had. */
 const queueParts = (state: BatchState, { message }: Merged, relayed: Parts): void => {
   if (message.type !== 'rumor' || message.via === undefined) return
   const { own, peers, batching } = state
@@ -76,7 +77,7 @@ const queueParts = (state: BatchState, { message }: Merged, relayed: Parts): voi
   }
 }
 
-/** Takes the parts whose writes this node has. The others stay until it has pulled them. */
+/** Dequeues and packs the parts whose writes we have. The rest stay queued until we've pulled them. */
 const takeBatches = (state: BatchState, parts: Parts): Outgoing[] => {
   const queues = new Map<PeerName, ForwardQueue>()
   for (const [member, { via, fromVersion, toVersion }] of parts) {
@@ -94,7 +95,7 @@ const sendDownTree = (state: BatchState, via: PeerName, queue: ForwardQueue): Ou
     const deltas = takeDeltas(state, queue, (member, version) => forwardedDelta(state, member, version, maxHandedBytes))
     if (deltas.length === 0) continue
     if (via === state.own.name) noteReturn(state, deltas)
-    // The children get the same message, so that it is encoded once.
+    // Share one message among the children so it's only encoded once.
     const batch = rumorWith(state, deltas, via)
     for (const child of state.peers.childrenFor(via)) {
       const covered = spendCredit(child, deltas)

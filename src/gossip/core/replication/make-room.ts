@@ -6,8 +6,9 @@ import type { Replica } from '../state/peers/replica.js'
 import { emitUpdates, evictGone } from '../state/peers/status-changes.js'
 
 /**
- * Makes room for a delta, and returns how many bytes are still missing. Collected tombstones go first, then peers that have left, then the
- * old tombstones and unconfirmed values of a resync, and last the failed peers, which may only be cut off. Only a live peer displaces others.
+ * Frees space for a delta and returns the remaining shortfall in bytes. Evicts in this order: collected tombstones,
+ * peers that left, a resync's old tombstones and unconfirmed values, and finally failed peers, which may just be
+ * partitioned. Only a live peer can displace others.
  */
 export const makeRoom = (state: State<'peers'>, replica: Replica, delta: Delta): { readonly missingBytes: number } => {
   const { peers, settings } = state
@@ -17,7 +18,7 @@ export const makeRoom = (state: State<'peers'>, replica: Replica, delta: Delta):
     entries.size + delta.entries.length > maxEntries ||
     delta.entries.reduce((sum, { bytes }) => sum + bytes, peers.bytes) > settings.maxStateBytes
   if (!isNearLimit) return { missingBytes: 0 }
-  // If the delta starts a resync, the old entries that it does not repeat can make room for it.
+  // If the delta starts a resync, old entries that it doesn't repeat become evictable.
   copy.prepareFor(delta)
   const addsNothing = !copy.isContinuedBy(delta)
   if (addsNothing) return { missingBytes: 0 }
@@ -28,7 +29,7 @@ export const makeRoom = (state: State<'peers'>, replica: Replica, delta: Delta):
   const mayDisplace = (): boolean => replica.status === 'alive' && replica.announced && missingBytes() > 0
   if (mayDisplace()) evictGone(state, missingBytes(), peers.left)
   evictOld(state, replica, { bytes: missingBytes(), count: entries.size + fresh.length - maxEntries, added })
-  // The deleted values of a copy that never becomes whole pile up. Any other resync still needs its room for the rewritten values.
+  // Deleted values pile up in a copy that never completes. Leave other resyncs alone: they need the space for rewrites.
   for (const other of peers.live.filter((peer) => peer.copy.hasStoppedWaiting)) {
     if (mayDisplace()) evictOld(state, other, { bytes: missingBytes(), count: 0, added: [] })
   }
@@ -36,7 +37,9 @@ export const makeRoom = (state: State<'peers'>, replica: Replica, delta: Delta):
   return { missingBytes: Math.max(0, missingBytes()) }
 }
 
-/** The peer may only have rewritten a value that ends early, so the node reports each such end, and not only one in a minute. */
+/**
+ * Evicts a resync's old entries. The values may still exist on the peer, so this bypasses the diagnostic rate limit.
+ */
 const evictOld = (state: State<'peers'>, replica: Replica, room: Room): void => {
   const changes = state.peers.trackChange(replica, () => replica.copy.evictOld(room))
   if (changes.length === 0) return
@@ -49,7 +52,7 @@ const evictOld = (state: State<'peers'>, replica: Replica, room: Room): void => 
   emitUpdates(state, replica, changes)
 }
 
-/** How many bytes a copy grows by some entries. If the limit of keys may cut them, this is the most that any part of them needs. */
+/** Returns how many bytes the entries add to a copy. If the key limit may truncate them, returns the worst case. */
 const growthBytes = ({ entries }: Replica, added: Delta['entries'], maxEntries: number): number => {
   let bytes = 0
   let maxBytes = 0

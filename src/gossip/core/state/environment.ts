@@ -4,13 +4,13 @@ import type { Journal } from './journal.js'
 import type { Sizes } from './messages/codec.js'
 import type { Settings } from './settings.js'
 
-/** What any function of a node may use. None of it is state of the protocol. */
+/** Shared dependencies available to all of a node's functions. Contains no protocol state. */
 export interface Environment {
   readonly settings: Settings
   readonly sizes: Sizes
   readonly random: Random
   /** The current time. Its properties change as time passes. */
   readonly now: NodeInstant
-  /** Records what the application is to see of a change. */
+  /** Records the changes to report to the application. */
   readonly journal: Journal
 }

@@ -1,24 +1,25 @@
 import { type Random, randomBelow } from '../../../lib/pure/random.js'
 
 /**
- * Orders the processes that have used one name: a higher generation replaces a lower one. It is the start time in ms x 1024
- * plus 10 random bits. The time is only a first guess: a node that finds a higher generation of its name raises its own.
+ * Orders the processes that have used the same name: a higher generation replaces a lower one. It's the start time in
+ * milliseconds times 1024, plus 10 random bits. The start time is only a first guess, and a node raises its generation
+ * if it finds a higher one under its name.
  */
 export type Generation = number
 
 const randomSpan = 1024
 
-/** About 100 years: more than the error of a real clock, even of one that restarts in 1970. */
+/** About 100 years, which exceeds any realistic clock error, even a reset to 1970. */
 export const farFutureMs = 100 * 365 * 24 * 60 * 60 * 1000
 
-/** The generation of a process that starts now. It is never 0, which in a digest row requests a peer. */
+/** Returns a generation for a process starting now. Never 0, which marks a digest row as a request. */
 export const makeGeneration = (wallMs: number, random: Random): Generation =>
   Math.max(1, Math.floor(wallMs)) * randomSpan + randomBelow(random, randomSpan)
 
-/** The time in a generation: when the process started, unless it has raised its generation since. */
+/** Returns a generation's timestamp: the process's start time, unless it has since raised its generation. */
 export const generationStartMs = (generation: Generation): number => Math.floor(generation / randomSpan)
 
-/** A generation that replaces `other`: it is at least one millisecond later, with new random bits. */
+/** Returns a generation that supersedes `other`: at least a millisecond later, with new random bits. */
 export const generationAfter = (other: Generation, wallMs: number, random: Random): Generation =>
   makeGeneration(Math.max(wallMs, generationStartMs(other) + 1), random)
 

@@ -9,20 +9,20 @@ export interface PhiSettings {
    * `exponential`: arrivals are a Poisson process (as in Cassandra). Its longer tail makes phi grow more slowly.
    */
   readonly distribution: 'normal' | 'exponential'
-  /** Least standard deviation assumed, so that one late heartbeat of a very regular peer is not suspicious. */
+  /** The minimum standard deviation, so one late heartbeat from a very regular peer doesn't look suspicious. */
   readonly minDeviationMs: number
 }
 
 /**
- * The standard deviation is at least this share of the mean, because gossip delivers heartbeats at random times. With this
- * minimum, phi is accurate up to 5 in simulated clusters with 0 to 25 % loss.
+ * The minimum standard deviation as a fraction of the mean, since gossip delivers heartbeats at random times. With this
+ * floor, phi is accurate up to 5 in simulated clusters with 0 to 25% loss.
  */
 const minDeviationShare = 0.75
 
 /** Phi is capped so that dashboards can plot it. */
 export const maxPhi = 100
 
-/** -log10 of the probability that a live peer is silent for `silentMs`: 1 means one error in ten. */
+/** Returns -log10 of the probability that a live peer stays silent for `silentMs`. A phi of 1 means a 10% chance. */
 export const phi = ({ meanMs, deviationMs }: IntervalEstimate, silentMs: number, settings: PhiSettings): number => {
   const { distribution, minDeviationMs } = settings
   const value =
@@ -46,11 +46,11 @@ export const normalPhi = (silentMs: number, meanMs: number, deviationMs: number)
 /** The tail of the exponential distribution, e^(-t/mean): phi grows in proportion to the silence. */
 export const exponentialPhi = (silentMs: number, meanMs: number): number => Math.max(0, silentMs) / (meanMs * Math.LN10)
 
-/** The prior for the intervals of a new peer. It counts as `weight` measured intervals. */
+/** The prior for a new peer's heartbeat intervals. It counts as `weight` samples. */
 export type AssumedIntervals = IntervalEstimate & { readonly weight: number }
 
 export interface IntervalSettings {
-  /** How many intervals count, the assumption included. */
+  /** The effective number of samples, including the prior. */
   readonly phiWindow: number
   readonly assumedIntervals: AssumedIntervals
   /** A longer interval counts as an outage and is not sampled. */
@@ -86,8 +86,8 @@ export class HeartbeatIntervals implements IntervalEstimate {
   }
 
   /**
-   * A newer heartbeat arrived. Heartbeats up to `backlogUntilMs` may have been queued during a pause of this node, so the intervals
-   * around them say nothing about the peer.
+   * Records a new heartbeat. Those arriving before `backlogUntilMs` may have been queued while we were paused, so their
+   * intervals aren't sampled.
    */
   arrived(nowMs: number, backlogUntilMs = -Infinity): void {
     const intervalMs = nowMs - this.lastMs

@@ -1,8 +1,8 @@
 import type { PeerName } from '../messages/message.js'
 
-/** Once this many exchanges are counted, the oldest fade out exponentially. */
+/** After this many exchanges, older samples start to decay exponentially. */
 const memory = 64
-/** The rate that is assumed at first, and how many exchanges this counts as. */
+/** The initial loss rate estimate, and how many exchanges it counts as. */
 const priorRate = 0.1
 const priorWeight = 4
 /** The estimate is clamped to this range. */
@@ -10,14 +10,14 @@ const minRate = 0.02
 const maxRate = 0.95
 
 /**
- * Estimates the share of exchanges with live peers that fail. The higher it is, the less an unanswered probe counts. So the
- * failure detector needs no option for loss.
+ * Estimates the fraction of exchanges with live peers that fail. The higher it is, the less an unanswered probe counts,
+ * so the failure detector adapts to packet loss automatically.
  *
- * It starts as a plain mean, which recognises a bad network after a few exchanges, and continues as an exponential moving
+ * It starts as a plain mean, to recognize a bad network within a few exchanges, then becomes an exponential moving
  * average.
  */
 export class LossRate {
-  /** How many exchanges the estimate rests on. */
+  /** How many exchanges the estimate is based on. */
   weight: number = priorWeight
   #mean: number = priorRate
 
@@ -32,10 +32,10 @@ export class LossRate {
 }
 
 /**
- * -log10 of the probability that a live peer leaves so many probes in a row unanswered.
+ * Returns -log10 of the probability that a live peer misses `count` probes in a row.
  *
- * The rate is an estimate. Each unanswered probe also suggests that it was too low, so the next one counts less (Pólya's urn). With a
- * known rate the result would be `count` times -log10 of it.
+ * With a known loss rate, this would be `count * -log10(rate)`. But the rate is an estimate, and each miss suggests it
+ * was too low, so the next one counts for less (Pólya's urn).
  */
 export const unansweredPhi = (count: number, { rate, weight }: Pick<LossRate, 'rate' | 'weight'>): number => {
   let phi = 0
@@ -43,26 +43,29 @@ export const unansweredPhi = (count: number, { rate, weight }: Pick<LossRate, 'r
   return phi
 }
 
-/** This node's failed probes of one peer since the peer's last ack or fresh heartbeat. */
+/** Our failed probes of one peer since its last ack or fresh heartbeat. */
 export class FailedProbes {
-  /** Probes without an ack in time. */
+  /** Probes that weren't acked in time. */
   unanswered = 0
   /** Probes whose connection was refused or timed out. */
   unreachable = 0
-  /** When the last of those failed, in awake time. */
+  /** When a connection attempt last failed, in awake time. */
   #unreachableMs = -Infinity
-  /** Set once other nodes were asked to probe the peer. */
+  /** Set once we've asked other nodes to probe the peer. */
   areHelpersAsked = false
-  /** Nodes that say in their digests that the peer has failed. */
+  /** Nodes whose digests report the peer as failed. */
   readonly reportedFailedBy = new Set<PeerName>()
 
   /**
-   * @param staleHeartbeat Heartbeats up to this one may be older than the first failed probe: other nodes still pass them on, and they
-   * do not prove that the peer is alive.
+   * @param staleHeartbeat Heartbeats up to this one don't prove the peer is alive, because they may have been
+   * circulating since before the first failed probe.
    */
   constructor(readonly staleHeartbeat: number) {}
 
-  /** Returns whether the failure is new evidence. One failed attempt to connect ends all exchanges that wait for it, and counts once. */
+  /**
+   * Records a failed probe and returns whether it's new evidence. A failed dial only counts once, even if several
+   * exchanges were waiting on it.
+   */
   probeFailed(result: 'unanswered' | 'unreachable', nowMs: number): boolean {
     if (result === 'unreachable' && this.#unreachableMs === nowMs) return false
     if (result === 'unreachable') this.#unreachableMs = nowMs

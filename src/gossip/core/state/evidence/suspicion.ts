@@ -2,10 +2,12 @@ import type { NodeInstant } from '../../../../lib/pure/clock.js'
 import type { PeerName, SuspicionReport } from '../messages/message.js'
 import { maxReporters } from '../tuning.js'
 
-/** Two nodes that cannot connect to a peer rule out a mere pause. */
+/** If this many nodes can't connect to a peer, it isn't just paused. */
 const unreachableQuorum = 2
 
-/** The reports of the nodes that cannot reach a peer, as in SWIM. The peer fails unless it refutes them in time. */
+/**
+ * Reports from nodes that can't reach a peer, as in SWIM. The peer is declared failed unless it refutes them in time.
+ */
 export class Suspicion {
   /** Only a heartbeat above this one refutes the suspicion. */
   heartbeat = 0
@@ -17,14 +19,14 @@ export class Suspicion {
   sinceMs = -Infinity
   /** The same moment on the monotonic clock, which also runs while this node is overloaded. */
   sinceMonotonicMs = -Infinity
-  /** When this node learned that a second node cannot connect to the peer, or else that the first one cannot. */
+  /** When we learned that a second node can't connect to the peer, or the first if there's only one so far. */
   unreachableSinceMs = -Infinity
 
   get reporters(): PeerName[] {
     return union(this.unansweredBy, this.unreachableFrom)
   }
 
-  /** Whether enough nodes cannot connect to the peer to rule out a pause. `nodeCount`: how many nodes could report it. */
+  /** Whether enough nodes failed to connect to rule out a pause. `nodeCount` is the number of possible reporters. */
   isCrash(nodeCount: number): boolean {
     return this.unreachableFrom.length >= Math.min(unreachableQuorum, nodeCount)
   }
@@ -38,7 +40,10 @@ export class Suspicion {
     return heartbeat > this.heartbeat
   }
 
-  /** Returns whether the report is news. A higher heartbeat restarts the time, as the peer may have refuted the lower one. */
+  /**
+   * Merges a report and returns whether it added anything. A higher heartbeat restarts the timeout, since the peer may
+   * have refuted the lower one.
+   */
   merge(report: Omit<SuspicionReport, 'name' | 'generation'>, now: NodeInstant): boolean {
     const { heartbeat, unansweredBy, unreachableFrom } = this
     this.heartbeat = Math.max(heartbeat, report.heartbeat)

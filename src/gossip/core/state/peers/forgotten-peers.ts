@@ -2,20 +2,23 @@ import type { PeerState } from '../maps/peer-state.js'
 import type { PeerName } from '../messages/message.js'
 import type { Settings } from '../settings.js'
 
-/** A peer that failed or left is gossiped for this many rounds. The rounds reach all nodes of the largest cluster in half of that. */
+/** How many rounds we gossip about a peer that failed or left. Half of that is enough to cover the largest cluster. */
 const goneGossipRounds = 30
 
-/** So many records of forgotten peers never expire. They take 50 kB, and refuse the old gossip of a machine that was suspended for days. */
+/** We keep this many records regardless of age (50 kB), to reject stale gossip from a machine suspended for days. */
 const minForgottenPeers = 256
 
 /**
- * For how long nodes gossip a peer that failed or left. It is short, so that digests do not grow with each deploy. It is at most half of
- * the grace time, so that no node gossips a peer that others have forgotten.
+ * Returns how long we gossip about a peer that failed or left. It's short so digests don't grow with every deploy, and
+ * at most half the grace period so we don't gossip about peers that others have forgotten.
  */
 export const goneGossipMs = ({ failedGraceMs, roundIntervalMs, heartbeatIntervalMs }: Settings): number =>
   Math.min(failedGraceMs / 2, goneGossipRounds * Math.max(roundIntervalMs, heartbeatIntervalMs))
 
-/** For how long a node keeps a peer that failed or left. Only a failed peer can return, and then needs no new copy of its state. */
+/**
+ * Returns how long we keep a peer that failed or left. A failed peer may recover, and keeping it saves recopying its
+ * state.
+ */
 export const graceMs = (settings: Settings, status: PeerState['status']): number =>
   status === 'left' ? 2 * goneGossipMs(settings) : settings.failedGraceMs
 
@@ -25,7 +28,10 @@ export type EndedGeneration = Pick<
   'name' | 'address' | 'generation' | 'heartbeat' | 'status' | 'statusSinceMs'
 >
 
-/** The peers that this node has forgotten, the oldest first. Only a higher heartbeat or generation brings one back, and old gossip does not. */
+/**
+ * Peers we've forgotten, oldest first. It takes a higher heartbeat or generation to bring one back, so stale gossip
+ * can't.
+ */
 export class ForgottenPeers extends Map<PeerName, EndedGeneration> {
   constructor(private readonly settings: Pick<Settings, 'maxPeers' | 'failedGraceMs'>) {
     super()

@@ -16,12 +16,14 @@ export class PeerRecord {
   statusSinceMs: number
   /** When the status or a value last changed. */
   changedMs: number
-  /** Whether the application knows the peer. One that was introduced as failed, or had left before this node started, is hidden. */
+  /**
+   * Whether the application can see the peer. It's hidden if it was introduced as failed, or left before we started.
+   */
   announced = false
-  /** Until when the peer is expected to gossip peers that this node has forgotten. */
+  /** Until this time, we expect the peer to gossip about peers we've forgotten. */
   outdatedUntilMs = -Infinity
 
-  /** @param lastFailure It outlasts a recovery and a restart. */
+  /** @param lastFailure The peer's most recent failure, kept across recoveries and restarts. */
   constructor(
     first: Delta,
     protected readonly environment: Pick<Environment, 'settings' | 'sizes' | 'now'>,
@@ -40,7 +42,7 @@ export class PeerRecord {
     return this.liveness.heartbeat
   }
 
-  /** The suspicion as a message carries it; `undefined` if there is none. */
+  /** The suspicion in message form, or `undefined` if there is none. */
   get suspicionReport(): SuspicionReport | undefined {
     if (this.liveness.suspicion === undefined) return undefined
     const { heartbeat, unansweredBy, unreachableFrom } = this.liveness.suspicion
@@ -54,7 +56,10 @@ export class PeerRecord {
     this.changedMs = this.environment.now.monotonicMs
   }
 
-  /** Another node says since when the peer is gone. The greatest age counts, or each new node would start a new grace time. */
+  /**
+   * Merges another node's report of when the peer failed or left. For the same heartbeat the earliest time wins, or
+   * every new node would restart the grace period.
+   */
   reportedGone(sinceMs: number, hasNewerHeartbeat = false): void {
     this.statusSinceMs = hasNewerHeartbeat ? sinceMs : Math.min(this.statusSinceMs, sinceMs)
   }

@@ -4,9 +4,10 @@ import type { State } from '../node-state.js'
 import type { Replica } from './replica.js'
 
 /**
- * A random sample of the live peers that changes little, so that a node sends to the same peers over the same connections.
+ * A slowly changing random sample of live peers, which lets us reuse connections.
  *
- * It consists of the first peers of a random order. A new peer takes a random place in that order, so it has the same chance as all others.
+ * The sample is the front of a shuffled list. New peers are inserted at random positions, so every peer has the same
+ * chance of being included.
  */
 export class PeerSample {
   #order: PeerName[] = []
@@ -17,7 +18,7 @@ export class PeerSample {
     readonly size: number,
   ) {}
 
-  /** The next `count` peers. Their next turn comes after that of the other members. */
+  /** Returns the next `count` peers in the sample, round-robin. */
   take(count: number): Replica[] {
     const { peers } = this.state
     if (peers.regroupedMs >= this.#updatedMs) this.#update()
@@ -27,7 +28,7 @@ export class PeerSample {
     return next
   }
 
-  /** Replaces a member by the peer that has waited longest for a place. By default it is the member whose turn it is. */
+  /** Swaps a sampled peer, by default the one due next, for the first peer waiting outside the sample. */
   replace(name = this.#order[0]): void {
     const index = this.#order.slice(0, this.size).findIndex((member) => member === name)
     if (index >= 0) this.#order.push(...this.#order.splice(index, 1))

@@ -11,16 +11,18 @@ const congestionRounds = 1
 /** What this node has sent to one peer, and how much more it may send. */
 export class Sent {
   pushed: Readonly<PushTarget> | undefined
-  /** How far the peer has this node's own map, by its last digest row about it. */
+  /** How much of our map the peer has, according to its last digest row for us. */
   ackedVersion = 0
-  /** This node may forward this many more bytes of writes to the peer before the peer pulls again. */
+  /** How many more bytes of writes we can forward before the peer has to pull again. */
   forwardCreditBytes: number
 
   constructor(private readonly settings: Settings) {
     this.forwardCreditBytes = settings.initialWindowBytes
   }
 
-  /** A new target is assumed to have the writes of the last push. It pulls them otherwise. */
+  /**
+   * Returns the push state for this peer. We assume a new target got our last push; if not, it will pull those writes.
+   */
   targeted({ generation, pushedVersion }: OwnPeer): Readonly<PushTarget> {
     if (this.pushed?.generation !== generation) this.pushed = new PushTarget(generation, pushedVersion, this.settings)
     return this.pushed
@@ -30,14 +32,14 @@ export class Sent {
     this.ackedVersion = version
   }
 
-  /** Returns whether the credit covers these bytes, and then spends it. */
+  /** Spends `bytes` of credit if there's enough, and returns whether there was. */
   tryForward(bytes: number): boolean {
     if (bytes > this.forwardCreditBytes) return false
     this.forwardCreditBytes -= bytes
     return true
   }
 
-  /** The peer has pulled these deltas. The rest of its window is its new credit. */
+  /** Records our answer to a pull. Whatever is left of the window becomes the new credit. */
   pulled(deltas: readonly Delta[], windowBytes: number, own: OwnPeer, nowMs: number): void {
     this.forwardCreditBytes = deltas.some(isCut) ? 0 : windowBytes - entryBytesOf(deltas)
     const delta = deltas.find(({ name }) => name === own.name)
@@ -47,15 +49,15 @@ export class Sent {
 
 /** What one generation of this node has pushed to one peer. */
 export class PushTarget {
-  /** The peer was told that the writes up to this version exist. */
+  /** The highest version we've announced to the peer. */
   toldVersion: number
-  /** This node may send the peer this many more bytes before the peer pulls again. */
+  /** How many more bytes we can push before the peer has to pull again. */
   creditBytes: number
-  /** Paces the announcements while the credit does not suffice. */
+  /** Paces announcements while we're out of credit. */
   readonly announcements: Backoff
   readonly congestion: Congestion
 
-  /** @param sentVersion The peer was sent the writes up to this version. */
+  /** @param sentVersion The highest version whose writes we've sent to the peer. */
   constructor(
     readonly generation: Generation,
     public sentVersion: number,
@@ -71,7 +73,9 @@ export class PushTarget {
     this.sentVersion = Math.max(this.sentVersion, version)
   }
 
-  /** Tells the peer of the writes up to a version. Returns whether the credit lets the writes themselves go. */
+  /**
+   * Records a push up to `version`. Returns whether there's enough credit to send the writes, not just announce them.
+   */
   tryPush(version: number, bytes: number, nowMs: number): boolean {
     const fits = bytes <= this.creditBytes
     this.toldVersion = version
@@ -86,54 +90,54 @@ export class PushTarget {
     this.sentVersion = Math.max(this.sentVersion, delta.toVersion)
     this.toldVersion = delta.senderMaxVersion
     this.creditBytes = isCut(delta) ? 0 : windowBytes - entryBytesOf([delta])
-    // A first pull may have waited in a connection while the peer got the writes in another way, and then no second one follows.
+    // A first pull may have been stuck in transit while the peer got the writes elsewhere, so don't count on a second.
     if (!isCut(delta) || !this.congestion.awaitsPull(nowMs)) this.announcements.succeeded()
-    // After a cut answer the peer usually pulls again, and needs no announcement.
+    // After a truncated answer, the peer usually pulls again without an announcement.
     if (isCut(delta)) this.announcements.failed(nowMs)
     this.congestion.pulled(delta.entries.length, isCut(delta), nowMs)
   }
 }
 
-/** A longer time between two pulls counts as this share of a round: one of the two processes may have stalled. */
+/** Caps how much a gap between pulls counts, as a fraction of a round. A longer gap may mean either process stalled. */
 const maxGapRounds = 0.25
 
 /** The rate is an average over at most this many rounds. */
 const memoryRounds = 4
 
 /**
- * Decides whether the way to one peer is congested: for a whole round, the peer has pulled this node's writes and has never got all of
- * them. As in CoDel (Nichols and Jacobson 2012), only a backlog that persists counts, and not its size.
+ * Detects congestion on the path to one peer: it has been pulling our writes for a whole round without catching up. As
+ * in CoDel (Nichols and Jacobson 2012), what matters is how long a backlog persists, not its size.
  *
- * Silence is no congestion. A peer that has stalled catches up at once, and one that has failed is no reason to wait.
+ * Silence doesn't count as congestion. A stalled peer catches up quickly, and a failed one isn't worth waiting for.
  */
 export class Congestion {
-  /** When the peer last got an answer that was cut; `undefined` if it has got everything since. */
+  /** When the peer last got a truncated answer, or `undefined` if it has since caught up. */
   #cutMs: number | undefined
   #behindMs = 0
-  /** The writes that the peer has pulled lately, and the time that it took. */
+  /** How many writes the peer pulled recently, and over how long. */
   #writes = 0
   #spanMs = 0
 
   constructor(private readonly settings: Pick<Settings, 'roundIntervalMs' | 'exchangeTimeoutMs'>) {}
 
-  /** Until when the way counts as congested, unless the peer pulls again; `-Infinity` if it is not. */
+  /** When the congestion ends unless the peer pulls again, or `-Infinity` if there is none. */
   get untilMs(): number {
     const { roundIntervalMs, exchangeTimeoutMs } = this.settings
     const isCongested = this.#cutMs !== undefined && this.#behindMs >= congestionRounds * roundIntervalMs
     return isCongested ? (this.#cutMs as number) + exchangeTimeoutMs : -Infinity
   }
 
-  /** How many writes a second the peer takes while it is behind. */
+  /** How many writes per second the peer pulls while it's behind. */
   get writesPerSecond(): number {
     return this.#spanMs === 0 ? 0 : (1000 * this.#writes) / this.#spanMs
   }
 
-  /** Whether the peer has lately got an answer that was cut, so that its next pull continues that one. */
+  /** Whether we expect another pull, because the peer recently got a truncated answer. */
   awaitsPull(nowMs: number): boolean {
     return nowMs - (this.#cutMs ?? -Infinity) <= this.settings.exchangeTimeoutMs
   }
 
-  /** The peer has pulled so many writes. `isCut`: there are more. */
+  /** Records how many writes the peer pulled. `isCut` means that more remain. */
   pulled(writes: number, isCut: boolean, nowMs: number): void {
     const { roundIntervalMs } = this.settings
     const isContinued = this.awaitsPull(nowMs)
