@@ -140,10 +140,16 @@ export default defineConfig(
     files: [
       'test/integrations/nestjs/**/*.ts',
       'test/integrations/opentelemetry/traced-process.ts',
+      'examples/fleet/server/src/main.ts',
       'bench/messages/nestjs-peer.ts',
       'bench/restart/programs/nest-*.ts',
     ],
     rules: { '@typescript-eslint/no-unsafe-class-instance-assignment': 'off' },
+  },
+  {
+    name: 'NestJS injects by type, so it needs those imports at runtime',
+    files: ['examples/fleet/server/**/*.{controller,service}.ts'],
+    rules: { '@typescript-eslint/consistent-type-imports': 'off' },
   },
   {
     name: 'one source of randomness',

@@ -1,7 +1,7 @@
 import { Injectable, type OnModuleDestroy } from '@nestjs/common'
 import type { Update } from 'grapevine-rx'
 import { GossipService, OnUpdate } from 'grapevine-rx/nestjs'
-import { filter, merge, Subject, type Subscription, tap } from 'rxjs'
+import { delay, filter, merge, Subject, type Subscription, tap } from 'rxjs'
 import { lostJobs$ } from './leases.js'
 import { offers$ } from './offers.js'
 import { jobOf, type Values } from './schema.js'
@@ -16,6 +16,7 @@ export class QueueService implements OnModuleDestroy {
 
   constructor(gossip: GossipService<Values>) {
     const requeued$ = lostJobs$(gossip).pipe(
+      delay(1000), // the feed batches updates, so an instant takeover would hide the loss from the page
       filter((job) => this.open.has(job)),
       tap((job) => console.log(`requeued ${job}`)),
     )
