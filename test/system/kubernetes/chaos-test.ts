@@ -12,7 +12,7 @@ import { dnsCacheSeconds, startCluster } from './cluster.js'
 import type { KubernetesEvent } from './event.js'
 import { events, groups } from './events.js'
 import { parseFlags } from './flags.js'
-import { allManifests, fromGuide, kubernetesGuide } from './guides.js'
+import { allManifests, fromGuide } from './guides.js'
 import { buildBaseImages, buildImage } from './images.js'
 import { apply, rolledOut } from './kubectl.js'
 import { followLogs, type Logs } from './logs.js'
@@ -110,13 +110,14 @@ const footnote =
   `Measured with \`npm run test:kubernetes\` ${measuredAt} (Kubernetes ${version}, ` +
   `three kubelets on ${availableParallelism()} cores). ` +
   `The first start took ${firstStartSeconds} s behind a DNS cache of ${dnsCacheSeconds} s.`
+const resultsPage = 'docs/internals/kubernetes-results.md'
 for (const [group, members] of Object.entries(groups)) {
   const table = members.filter((event) => rows.has(event)).map((event) => rows.get(event)!)
   if (table.length === 0) continue
   const result = paragraphs(markdown(header, table), footnote)
   console.log(`\n${result}\n`)
   if (write && problems.length === 0)
-    writeFileSync(join(root, kubernetesGuide), withResult(read(kubernetesGuide), group, result))
+    writeFileSync(join(root, resultsPage), withResult(read(resultsPage), group, result))
 }
 console.log(problems.length === 0 ? 'The chaos test has passed.' : `The chaos test has failed: ${problems.join(', ')}.`)
 await postgres.remove()

@@ -20,7 +20,7 @@ export const parseFlags = (argv: readonly string[], program = new Command('npm r
     .addArgument(
       new Argument('[events...]', 'run only these events, or groups of events').choices([...groupNames, ...allNames]),
     )
-    .option('--write', 'write the results into docs/guides/kubernetes.md, if all events pass', false)
+    .option('--write', 'write the results into docs/internals/kubernetes-results.md, if all events pass', false)
     .option('--log <file>', 'write the output of all pods, all failed checks and all failed requests to this file')
     .option('--cpu-shares <weight>', 'the CPU weight of the cluster; try 200000 on a busy machine')
     .option('--no-build', 'use the package as it was built last')

@@ -7,7 +7,7 @@ import { blocksOf, blockWith, read, root } from '../../docs/support.js'
 import { tools } from './tools.js'
 
 const dockerGuide = 'docs/guides/docker.md'
-export const kubernetesGuide = 'docs/guides/kubernetes.md'
+const kubernetesGuide = 'docs/guides/kubernetes.md'
 
 /** The block of the Kubernetes guide that contains this text. */
 export const fromGuide = (text: string): string => blockWith(kubernetesGuide, text)
