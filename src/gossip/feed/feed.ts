@@ -8,7 +8,10 @@ import { FeedQueue, type LaneName } from './feed-queue.js'
 import { type ClusterFeedMessage, feedVersion } from './message.js'
 import type { MessageParts } from './message-parts.js'
 
-/** `hasMore` keeps a page from showing half of a message, or an empty state while it waits for its snapshot. */
+/**
+ * The keep-alive to send, depending on what was sent last. `hasMore` stops the client from rendering half a message, or
+ * an empty state before its snapshot arrives.
+ */
 const keepAliveAfter = {
   nothing: { format: feedVersion, kind: 'all', hasMore: true },
   part: { kind: 'changes', hasMore: true },
@@ -21,10 +24,11 @@ const servicesOf = memoizeByIdentity((gossip: Gossip) => {
 })
 
 /**
- * The feed of one subscriber. It sends the snapshot, and then its backlog whenever that has changed. A message with several parts sends
- * at most one in each turn of the event loop, and ends before the next begins.
+ * One subscriber's feed. Sends a snapshot, then flushes the backlog as changes arrive. Multi-part messages go out at
+ * most one part per event loop turn, and are never interleaved.
  *
- * It waits in the node's queue instead of in operators, each of which would cost memory and time for thousands of pages.
+ * Scheduling uses the node's shared queue, because RxJS operators would cost too much memory and time with thousands of
+ * clients.
  */
 export class Feed {
   readonly backlog: Backlog
@@ -48,7 +52,8 @@ export class Feed {
     const { queue } = this.#services
     const begin = (): void => {
       this.#run(follow, undefined)
-      // The snapshot takes all that `follow` has added, so the first change starts its own delay.
+      // The snapshot covers everything `follow` added. Cancel the pending flush so the first change gets its full
+      // delay.
       queue.delete(this.#sendChanges)
       this.#run(this.#sendPart, 'all')
     }
@@ -64,7 +69,7 @@ export class Feed {
     return this.watchWithoutContext(source$, (value) => this.#run(action, value))
   }
 
-  /** A cheaper `watch`, for an action that runs no code of the application. */
+  /** A cheaper `watch` for actions that don't run application code. */
   watchWithoutContext<T>(source$: Observable<T>, action: (value: T) => void): Subscription {
     if (this.subscriber.closed) return Subscription.EMPTY
     const subscription = source$.subscribe({ next: action, error: this.#fail })
@@ -72,14 +77,16 @@ export class Feed {
     return subscription
   }
 
-  /** Calls a function before each message, when the page has all earlier ones. It may still add to the backlog. */
+  /**
+   * Registers a callback that runs before each message, once the previous one is fully sent. It may add to the backlog.
+   */
   betweenMessages(catchUp: () => void): void {
     this.#catchUps.push(catchUp)
   }
 
   /**
-   * Runs a filter of the application. If it throws, the result is `false`, which hides the entry: one user's entry must not end the feeds
-   * of others. A filter may throw for each entry, so a feed reports only its first error.
+   * Runs an application filter. If it throws, returns `false` to hide the entry, so one user's data can't break other
+   * users' feeds. Only the feed's first error is reported, since a filter may throw for every entry.
    */
   guard<T>(runFilter: () => T): T | false {
     try {

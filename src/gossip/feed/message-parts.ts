@@ -2,33 +2,33 @@ import { entriesPerTurn } from '../core/state/tuning.js'
 import type { ClusterFeedMessage, MapChanges, ValueDetails } from './message.js'
 import { estimatedBytesOf, serializable } from './serializable.js'
 
-/** The values of a member, a shared map, or the list of a presence topic, as one subscriber may see it. */
+/** One subscriber's view of a member's values, a shared map or a presence list. */
 export interface FeedMap {
-  /** The list of a message that holds the map. */
+  /** The message field that carries this map. */
   readonly list: 'values' | 'maps' | 'presence'
   readonly name: string
-  /** Whether the server may still lack keys, so that the page must keep those from its last server. */
+  /** Whether we may still be missing keys, in which case the client must keep the ones from its previous server. */
   isIncomplete: boolean
-  /** Read on demand, because a map may be large. They may include keys that the subscriber may not see. */
+  /** Lists keys lazily, since a map may be large. Can include keys that are hidden from the subscriber. */
   readonly keys: () => Iterable<string>
   readonly read: (key: string) => Reading
 }
 
-/** Empty for a key that the subscriber may not see. Only the values of a member have details. */
+/** The result of reading a key; empty if the key is hidden. Only member values have `details`. */
 export interface Reading {
   readonly value?: unknown
   readonly details?: ValueDetails
 }
 
 /**
- * How the last change of a key has ended its value. The details of a member's value are needed because the node may drop its tombstone
- * before the next message. A key of a shared map is `'absent'`, and is not read, because a read would give its default.
+ * How a key's value was removed. For member values, we keep the details because the tombstone may be gone by the next
+ * message. Shared map keys are marked `'absent'` and aren't read, since that would return their default.
  */
 export type KeyEnd = ValueDetails | 'absent'
 
 export interface ChangedMap {
   readonly source: FeedMap
-  /** Whether the page drops the keys that the message lacks. */
+  /** Whether the client should drop keys that aren't in the message. */
   readonly isWhole: boolean
   /** Only keys that the subscriber may see. */
   readonly keys: Map<string, KeyEnd | undefined> | 'all'
@@ -37,12 +37,13 @@ export interface ChangedMap {
 export type MessageDraft = { -readonly [List in keyof ClusterFeedMessage]: ClusterFeedMessage[List] }
 
 /**
- * Reads the maps into parts of at most a thousand keys. The first has the head and names all maps, and each later one adds keys to
- * them. Hidden keys do not count, so the parts do not tell how many there are. Reading them can end a turn without a part.
+ * Splits a message into parts of at most 1,000 keys. The first part carries the head and names every map; later parts
+ * add keys. Hidden keys don't count toward the limit, so part sizes don't reveal how many there are. A turn spent
+ * reading hidden keys may not produce a part.
  */
 export class MessageParts {
   readonly kind: ClusterFeedMessage['kind']
-  /** The number of visible keys so far in the maps that are read in full. */
+  /** How many visible keys have been read so far from maps that are being sent in full. */
   snapshotKeyCount = 0
   isFinished = false
   #part: Part
@@ -57,9 +58,9 @@ export class MessageParts {
     for (const map of maps) this.#part.addMap(map, map.isWhole)
   }
 
-  /** Does the work of one turn of the event loop. Returns the next part, if that is complete. */
+  /** Reads one event loop turn's worth of keys. Returns the next part if it's complete. */
   read(): ClusterFeedMessage | undefined {
-    // A full part needs one more key to know that it is not the last.
+    // If the part is already full, read one extra key to find out whether another part follows.
     for (let readCount = 0; readCount < entriesPerTurn + Number(this.#part.isFull);) {
       const map = this.#maps[this.#mapIndex]
       if (map === undefined) {
@@ -75,7 +76,7 @@ export class MessageParts {
     return undefined
   }
 
-  /** After the last key, it moves on to the next map. */
+  /** Returns the map's next key, or advances to the next map and returns `undefined`. */
   #nextKeyOf({ source, keys }: ChangedMap): string | undefined {
     this.#keys ??= keys === 'all' ? source.keys()[Symbol.iterator]() : keys.keys()
     const next = this.#keys.next()
@@ -105,11 +106,14 @@ const readKey = ({ source, keys }: ChangedMap, key: string): Reading => {
   return end === 'absent' ? {} : { details: { ...end }, ...source.read(key) }
 }
 
-/** Each finished job leaves a deleted key, and a page takes an absent key for deleted anyway. It cannot infer the other ends. */
+/**
+ * Snapshots omit deleted keys, which pile up as jobs finish: clients treat a missing key as deleted anyway. Expired and
+ * invalid keys are included because clients can't infer those states.
+ */
 const belongsInSnapshot = ({ value, details }: Reading): boolean =>
   value !== undefined || details?.kind === 'expired' || details?.reason === 'invalid'
 
-/** A part ends with the value that reaches this size. */
+/** Soft size limit for a part. The value that crosses it is still included. */
 const partBytes = 256 * 1024
 
 interface ChangesDraft extends MapChanges {
@@ -118,7 +122,7 @@ interface ChangesDraft extends MapChanges {
   details?: ValueDetails[]
 }
 
-/** One part of a message while it is filled. */
+/** A message part under construction. */
 class Part {
   readonly #changes = new Map<ChangedMap, ChangesDraft>()
   #keyCount = 0
@@ -139,7 +143,10 @@ class Part {
     return changes
   }
 
-  /** A key without a value counts as deleted. A whole map has only its details, for a page that has missed its end. */
+  /**
+   * Adds a key, marking it deleted if it has no value. In a whole map, such a key gets only its details, for clients
+   * that missed the removal.
+   */
   addKey(map: ChangedMap, key: string, { value, details }: Reading): void {
     const changes = this.#changes.get(map) ?? this.addMap(map, false)
     const copy = serializable(value)

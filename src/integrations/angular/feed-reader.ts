@@ -3,11 +3,14 @@ import type { ClusterFeedMessage } from '../../gossip/feed/message.js'
 import { deepFreeze, type Json } from '../../lib/pure/json.js'
 import { applyMessage, type Decode, emptyState, type FeedState } from './feed-state.js'
 
-/** Turns the messages of a feed into the states that a page shows. It expires nothing: only the server knows whether a renewal has come. */
+/**
+ * Turns feed messages into states to render. Never expires values itself, since only the server knows whether they were
+ * renewed.
+ */
 export class FeedReader {
   readonly #shown = new BehaviorSubject(emptyState)
   readonly state$ = this.#shown.asObservable()
-  /** The state after a message that the next one continues. The page never shows it. */
+  /** The intermediate state during a multi-part message. Never rendered. */
   #unfinished: FeedState | undefined
 
   constructor(private readonly decode?: Decode) {}

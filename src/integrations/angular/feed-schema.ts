@@ -1,10 +1,13 @@
-// The values of a feed as a page gets them, with and without a schema.
+// Types and decoding for the values a browser receives, with or without a schema.
 import { freezeDecoded, type Json } from '../../lib/pure/json.js'
 import type { KeysOf } from '../../lib/key-family.js'
 import { isStandardSchema, type Schema, type StandardSchema, type TypeOf, validatorOf } from '../../lib/schema.js'
 import type { Decode } from './feed-state.js'
 
-/** The output of a one-way validator in a feed: a `Date` or a bigint is a string, and a `Set` or `Map` an array. */
+/**
+ * The JSON form in which a feed delivers `T`: a `Date` or bigint becomes a string, and a `Set` or `Map` becomes an
+ * array.
+ */
 export type AsJson<T> = T extends Json
   ? T
   : T extends { toJSON(): infer Result }
@@ -17,7 +20,7 @@ export type AsJson<T> = T extends Json
           ? { [K in keyof T]: AsJson<T[K]> }
           : T
 
-/** Values whose codecs are not known. A part that is not JSON, such as a `Date`, is `unknown`. */
+/** The type of values whose codecs aren't known. Non-JSON parts, such as a `Date`, become `unknown`. */
 export type JsonParts<T> = {
   [K in keyof T]: [T[K]] extends [AsJson<T[K]>]
     ? T[K]
@@ -26,19 +29,22 @@ export type JsonParts<T> = {
       : unknown
 }
 
-/** The values that a page with this schema gets, by key. */
+/** The value types that a browser receives with this schema, by key. */
 export type FeedValuesOf<S> = {
   readonly [K in keyof S as KeysOf<K>]: S[K] extends StandardSchema
     ? AsJson<TypeOf<S[K], 'output'>>
     : TypeOf<S[K], 'output'>
 }
 
-/** Hides what the schema refuses, as a node does. Each renewal would fail again, so it reports only the first error of a codec. */
+/**
+ * Returns a decoder that hides invalid values, as a node does. Reports only each codec's first error, since every
+ * renewal would repeat it.
+ */
 export const decoderOf = (schema: Schema, report: (error: Error) => void): Decode => {
   const reported = new Set<unknown>()
   return (key, json) => {
     const validator = validatorOf(schema, key)
-    // The server has sent the output, which need not be a valid input.
+    // The server sent the validator's output, which isn't necessarily valid as input.
     if (isStandardSchema(validator)) return json
     try {
       const decoded = validator?.decode(json)

@@ -1,12 +1,13 @@
 import { InjectionToken } from '@angular/core'
 import { distinctUntilChanged, fromEvent, map, merge, type Observable, startWith } from 'rxjs'
 
-/** The rest of the package is checked without the types of the DOM. */
+/** Declared here because the package is compiled without DOM types. */
 declare const window: EventTarget
 
 /**
- * Whether the page should hold its connections: by default, until the user leaves it, and again after "back". Chromium would keep the
- * requests of the pages in its back-forward cache open, and over HTTP/1.1 six of them block the whole site.
+ * Whether the page should stay connected. By default, it disconnects when the user navigates away and reconnects when
+ * they come back. Otherwise, Chromium keeps requests open for pages in its back-forward cache, and six of those block
+ * the whole site over HTTP/1.1.
  */
 export const IS_PAGE_ACTIVE = new InjectionToken<Observable<boolean>>('whether the page is active', {
   factory: () =>

@@ -1,7 +1,7 @@
 import type { Unsubscribable } from 'rxjs'
 import { type AnyValues, createGossip, type Gossip, type GossipOptions, type Transport } from '../../gossip/index.js'
 
-/** Where a `Gossiper` gets its node and its time. A simulation passes its own. */
+/** Provides a `Gossiper`'s node, clock and timers, so simulations can replace them. */
 export interface GossiperEnvironment {
   /** Called for each start, because a node runs only once. */
   readonly createNode: (options: GossipOptions, transport: Transport) => Gossip<AnyValues>

@@ -1,5 +1,5 @@
 /**
- * The API of npm `grapevine` 1.x on this library.
+ * A compatibility layer that provides the npm `grapevine` 1.x API.
  *
  * @see docs/guides/migration.md
  * @module

@@ -11,7 +11,7 @@ import {
 } from 'rxjs'
 import type { AnyValues, Gossip, Json } from '../../gossip/index.js'
 
-/** One timer serves all lost leases, so an `expire` may come this much after its time. */
+/** All lost leases share one timer, so `expire` can be this late. */
 const checkIntervalMs = 250
 
 export interface Lease {
@@ -23,8 +23,8 @@ export interface Lease {
 }
 
 /**
- * The values with an expiry that have ended early, because a process restarted or was forgotten. As in the old package, each gets its
- * `expire` at its expiry, unless its key is set again before.
+ * Tracks expiring values that were dropped early because their process restarted or was forgotten. To match the old
+ * package, we still emit `expire` at the original time, unless the key is set again first.
  */
 export class LostLeases {
   readonly #byPeer = new Map<string, Map<string, Lease>>()
@@ -44,7 +44,10 @@ export class LostLeases {
     if (leases?.size === 0) this.#byPeer.delete(peer)
   }
 
-  /** Expires the leases while the node runs. It waits for the initial values, which may have renewals from before the start. */
+  /**
+   * Expires leases while the node runs. Waits for the initial values first, since they may include renewals made before
+   * we started.
+   */
   follow(gossip: Gossip<AnyValues>): Subscription {
     const { scheduler, clock } = gossip.namespace('gossiper')
     const checks$ = gossip.membersKnown$.pipe(

@@ -1,7 +1,10 @@
 import { GraphQLError } from 'graphql'
 import type { Observable, Unsubscribable } from 'rxjs'
 
-/** Ends a subscription that may have missed events. Its `extensions.code` is `MISSED_EVENTS`. Clients see it, so it names no peer. @experimental */
+/**
+ * The error that ends a subscription that may have missed events. Its `extensions.code` is `MISSED_EVENTS`. It's
+ * visible to clients, so it doesn't include peer names. @experimental
+ */
 export class MissedEventsError extends GraphQLError {
   constructor() {
     super('this subscription may have missed events: subscribe again, and reload', {
@@ -16,23 +19,24 @@ export interface ReceivedEvent {
   readonly bytes: number
 }
 
-/** A server stops calling `next()` when its client stops reading. */
+/** Caps the queue, because servers stop calling `next()` when their client stops reading. */
 const maxQueuedBytes = 16 * 1024 * 1024
 const done = { done: true, value: undefined } as const
 
 /**
- * The events of one subscription, from the first `next()` on. Concurrent calls of `next()` get them in the order of the calls.
+ * Iterates over a subscription's events, starting at the first `next()`. Concurrent `next()` calls are served in order.
  *
- * GraphQL has no way for the source of a subscription to fail: if the iterator throws, graphql-sse rejects the promise of its handler,
- * which ends most servers. So the error comes as a last event that throws when a resolver reads it, and the client gets it as a result.
- * Only if that event has not become a result, for example because a filter has dropped it, does the iterator throw.
+ * GraphQL gives a subscription's source no way to fail: if the iterator throws, graphql-sse's handler rejects, which
+ * crashes most servers. Instead, we yield a final event that throws when a resolver reads it, so the client receives
+ * the error as a result. The iterator only throws if that doesn't happen, for example because a filter dropped the
+ * event.
  */
 export class EventIterator implements AsyncIterableIterator<unknown> {
   readonly #queue: ReceivedEvent[] = []
   #queuedBytes = 0
   readonly #readers: { resolve(result: IteratorResult<unknown>): void; reject(error: unknown): void }[] = []
   #subscription: Unsubscribable | undefined
-  /** Set when no further payload follows. It has an error that the client has not been told of. */
+  /** Set once there will be no more payloads. Holds the error until the client has been told about it. */
   #end: { error?: GraphQLError } | undefined
 
   constructor(private readonly events$: Observable<ReceivedEvent>) {}
@@ -102,7 +106,10 @@ export class EventIterator implements AsyncIterableIterator<unknown> {
   }
 }
 
-/** An object that throws at any use but `await`. GraphQL reads the `extensions` of an error when it puts that into a result. */
+/**
+ * Returns an object that throws when read, but can be awaited. Calls `onResult` when GraphQL puts the error in a
+ * result, which we detect by its reading `extensions`.
+ */
 const failingEvent = (error: GraphQLError, onResult: () => void): object => {
   const { extensions } = error
   Object.defineProperty(error, 'extensions', {

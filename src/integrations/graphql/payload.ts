@@ -6,7 +6,10 @@ type Reviver = (this: unknown, key: string, value: unknown) => unknown
 /** The prefix of an encoded `Date`. A string that begins with it is escaped with a second one. */
 const mark = '\0'
 
-/** The JSON of a payload, with its dates marked. `undefined` for a payload without JSON. Throws for a bigint and for a cycle. */
+/**
+ * Serializes a payload with its dates marked. Like `JSON.stringify`, it can return `undefined`, and throws on bigints
+ * and cycles.
+ */
 export const encodePayload = (payload: unknown): string | undefined => JSON.stringify(payload, markDates)
 
 /** `JSON.stringify` has called `toJSON` already, so only the parent object still has the `Date`. */
@@ -15,7 +18,7 @@ function markDates(this: Record<string, unknown>, key: string, value: unknown): 
   return types.isDate(this[key]) || value.startsWith(mark) ? mark + value : value
 }
 
-/** The reviver sees each `Date` as a `Date`. */
+/** Parses a payload, restoring dates before the reviver sees them. */
 export const decodePayload = (json: string | undefined, reviver: Reviver | undefined): unknown => {
   if (json === undefined) return undefined
   return JSON.parse(json, function (this: unknown, key: string, value: unknown) {

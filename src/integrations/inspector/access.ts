@@ -21,7 +21,7 @@ export const checkAccess = (host: string, token: string | undefined): void => {
   }
 }
 
-/** Ends a request with an HTTP status, and one sentence for the client. */
+/** Fails a request with an HTTP status and a short message for the client. */
 export class HttpError extends Error {
   constructor(
     readonly status: number,
@@ -52,11 +52,10 @@ export const authorize = (
 }
 
 /**
- * With a token, browsers send it as the password of a login, which they also attach to requests that other sites cause. So a login
- * may only read, and writing takes the `Authorization: Bearer` header.
+ * Returns a request's access level. Browsers send the token using Basic auth, which they also attach to cross-site
+ * requests. To prevent CSRF, Basic auth is read-only and writes require `Authorization: Bearer`.
  *
- * Without a token, the server only listens on loopback. A website can give its own name the address 127.0.0.1 and so make the
- * browser read this server, but the `Host` header then contains that name.
+ * Without a token, we only listen on loopback, and check the `Host` header to block DNS rebinding.
  */
 export const accessOf = ({ headers }: IncomingMessage, token: string | undefined): Access => {
   if (token === undefined) return isLoopbackHeader(headers.host) ? 'read' : 'none'
@@ -75,7 +74,7 @@ const passwordOf = (credentials: string): string => {
   return login.slice(login.indexOf(':') + 1)
 }
 
-/** Takes the same time for every wrong token: the comparison is between hashes, which have equal lengths. */
+/** Compares in constant time. Hashing first makes the lengths equal. */
 const isEqual = (given: string, token: string): boolean => timingSafeEqual(hash(given), hash(token))
 
 const hash = (text: string): Buffer => createHash('sha256').update(text).digest()

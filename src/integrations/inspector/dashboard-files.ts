@@ -2,10 +2,10 @@ import { readFile } from 'node:fs/promises'
 import { HttpError } from './access.js'
 
 /**
- * Returns a compressed file of the dashboard, as `scripts/build-dashboard.mjs` wrote it.
+ * Returns a gzipped dashboard file built by `scripts/build-dashboard.mjs`.
  *
- * Only the sources read from the disk. `scripts/build.mjs` replaces this module with one that contains the files, so that the dashboard
- * is part of an application's bundle.
+ * Only used when running from source. `scripts/build.mjs` replaces this module with one that embeds the files, so the
+ * dashboard survives bundling.
  */
 export const dashboardFile = (name: string): Promise<Buffer> =>
   readFile(new URL(`../../../dist/dashboard/${name}.gz`, import.meta.url)).catch(() => {

@@ -1,5 +1,5 @@
 /**
- * Watches one node over HTTP: `grapevine-rx/inspector`. Needs the package `prom-client`.
+ * `grapevine-rx/inspector` lets you monitor a node over HTTP. Requires the `prom-client` package.
  *
  * @see docs/guides/operations.md
  * @experimental

@@ -4,20 +4,22 @@ import type { Diagnostic, MembershipEvent, NodeStatus } from '../../gossip/index
 import type { JobStatus } from '../../features/jobs/index.js'
 import type { LoggedEvent, LoggedJob, LoggedRun } from './message.js'
 
-/** Each kind has its own limit, so that neither a deploy nor a flood of one diagnostic displaces the failure that came before. */
+/** Limits are per kind, so a deploy or a flood of diagnostics can't evict an earlier failure. */
 const maxPerMembershipKind = 300
 const maxPerDiagnosticKind = 30
-/** A diagnostic or an expiry that returns within this time continues its entry. */
+/** A diagnostic or expiry that recurs within this time is merged into the existing entry. */
 const repeatWithinMs = 120_000
 const maxTextLength = 1000
 const maxKeysPerEntry = 3
 
-/** The latest membership events, expiries, diagnostics and statuses of a node. A diagnostic that repeats has one entry. */
+/**
+ * A node's recent membership events, expiries, diagnostics and status changes. Repeated diagnostics share one entry.
+ */
 export class EventLog {
   readonly #byKind = new Map<LoggedEvent['kind'], BoundedMap<string, LoggedEvent>>()
   readonly #lastExpiryByPeer = new BoundedMap<string, LoggedEvent>(maxPerMembershipKind)
 
-  /** An entry that changes becomes a new object. */
+  /** Entries are replaced rather than mutated, so they can be compared by identity. */
   get all(): readonly LoggedEvent[] {
     return [...this.#byKind.values()].flatMap((events) => [...events.values()])
   }
@@ -62,7 +64,7 @@ export class EventLog {
   }
 }
 
-/** The entry with one more repetition. `undefined` if it is too old for that. */
+/** Returns the entry with its repeat count incremented, or `undefined` if it's too old to merge into. */
 const repeatedAt = (at: number, event: LoggedEvent | undefined): LoggedEvent | undefined => {
   if (event === undefined || at - (event.repeated?.lastAt ?? event.at) > repeatWithinMs) return undefined
   return { ...event, repeated: { times: (event.repeated?.times ?? 1) + 1, lastAt: at } }
@@ -73,19 +75,19 @@ const textOf = (diagnostic: Diagnostic): string => {
   const { redacted } = diagnosticKinds[kind]
   const replacement = redacted ? redacted(diagnostic) : undefined
   if (replacement !== undefined) return `${replacement}; its log has the details`
-  // A slice would keep the whole message in memory, and a clone does not.
+  // Clone the slice so it doesn't keep the whole message in memory.
   return message.length > maxTextLength ? structuredClone(`${message.slice(0, maxTextLength)}…`) : message
 }
 
 const maxRuns = 10
 
-/** The last runs of the jobs that have changed most recently. The cluster itself remembers only one run of each. */
+/** Keeps a short run history for recently active jobs. The cluster itself remembers only one run per job. */
 export class JobLog {
   readonly #scheduled = new BoundedMap<string, LoggedJob>(200)
-  /** Apart from the others, because an application may start any number of them. */
+  /** One-off jobs have a separate limit, because an application can start any number of them. */
   readonly #once = new BoundedMap<string, LoggedJob>(20)
 
-  /** A job that changes becomes a new object. */
+  /** Jobs are replaced rather than mutated, so they can be compared by identity. */
   get all(): readonly LoggedJob[] {
     return [...this.#scheduled.values(), ...this.#once.values()]
   }
@@ -111,7 +113,7 @@ const withRun = (runs: readonly LoggedRun[], run: LoggedRun): readonly LoggedRun
     const isSameRun = other.scheduledAt === run.scheduledAt
     if (isSameRun && other.attempt === run.attempt) return []
     if (other.state !== 'running') return [other]
-    // A node that was cut off misses the end of a run, and cannot say how it went.
+    // If we were partitioned when an earlier run finished, we don't know its outcome, so drop it.
     return isSameRun ? [{ ...other, state: 'interrupted' }] : []
   })
   return [...others, run].slice(-maxRuns)

@@ -1,10 +1,10 @@
-/** The objects of this library as injection tokens. Each name is also the type of what it injects. */
+/** Injection tokens for the library's objects. Each name doubles as the injected type. */
 import type { AnyValues, Gossip, Json } from '../../gossip/index.js'
 import type { Jobs } from '../../features/jobs/index.js'
 import type { Messages, TypedMessages } from '../../features/messages/index.js'
 import type { Presence } from '../../features/presence/index.js'
 
-/** A class, because Nest finds the token of a parameter by its type. */
+/** Creates a token. It has to be a class, because Nest resolves constructor parameters by type. */
 const tokenFor = (name: string, module = 'GossipModule'): abstract new () => never => {
   const token = function () {
     throw new Error(`import ${module} to inject ${name}, and do not list it in "providers"`)
@@ -13,34 +13,34 @@ const tokenFor = (name: string, module = 'GossipModule'): abstract new () => nev
 }
 
 /**
- * This process's node of the cluster: the object that `createGossip` returns. The type arguments are those of `Gossip`. With a schema,
- * they are `ValuesOf<typeof schema>` and, if a validator transforms its input, `InputsOf<typeof schema>`.
+ * This process's node, as returned by `createGossip`. Takes the same type arguments as `Gossip`. With a schema, pass
+ * `ValuesOf<typeof schema>`, plus `InputsOf<typeof schema>` if a validator transforms its input.
  *
  * @example constructor(private readonly gossip: GossipService<{ load: number }>) {}
  */
 export type GossipService<V extends object = AnyValues, W extends object = V> = Gossip<V, W>
-/** The injection token of the node. */
+/** The injection token for the node. */
 export const GossipService: abstract new () => GossipService = tokenFor('GossipService')
 
 /**
- * The messages of the node: the object that `createMessages` returns. The type arguments are those of `TypedMessages`. With a schema,
- * they are `TopicsOf<typeof schema>` and, if a validator transforms its input, `TopicsOf<typeof schema, 'input'>`.
+ * The node's messaging API, as returned by `createMessages`. Takes the same type arguments as `TypedMessages`. With a
+ * schema, pass `TopicsOf<typeof schema>`, plus `TopicsOf<typeof schema, 'input'>` if a validator transforms its input.
  *
  * @example constructor(private readonly messages: MessagesService<{ chat: string }>) {}
  */
 export type MessagesService<T extends object | undefined = undefined, W = T> = T extends undefined
   ? Messages
   : TypedMessages<T, W>
-/** The injection token of the messages. */
+/** The injection token for `Messages`. */
 export const MessagesService: abstract new () => Messages = tokenFor('MessagesService')
 
 /**
- * Injects the presence of this node, as `createPresence` returns it. The type argument describes the metadata of an entry.
+ * The node's presence API, as returned by `createPresence`. The type argument describes an entry's metadata.
  *
  * @example constructor(private readonly presence: PresenceService<{ typing: boolean }>) {}
  */
 export type PresenceService<M = Json, W = M> = Presence<M, W>
-/** The injection token of the presence. */
+/** The injection token for `Presence`. */
 export const PresenceService: abstract new () => Presence = tokenFor('PresenceService')
 
 /**
@@ -50,5 +50,5 @@ export const PresenceService: abstract new () => Presence = tokenFor('PresenceSe
  * @experimental
  */
 export type JobsService = Jobs
-/** The injection token of the jobs, which `JobsModule` provides. @experimental */
+/** The injection token for `Jobs`, provided by `JobsModule`. @experimental */
 export const JobsService: abstract new () => Jobs = tokenFor('JobsService', 'JobsModule')

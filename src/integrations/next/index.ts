@@ -14,18 +14,19 @@ import { SharedTags, type TagHandler } from './shared-tags.js'
 
 export type { Durations, TagHandler } from './shared-tags.js'
 
-/** Next.js may load the file of the cache handler several times in one process: all share one node. */
+/** Next.js may load the cache handler several times per process, so the node is stored globally. */
 const nodeKey = Symbol.for('grapevine-rx/next')
 const shared = globalThis as { [nodeKey]?: SharedTags | undefined }
 
 /**
- * Wraps a cache handler of Next.js 16, so that `revalidateTag`, `updateTag` and `revalidatePath` on one instance reach the caches of
- * all instances, also of those that start later. Only tags travel, not cache entries.
+ * Wraps a Next.js 16 cache handler so that `revalidateTag`, `updateTag` and `revalidatePath` apply to every instance,
+ * including ones that start later. Only tags are shared, not cache entries.
  *
- * Resolves when the handler knows the earlier revalidations, or has expired everything in their place: normally within 5 s.
- * Next.js answers no request before that. In `next build`, in `next dev` and in the edge runtime, it returns the handler as it is.
+ * Resolves once the handler has caught up on earlier revalidations, or has expired everything as a fallback, normally
+ * within 5 s. Next.js doesn't serve requests until then. In `next build`, `next dev` and the edge runtime, the handler
+ * is returned unchanged.
  *
- * Rejects with a `ConfigError` for invalid options. Other problems are warnings of the process.
+ * Rejects with a `ConfigError` for invalid options. Other problems are emitted as process warnings.
  *
  * @example
  * // cache-handler.mjs, named in next.config under `cacheHandlers.default`
@@ -55,7 +56,7 @@ export const shareTags = async <H extends TagHandler>(handler: H, options: Gossi
   })
 }
 
-/** A build records no time of its own, unless its id ends with Unix ms. */
+/** Reads the build time from the build id, if it ends in a Unix ms timestamp. Next.js doesn't record one itself. */
 const readBuildTime = async (): Promise<number | undefined> => {
   const id = await readFile('.next/BUILD_ID', 'utf8').catch(() => '')
   const builtAt = Number(/(?<!\d)\d{13}$/.exec(id.trim())?.[0])

@@ -9,7 +9,7 @@ import { show } from '../../lib/show.js'
 import { startTimeout$ } from '../../features/common/introduction.js'
 import { createSharedMap, type SharedMap } from '../../features/shared-map/index.js'
 
-/** With durations, Next.js serves a stale entry for up to `expire` seconds while it makes a new one. */
+/** Lets Next.js serve a stale entry for up to `expire` seconds while regenerating it. */
 export interface Durations {
   readonly expire?: number | undefined
 }
@@ -25,20 +25,25 @@ export const everything = '_N_T_/layout'
 /** How long a revalidation waits for the other instances. */
 const replicationTimeoutMs = 1000
 
-/** How far the clock of the build machine may be ahead of the clocks of the instances. */
+/** How far the build machine's clock may be ahead of the instances' clocks. */
 const maxClockErrorMs = 10_000
 
 /** Each entry of the map carries the version of this format. */
 export const nextFormat = new Format('next', 1)
 
-/** The latest revalidation of a tag by one instance. `at` is Unix ms. Without `durations`, the entries of the tag expire at once. */
+/**
+ * An instance's latest revalidation of a tag. `at` is Unix ms. Without `durations`, the tag's entries expire
+ * immediately.
+ */
 const revalidationCodec = t.intersection([
   t.type({ tag: t.string, at: t.number }),
   t.partial({ durations: t.partial({ expire: t.number }) }),
 ])
 type Revalidation = t.TypeOf<typeof revalidationCodec>
 
-/** Revalidations up to this time may have been compacted away. The checksum covers those of the last compaction. */
+/**
+ * Revalidations up to `at` may have been compacted away. The checksum covers the ones removed by the last compaction.
+ */
 const watermarkCodec = t.type({ at: t.number, checksum: t.number })
 type Watermark = t.TypeOf<typeof watermarkCodec>
 
@@ -47,29 +52,30 @@ type TagEntry = Revalidation | Watermark
 
 const isReadable = (json: unknown): json is TagEntry => versionOf(json) === nextFormat.version && entryCodec.is(json)
 
-/** What this instance asks of its cache handlers. */
+/** The arguments for a cache handler's `updateTags`. */
 interface TagUpdate {
   readonly tags: string[]
   readonly durations?: Durations
 }
 
-/** Each version of the format has a watermark of its own, so none replaces that of another. */
+/** Each format version has its own watermark, so versions don't overwrite each other's. */
 const watermarkKey = `watermark-${nextFormat.version}`
-/** No instance computes this checksum, so all of them expire everything. */
+/** A checksum that never matches, forcing every instance to expire everything. */
 const noChecksum = -1
 
 /**
- * The revalidations of all instances, in a shared map. Whenever an instance may have missed one, it expires `everything`.
+ * Shares revalidations between instances through a shared map. An instance that may have missed one expires
+ * `everything`.
  *
- * Each instance writes keys of its own. With one key for each tag, the loser of two concurrent revalidations would never reach the
- * winner, which may have cached the tag again in between.
+ * Each instance writes its own keys. With one key per tag, the loser of two concurrent revalidations would never reach
+ * the winner, which may have cached the tag again in between.
  */
 export class SharedTags {
   readonly #map: SharedMap<Record<string, unknown>>
   readonly #namespace: Namespace
   readonly #writerId = randomId()
   readonly #received = new Subject<TagUpdate>()
-  /** The time of each key that this instance has applied, since the watermark. Deletions in the map do not change it. */
+  /** The timestamp of each key we've applied since the watermark. Unaffected by deletions from the map. */
   readonly #applied = new Map<string, number>()
   #watermark: Watermark | undefined
   #lastWriteAt = 0
@@ -86,7 +92,7 @@ export class SharedTags {
     this.#map = createSharedMap(gossip, 'grapevine-rx.next', { schema: t.unknown, delaysReady: false })
     this.#map.changes$.subscribe(({ key, value, previous }) => {
       if (value !== undefined) this.#receive(key, value)
-      // A concurrent write has replaced a later watermark, or has deleted a later revalidation.
+      // Restore a newer watermark or revalidation if a concurrent write replaced or deleted it.
       if (!isReadable(previous) || (value !== undefined && !isReadable(value))) return
       const keptAt = value?.at ?? this.#watermark?.at ?? 0
       if (previous.at > keptAt) this.#orWarn(() => this.#map.set(key, previous))
@@ -100,9 +106,9 @@ export class SharedTags {
   }
 
   /**
-   * Tells a handler of the revalidations since the build, and from then on of those of other instances.
+   * Replays revalidations since the build to a handler, then forwards new ones from other instances.
    *
-   * @param builtAt When the build began, in Unix ms. The cache holds nothing older. `undefined` if that is unknown.
+   * @param builtAt When the build started, in Unix ms, or `undefined` if unknown. Nothing in the cache is older.
    */
   async connect(handler: TagHandler, builtAt: number | undefined): Promise<void> {
     await this.#started
@@ -114,12 +120,12 @@ export class SharedTags {
       }
     }
     this.#received.subscribe((received) => void update(received))
-    // The handler stamps these tags with the current time. Their real times would not do: Next.js compares them with the times of
-    // files, which are later than the data in them, and which change when the files are copied.
+    // The handler stamps these tags with the current time. The original times wouldn't work: Next.js compares them with
+    // file timestamps, which are newer than the data and change when files are copied.
     await update({ tags: this.#revalidatedSince((builtAt ?? 0) - maxClockErrorMs) })
   }
 
-  /** Resolves when the other instances have the revalidation, or after a warning. */
+  /** Shares a revalidation and waits for the other instances to receive it. Warns instead of rejecting. */
   async publish(tags: readonly string[], durations: Durations | undefined): Promise<void> {
     const content = { at: this.#takeTime(), ...(durations && { durations: asJson(durations) }) }
     try {
@@ -163,14 +169,14 @@ export class SharedTags {
     this.#received.next({ tags: [tag], ...(durations && { durations: remainingAfter(durations, ageMs) }) })
   }
 
-  /** The entry may revalidate any tag. */
+  /** Expires everything, since an unreadable entry could be for any tag. */
   #receiveUnreadable(value: unknown): void {
     const consequence = 'this instance expires its whole cache'
     this.#namespace.report(nextFormat.diagnose({ subject: 'a revalidation', version: versionOf(value), consequence }))
     this.#received.next({ tags: [everything] })
   }
 
-  /** An instance that has applied all removed revalidations keeps its cache. */
+  /** Advances the watermark. We keep our cache only if we had applied every compacted revalidation. */
   #receiveWatermark(watermark: Watermark): void {
     if (watermark.at <= (this.#watermark?.at ?? 0)) return
     this.#watermark = watermark
@@ -199,7 +205,7 @@ export class SharedTags {
     return Math.max(times[times.length >> 1] ?? 0, (this.#watermark?.at ?? 0) + 1)
   }
 
-  /** The time for a write: later than the watermark and than the last write, also if the clock is behind. */
+  /** Returns a timestamp later than the watermark and our last write, even if the clock is behind. */
   #takeTime(): number {
     const after = Math.max(this.#lastWriteAt, this.#watermark?.at ?? 0)
     this.#lastWriteAt = Math.max(Math.floor(this.#namespace.clock().wallMs), after + 1)
@@ -215,7 +221,7 @@ export class SharedTags {
   }
 }
 
-/** JSON has no `Infinity`, and Next.js takes a missing `expire` for the same. */
+/** Omits an infinite `expire`, which JSON can't represent. Next.js treats a missing one the same way. */
 const asJson = ({ expire = Infinity }: Durations): { expire?: number } => (expire === Infinity ? {} : { expire })
 
 const remainingAfter = ({ expire }: Durations, ageMs: number): Durations =>

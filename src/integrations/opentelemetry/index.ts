@@ -13,7 +13,7 @@ import { type Metric, nodeMetrics } from '../metrics/node-metrics.js'
 export { withTracing } from './tracing.js'
 
 /**
- * Reports the metrics of a node to a meter until the node stops, or until `close` of the result. That is idempotent.
+ * Reports a node's metrics to a meter until the node stops or you call `close` on the result. Closing is idempotent.
  *
  * @throws `LifecycleError` if the node has stopped.
  * @example observe(gossip, metrics.getMeter('grapevine-rx')) // metrics of '@opentelemetry/api'
@@ -28,8 +28,8 @@ export function observe(gossip: Gossip, meter: Meter): AsyncDisposable & { close
     for (const [instrument, { read }] of instruments) {
       for (const { attributes, value } of read()) result.observe(instrument, finite(value), attributes)
     }
-    // The SDK repeats the last values of a removed callback without end. So they are read once more after the end: `grapevine.ready`
-    // is 0 by then. The SDK iterates over its callbacks now, so this one is removed later.
+    // The SDK repeats a removed callback's last values forever, so report once more after stopping, when
+    // `grapevine.ready` is 0. Defer the removal, because the SDK is iterating over its callbacks.
     if (hasEnded) queueMicrotask(() => meter.removeBatchObservableCallback(report, [...instruments.keys()]))
   }
   meter.addBatchObservableCallback(report, [...instruments.keys()])
@@ -42,7 +42,10 @@ export function observe(gossip: Gossip, meter: Meter): AsyncDisposable & { close
   return { close: end, [Symbol.asyncDispose]: end }
 }
 
-/** The SDK's exporter for OTLP over HTTP writes an infinity as `null`, which can make a collector refuse all metrics of the application. */
+/**
+ * The OTLP/HTTP exporter serializes Infinity as `null`, which can make a collector reject all of the application's
+ * metrics.
+ */
 const finite = (value: number): number => (value === Infinity ? -1 : value)
 
 const instrumentOf = ({ name, description, unit, kind }: Metric, meter: Meter): Observable => {

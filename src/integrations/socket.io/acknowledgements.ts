@@ -4,11 +4,14 @@ import type { RoomRoutes } from './routes.js'
 import { type ServerRpc, isGone, type Servers } from './servers.js'
 import { asJson, defaultTimeoutMs } from './socket-io.js'
 
-/** A server reports the number of its receivers first, and then each of their answers. */
+/** A server first reports how many clients it sent the event to, then each acknowledgement. */
 type AckProgress =
   { readonly kind: 'count'; readonly clients: number } | { readonly kind: 'ack'; readonly answer: unknown }
 
-/** Sends an event to the clients of all servers, and collects their answers. Recovery does not repeat such an event. */
+/**
+ * Broadcasts an event across all servers and collects the clients' acknowledgements. These events aren't replayed on
+ * recovery.
+ */
 export class Acknowledgements {
   readonly #askClients$: ServerRpc<Broadcast, AckProgress>
 
@@ -19,7 +22,7 @@ export class Acknowledgements {
   ) {
     this.#askClients$ = servers.defineStream('ask-clients', (event) =>
       this.#askLocalClients$(event).pipe(
-        // An invalid answer would end the stream, which also has the answers of other clients.
+        // Drop invalid acknowledgements, which would fail the stream for the other clients too.
         filter((report) => servers.canSend(report, 'the acknowledgement of a Socket.IO client')),
         map((report) => asJson(report) as AckProgress),
       ),
@@ -28,9 +31,9 @@ export class Acknowledgements {
 
   emit(event: Broadcast, count: CountCallback, ack: AckCallback): void {
     const { servers, routes } = this
-    // Socket.IO needs exactly as many counts as `serverCount` says now. The last one has the clients of all servers.
+    // Socket.IO expects exactly `serverCount()` counts. Report 0 for each peer now, and the cluster-wide total last.
     servers.live.forEach(() => count(0))
-    let missingCounts = 1 // that of this server
+    let missingCounts = 1 // our own
     let allClients = 0
     const add: CountCallback = (clients) => {
       allClients += clients
@@ -38,11 +41,11 @@ export class Acknowledgements {
       if (missingCounts === 0) servers.guard(() => count(allClients))
     }
     const after$ = (ms = 0): Observable<0> => timer(ms, servers.gossipNamespace.scheduler)
-    // A short timeout must not take the event out of the queue, unless that has closed. Socket.IO ignores late answers.
+    // Keep the event queued past a short timeout, unless the adapter closes. Socket.IO ignores late acknowledgements.
     const end$ = forkJoin([after$(event.flags.timeout), race(after$(defaultTimeoutMs), servers.closed$)])
     const follow = (reports$: Observable<AckProgress>): void => this.#follow(reports$.pipe(takeUntil(end$)), add, ack)
     if (event.flags.local !== true) {
-      missingCounts += 1 // stands for the other servers until they are known
+      missingCounts += 1 // a placeholder until we know the other servers
       servers.start.whenOpen(() => {
         const peers = routes.selectLive(event.selection)
         missingCounts += peers.length
@@ -53,7 +56,7 @@ export class Acknowledgements {
     follow(this.#askLocalClients$(event))
   }
 
-  /** Passes on the reports of one server. */
+  /** Forwards one server's count and acknowledgements. */
   #follow(reports$: Observable<AckProgress>, add: CountCallback, ack: AckCallback): void {
     let hasCount = false
     reports$.subscribe({
@@ -63,7 +66,7 @@ export class Acknowledgements {
         else this.servers.guard(() => ack(report.answer))
       },
       error: (cause: unknown) => {
-        // After any other failure the count or an answer stays missing, so Socket.IO gives the application a timeout.
+        // Any other failure leaves a count or acknowledgement missing, so Socket.IO reports a timeout.
         if (isGone(cause) && !hasCount) add(0)
         else this.servers.reportLoss(cause)
       },

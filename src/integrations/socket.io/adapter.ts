@@ -32,20 +32,25 @@ export const createParts = (servers: Servers, routeByRoom: boolean) => {
 
 /** `PacketType.EVENT` of the Socket.IO protocol. */
 const eventType = 2
-/** A client chooses its session id and its offset. Real ones are much shorter, and longer ones are not worth sending to all servers. */
+/**
+ * Caps client-supplied session ids and offsets, so we don't forward junk to every server. Real ones are much shorter.
+ */
 const maxIdLength = 64
 /** A room that no socket can join. An empty set of rooms would select all sockets. */
 const emptyRoom = Symbol('empty room') as unknown as Room
 
-/** One namespace of a Socket.IO server. It passes each operation to all servers. Its base class, the in-memory adapter, serves the local sockets. */
+/**
+ * The adapter for one Socket.IO namespace. Forwards operations to all servers, and uses the in-memory base class for
+ * local sockets.
+ */
 export class GossipAdapter extends Adapter implements LocalSockets {
   declare readonly nsp: IoNamespace
   readonly #name: string
-  /** The local rooms whose names travel as hashes, by those hashes. */
+  /** Maps hashed room names back to local rooms. */
   readonly #hashedRooms = new Map<string, Room>()
   /** `undefined` without connection state recovery. */
   readonly #lifetimeMs: number | undefined
-  /** The sessions of the connected clients, by the ids of their sockets. */
+  /** Connected clients' sessions, by socket id. */
   readonly #sessions = new Map<string, RecoverySession>()
 
   constructor(
@@ -113,7 +118,8 @@ export class GossipAdapter extends Adapter implements LocalSockets {
   // Operations on all servers
 
   override broadcast(packet: Packet, options: BroadcastOptions): void {
-    // With recovery, `socket.emit` comes here, too. The callback for its acknowledgement is on that socket alone.
+    // With recovery on, `socket.emit` also ends up here. Keep it local if it expects an ack, since only that socket has
+    // the callback.
     if (packet.id !== undefined) return super.broadcast(packet, options)
     this.parts.operations.emit(this.#checkedEvent(packet, options))
   }
@@ -186,7 +192,8 @@ export class GossipAdapter extends Adapter implements LocalSockets {
   override async restoreSession(pid: string, offset: string) {
     const isPlausible = pid.length <= maxIdLength && offset.length <= maxIdLength
     const session = isPlausible ? await this.parts.recovery.restore({ namespace: this.#name, pid, offset }) : undefined
-    // An earlier attempt of the client may still be in a middleware. Its end would take the new socket out of all rooms.
+    // The client's previous attempt may still be in a middleware, and its cleanup would remove the new socket from all
+    // rooms.
     if (session === undefined || this.sids.has(session.sid)) return null as never // as the base class does
     return { sid: session.sid, pid, rooms: [...session.rooms], data: session.data, missedPackets: [] }
   }
@@ -196,7 +203,7 @@ export class GossipAdapter extends Adapter implements LocalSockets {
     const { servers, routes } = this.parts
     const routed = routes.isEnabled ? socket.join(socket.id) : undefined
     await Promise.all([servers.started, routed])
-    // The client keeps its session id, and tries again at another server.
+    // The client keeps its session id and retries on another server.
     if (servers.isLeaving && this.#lifetimeMs !== undefined) interrupt(socket)
     next()
   }
@@ -219,11 +226,11 @@ export class GossipAdapter extends Adapter implements LocalSockets {
         if (data !== 'volatile') socket.packet({ type: eventType, data: [...data, id] })
       }
     } catch {
-      this.#refuse(socket) // the `emit` of that event has thrown the same error
+      this.#refuse(socket) // the original `emit` already threw this error
     }
   }
 
-  /** Until its first event, the client presents the offset of its former session. */
+  /** Creates a session, keeping the client's old offset, which it will present until it receives its first event. */
   #createSession({ pid, id, handshake }: IoSocket): RecoverySession {
     const { offset } = handshake.auth
     const session = this.parts.sessions.add({ pid, sid: id, namespace: this.#name })
@@ -232,8 +239,8 @@ export class GossipAdapter extends Adapter implements LocalSockets {
   }
 
   /**
-   * The session has ended or moved while the socket was in its middlewares. The socket gets no event, because that would advance the
-   * client's offset. It disconnects after the application has added its listeners.
+   * Rejects a socket whose session ended or moved while middleware was running. It must not receive events, which would
+   * advance the client's offset. The disconnect is deferred so the application can add its listeners first.
    */
   #refuse(socket: IoSocket): void {
     this.delAll(socket.id)

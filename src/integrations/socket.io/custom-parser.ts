@@ -3,8 +3,8 @@ import type { Namespace } from '../../gossip/index.js'
 import type { EventData } from './socket-io.js'
 
 /**
- * Servers exchange events as JSON, like the default parser of Socket.IO. A custom parser may preserve more types, so the clients of
- * other servers may get a different value than the local ones. This reports such an event.
+ * Reports an event that JSON would alter. Servers exchange events as JSON, so with a custom parser that preserves more
+ * types, clients on other servers could get a different value than local ones.
  */
 export const reportJsonConversion = (gossipNamespace: Namespace, data: EventData): void => {
   const type = convertedTypeIn(data, new Set())

@@ -1,7 +1,10 @@
 import type { BroadcastFlags, Room } from 'socket.io-adapter'
 import type { EventData, IoNamespace, IoSocket } from './socket-io.js'
 
-/** The sockets of a namespace that are in one of `rooms` and in none of `except`. Without `rooms`, all rooms count. The names are shortened. */
+/**
+ * Selects a namespace's sockets that are in any of `rooms` and none of `except`. An empty `rooms` matches every socket.
+ * Names have been through `shorten`.
+ */
 export interface Selection {
   readonly namespace: string
   readonly rooms: readonly Room[]
@@ -20,7 +23,10 @@ export type SocketCommand =
   | { readonly kind: 'join' | 'leave'; readonly rooms: Room[] }
   | { readonly kind: 'disconnect'; readonly closesConnection: boolean }
 
-/** The callbacks of a broadcast with acknowledgements. One gets the number of clients on a server, and the other each answer. */
+/**
+ * Callbacks for a broadcast with acknowledgements: one receives a server's client count, the other each
+ * acknowledgement.
+ */
 export type CountCallback = (clients: number) => void
 export type AckCallback = (answer: unknown) => void
 
@@ -28,14 +34,14 @@ export type AckCallback = (answer: unknown) => void
 export interface PendingAcks {
   /** How many clients were sent the event. */
   readonly clients: number
-  /** Ends the wait for their answers. */
+  /** Stops waiting for the acknowledgements. */
   readonly cancel: () => void
 }
 
 /** The sockets of one namespace that are connected to this server. */
 export interface LocalSockets {
   readonly nsp: IoNamespace
-  /** With an `offset`, the clients can recover from this event on. */
+  /** Sends an event to local clients. If `offset` is given, they can use it as a recovery point. */
   deliver(event: Broadcast, offset: string | undefined): void
   ask(event: Broadcast, ack: AckCallback): PendingAcks
   execute(selection: Selection, command: SocketCommand): void
@@ -43,10 +49,10 @@ export interface LocalSockets {
 }
 
 /**
- * The open namespaces of this server.
+ * This server's open namespaces.
  *
- * Clients choose the names and the number of dynamic namespaces, so the servers do not announce them. A server also answers for a
- * namespace that it does not have.
+ * Namespaces aren't advertised, because clients can create any number of dynamic ones. Instead, servers respond even
+ * for namespaces they don't have.
  */
 export class Namespaces {
   readonly #byName = new Map<string, readonly LocalSockets[]>()

@@ -2,13 +2,17 @@
 export type VersionVector = Readonly<Record<string, number>>
 
 const senderLength = 8
-/** Longer than a session transfer takes. A transfer begins with a sync, which refreshes the position of each running sender. */
+/**
+ * How long a silent sender is remembered. Must outlast a session transfer, whose initial sync refreshes every live
+ * sender.
+ */
 const senderTtlMs = 45_000
 
 /**
- * Numbers the events of this server, and tracks how far it has read those of the others.
+ * Numbers our events, and tracks how far we've read each other server's.
  *
- * The id of an event is the id of its sender and a sequence number. A sender's id is random, because a later process may have the same name.
+ * An event id is a sender id followed by a sequence number. Sender ids are random, because a restarted process may
+ * reuse its name.
  */
 export class Positions {
   readonly #sender = Buffer.from(crypto.getRandomValues(new Uint8Array(6))).toString('base64url')
@@ -24,19 +28,19 @@ export class Positions {
     return { [this.#sender]: this.#events, ...Object.fromEntries(others) }
   }
 
-  /** The id of this server's event with this number. By default that is the last one. */
+  /** Returns the id of our event with this number, defaulting to the latest. */
   idOf(number = this.#events): string {
     return this.#sender + number.toString(36)
   }
 
-  /** An event that stays on this server gets a negative number, which no position counts. */
+  /** Allocates an event id. Local-only events get negative numbers, so they don't affect positions. */
   nextId(isLocal: boolean): string {
     if (isLocal) this.#localEvents += 1
     else this.#events += 1
     return this.idOf(isLocal ? -this.#localEvents : this.#events)
   }
 
-  /** Another server has sent the event with this id, or has named it as its last one. */
+  /** Records an event id that another server sent, or reported as its latest. */
   advance(id: string): void {
     const sender = senderOf(id)
     const known = this.#bySender.get(sender)
@@ -54,7 +58,7 @@ export class Positions {
     return numberOf(this.lastIdOf(senderOf(id))) >= numberOf(id)
   }
 
-  /** Removes a sender that has left from the vector. */
+  /** Removes a departed sender from the vector. */
   forget(sender: string): void {
     this.#bySender.delete(sender)
   }

@@ -2,7 +2,7 @@ import { Subject } from 'rxjs'
 import type { PeerName } from '../../gossip/index.js'
 import { numberOf, type Positions } from './positions.js'
 
-/** One process of a server. A later process may have the same name, and does not have the events of the earlier one. */
+/** Identifies a server process. A restarted server may reuse the name, but won't have its predecessor's events. */
 export interface ServerProcess {
   readonly peer: PeerName
   readonly generation: number
@@ -12,9 +12,9 @@ export interface ServerProcess {
 
 /** A server that is no longer live and is not known to have left. It may have emitted events that no other server has received. */
 interface MissingServer extends ServerProcess {
-  /** For how long it still prevents recoveries. */
+  /** How much longer this server blocks recoveries. */
   readonly remainingMs: number
-  /** For how long a recovery still waits for its return, instead of failing at once. */
+  /** How much longer recoveries wait for this server to return, instead of failing immediately. */
   readonly waitMs: number
 }
 
@@ -25,7 +25,7 @@ interface Departure extends ServerProcess {
   readonly ageMs: number
 }
 
-// The local records have times of this server's clock in place of durations.
+// Local records store timestamps on our clock instead of durations.
 interface LiveRecord {
   readonly process: ServerProcess
   readonly leavingSinceMs: number | undefined
@@ -45,17 +45,22 @@ interface DepartureRecord {
 
 /** Within this time a missing server returns, or `messages` reports a gap for it. */
 const missingTtlMs = 45_000
-/** Covers a slow leave, and the time for which another server may then count the departed one as missing. */
+/**
+ * How long departures are remembered. Covers a slow leave, plus the time other servers may then consider the server
+ * missing.
+ */
 const departureTtlMs = 2 * missingTtlMs
-/** A pause or a partition of this length only delays events, so it only delays a recovery, too. */
+/**
+ * How long a recovery waits for a missing server. A pause or partition this short delays events but doesn't lose them.
+ */
 export const returnTimeoutMs = 20_000
 
 /**
- * Accounts for the events of the servers that a sync can no longer ask.
+ * Accounts for events from servers that we can no longer sync with.
  *
- * Each sync response lists the missing servers and the recent departures. So a server also learns of the processes that it has never
- * met, because it was paused, cut off or not yet started. A missing server prevents all recoveries. A departure names the last event,
- * from which each server can tell whether it has lost any.
+ * Every sync response lists missing servers and recent departures, so we also learn about processes we never met while
+ * paused, partitioned or not yet started. A missing server blocks all recoveries. A departure includes the server's
+ * last event id, which tells us whether we lost any events.
  */
 export class ServerTracker {
   /** The live servers that have synced with this one. */
@@ -66,7 +71,7 @@ export class ServerTracker {
   readonly #losses = new Subject<void>()
   #servingSinceMs = Infinity
 
-  /** Emits when a server has left, and this one cannot show that it has received all its events. */
+  /** Emits when a server has left and we can't confirm that we received all its events. */
   readonly losses$ = this.#losses.asObservable()
 
   constructor(
@@ -97,7 +102,7 @@ export class ServerTracker {
       .filter(({ ageMs }) => ageMs < departureTtlMs)
   }
 
-  /** This server admits clients from now on. Their sessions need no events of the servers that have left before. */
+  /** Records that we've started accepting clients. Their sessions don't need events from servers that left earlier. */
   startServing(): void {
     this.#servingSinceMs = this.nowMs()
   }
@@ -111,11 +116,14 @@ export class ServerTracker {
     this.#live.set(peer, { process, leavingSinceMs })
     this.#missing.delete(sender)
     this.#missing.delete(peer)
-    this.stopWaitingFor(peer) // an earlier process of this name does not return
+    this.stopWaitingFor(peer) // an earlier process with this name won't be back
     this.#removeTombstones()
   }
 
-  /** A server is no longer live. If it has failed in the middle of its leave, it may still emit and hold sessions. */
+  /**
+   * Records that a server is no longer live. One that failed while leaving counts as missing, since it may still emit
+   * events and hold sessions.
+   */
   recordGone(server: ServerProcess, { hasFailed }: { readonly hasFailed: boolean }): void {
     const { process = server, leavingSinceMs } = this.#live.get(server.peer) ?? {}
     this.#live.delete(server.peer)
@@ -136,7 +144,7 @@ export class ServerTracker {
     } else if (waitMs === 0) known.waitUntilMs = nowMs
   }
 
-  /** The process has ended, so clients would wait for it in vain. */
+  /** Stops recoveries from waiting for a process that's known to have exited. */
   stopWaitingFor(peer: PeerName): void {
     for (const record of this.#missing.values()) if (record.process.peer === peer) record.waitUntilMs = this.nowMs()
   }
@@ -150,13 +158,16 @@ export class ServerTracker {
       if (isSameProcess(record.process, process)) this.#missing.delete(sender)
 
     const hasAllEvents = lastId !== undefined && this.positions.hasReached(lastId)
-    // A position that stayed behind would fail all later session transfers.
+    // A stale position would make all later session transfers fail.
     if (lastId === undefined) this.positions.forget(process.sender)
     else this.positions.advance(lastId)
     if (!hasAllEvents && leavingSinceMs >= this.#servingSinceMs) this.#losses.next()
   }
 
-  /** A server may emit while it leaves, so another server may know a later last event than this one. */
+  /**
+   * Whether a departure tells us anything new. Servers can emit while leaving, so a peer may know of a later event than
+   * we do.
+   */
   #isNewDeparture(process: ServerProcess, lastId: string | undefined): boolean {
     const known = this.#departureOf(process)
     if (known === undefined) return true
@@ -182,7 +193,10 @@ export class ServerTracker {
   }
 }
 
-/** A process may raise its generation, so the generation decides only if a sender id is unknown. */
+/**
+ * Compares by sender id. Falls back to the generation only if an id is unknown, since a running process can bump its
+ * generation.
+ */
 const isSameProcess = (a: ServerProcess, b: ServerProcess): boolean => {
   if (a.peer !== b.peer) return false
   return a.sender === a.peer || b.sender === b.peer ? a.generation === b.generation : a.sender === b.sender

@@ -9,11 +9,11 @@ import type { RoomRoutes } from './routes.js'
 import type { Servers } from './servers.js'
 import { type EventData, interrupt, type IoSocket, shorten } from './socket-io.js'
 
-/** An event that a client may have missed. The sessions of a server share it. */
+/** An event that a client may have missed. Shared between a server's sessions. */
 export interface BufferedEvent {
-  /** The client gets it as the last argument, and presents it as its offset when it returns. */
+  /** Sent as the event's last argument. The client passes it back as its offset when it reconnects. */
   readonly id: string
-  /** A volatile event is not repeated, so only its id is kept. */
+  /** Volatile events aren't replayed, so only their ids are kept. */
   readonly data: EventData | 'volatile'
   readonly bufferedMs: number
 }
@@ -22,9 +22,9 @@ export interface BufferedEvent {
 export interface RecoverySession {
   /** The private id, which only the client knows. */
   readonly pid: string
-  /** The public id, which its sockets get. */
+  /** The public id, used as the socket id. */
   readonly sid: string
-  /** The result of `shorten` for its name. */
+  /** The namespace's name, passed through `shorten`. */
   readonly namespace: string
   readonly rooms: Set<Room>
   data?: unknown
@@ -33,13 +33,13 @@ export interface RecoverySession {
   offset?: string | undefined
   /** `undefined` while the client is disconnected. */
   socket?: IoSocket | undefined
-  /** Grows when the client connects to this server, and when the rooms change. */
+  /** Incremented when the client connects to this server or its rooms change. */
   version: number
-  /** `maxDisconnectionDuration` of Socket.IO. */
+  /** Socket.IO's `maxDisconnectionDuration`. */
   lifetimeMs: number
   /** Applies only while the client is disconnected. */
   expiresMs: number
-  /** While the session moves to this server: resolves when that has succeeded or failed. */
+  /** Set while the session is being transferred here. Resolves when the transfer succeeds or fails. */
   transfer?: Promise<unknown> | undefined
 }
 
@@ -53,7 +53,7 @@ const everyRoom = Symbol('every room')
  */
 export class RecoverySessions {
   readonly #byPid = new Map<string, RecoverySession>()
-  /** By the shortened names of the namespace and the room. */
+  /** Sessions by shortened namespace name, then by shortened room name. */
   readonly #index = new Map<string, Map<Room | typeof everyRoom, Set<RecoverySession>>>()
   /** Whether the application has turned on connection state recovery. */
   isEnabled = false
@@ -63,7 +63,8 @@ export class RecoverySessions {
     private readonly servers: Servers,
     private readonly routes: RoomRoutes,
   ) {
-    // If a loss is only possible, connected clients stay. Otherwise each crash would disconnect the clients of all other servers.
+    // Keep connected clients unless the loss is certain, or every crash would disconnect the other servers' clients
+    // too.
     losses$(servers, routes.isEnabled).subscribe((loss) => {
       for (const session of this.all) if (loss === 'certain' || session.socket === undefined) this.remove(session)
     })
@@ -80,7 +81,7 @@ export class RecoverySessions {
     return this.#byPid.get(pid)
   }
 
-  /** Adds a session without events, which does not expire yet. */
+  /** Adds an empty session with no expiry yet. */
   add({ pid, sid, namespace }: Pick<RecoverySession, 'pid' | 'sid' | 'namespace'>, rooms: readonly Room[] = []) {
     const session: RecoverySession = {
       pid,
@@ -103,12 +104,12 @@ export class RecoverySessions {
     return this.#byPid.get(session.pid) === session
   }
 
-  /** This server has missed an event, and cannot tell which sessions lack it. */
+  /** Drops every session. Used when we've missed an event and can't tell which sessions needed it. */
   removeAll(): void {
     for (const session of this.all) this.remove(session)
   }
 
-  /** Ends a session on this server. A connected client connects again, and so learns of it. */
+  /** Drops a session. If its client is connected, forces a reconnect so the client finds out. */
   remove(session: RecoverySession): void {
     if (!this.has(session)) return
     this.#byPid.delete(session.pid)
@@ -146,7 +147,10 @@ export class RecoverySessions {
     return [...(inRooms ?? [])].filter((session) => !except.some((room) => index.get(room)?.has(session)))
   }
 
-  /** @param isLocal Whether the event is only for this server, where a session that is still arriving does not belong yet. */
+  /**
+   * @param isLocal Whether the event is for this server only. Local events skip sessions that are still being
+   * transferred here.
+   */
   buffer(selection: Selection, id: string, data: BufferedEvent['data'], isLocal: boolean): void {
     if (this.#byPid.size === 0) return
     const event = { id, data, bufferedMs: this.servers.nowMs }
@@ -197,11 +201,11 @@ const dropEvents = (session: RecoverySession, count: number): void => {
 type Loss = 'certain' | 'possible'
 
 /**
- * Emits when this server has or may have missed events. `messages` counts missed broadcasts exactly. It cannot count the routed packets
- * that a sender never addressed to this server, because it had considered it failed for a long time.
+ * Emits when we have, or may have, missed events. `messages` counts missed broadcasts exactly, but can't count routed
+ * packets that a peer never sent because it had long considered us failed.
  */
 const losses$ = ({ messages, gossip, tracker, closed$ }: Servers, isRouted: boolean): Observable<Loss> => {
-  /** The generation in which a peer was failed for so long that `messages` reported a gap. */
+  /** The generation of each peer that stayed failed long enough for `messages` to report a gap. */
   const longFailed = new BoundedMap<PeerName, number>(1000)
   const noteLongFailure = ({ peer, count }: Gap): void => {
     const member = peer === undefined ? undefined : gossip.peers.get(peer)

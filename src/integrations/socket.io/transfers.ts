@@ -13,7 +13,9 @@ export type SessionOffer = Pick<RecoverySession, 'pid' | 'sid' | 'namespace' | '
   readonly rooms: readonly Room[]
 }
 
-/** Clients may choose the names and the number of their rooms. */
+/**
+ * Whether a session's room list is small enough to transfer. Clients may control the names and number of their rooms.
+ */
 export const canMove = ({ rooms }: RecoverySession): boolean => isSmallEnough([...rooms])
 
 export const offerOf = ({ pid, sid, namespace, version, rooms }: RecoverySession): SessionOffer => {
@@ -23,13 +25,13 @@ export const offerOf = ({ pid, sid, namespace, version, rooms }: RecoverySession
 /** The fields of a session that travel unchanged. */
 type SessionFields = Pick<RecoverySession, 'pid' | 'data' | 'offset' | 'lifetimeMs'>
 
-/** The stream of step 2. An event is sent once, however many sessions have it, and they refer to it by its index. */
+/** A chunk streamed in step 2 (see `Transfers`). Each event is sent once, and sessions refer to it by index. */
 type TransferChunk =
   | { readonly kind: 'positions'; readonly vector: VersionVector }
   | ({ readonly kind: 'event' } & Pick<BufferedEvent, 'id' | 'data'>)
   | ({ readonly kind: 'session'; readonly remainingMs: number; readonly events: readonly number[] } & SessionFields)
 
-/** Longer than a sync can take, with its wait for a silent server. */
+/** Must exceed the longest possible sync, including the wait for a silent server. */
 export const transferTimeoutMs = maxSyncWaitMs + 15_000
 
 /**
@@ -60,7 +62,8 @@ export class Transfers {
     const { servers, sessions } = this
     await servers.started
     if (servers.isLeaving) return false
-    // This server may be taking a session already. That move may fail, but it must not delay the other sessions.
+    // A session may already be on its way here. Retry after that transfer in case it fails, without delaying the
+    // others.
     const moves = offers.flatMap(
       (offer) => sessions.get(offer.pid)?.transfer?.then(() => this.take(peer, [offer])) ?? [],
     )
@@ -89,7 +92,10 @@ export class Transfers {
     Object.assign(session, contents, { events: contents.events.concat(later) })
   }
 
-  /** Steps 2 and 3 on the new server. A sender that ends meanwhile answers no sync, so it also compares the positions. */
+  /**
+   * Runs steps 2 and 3 on the new server. Also compares positions, since a sender that exits in the meantime won't
+   * answer a sync.
+   */
   async #receive(peer: PeerName, offers: readonly SessionOffer[]): Promise<TransferReader | 'incomplete'> {
     const { servers, routes } = this
     if (routes.isEnabled && !(await servers.syncWithAll())) return 'incomplete' // announces the rooms
@@ -108,12 +114,16 @@ export class Transfers {
     return isBehind(end, start) || isBehind(servers.positions.vector, end) ? 'incomplete' : received
   }
 
-  /** Step 2 on the old server. A value that cannot be encoded ends its session and the stream. The later sessions stay here. */
+  /**
+   * Runs step 2 on the old server. If a value can't be encoded, its session is lost and the stream fails; the remaining
+   * sessions stay here.
+   */
   async *#send(offers: readonly SessionOffer[]): AsyncGenerator<TransferChunk> {
     const { servers, sessions } = this
     for (const session of this.#offered(offers)) sessions.disconnect(session)
     if (!(await servers.syncWithAll())) return
-    // Events that arrive while the stream waits for its reader come after these positions, so the copies must not get them.
+    // Copy the events now. Any that arrive while the stream waits for its reader are past these positions and must be
+    // left out.
     const copies = this.#offered(offers).map((session) => ({ ...session, session, events: [...session.events] }))
     yield { kind: 'positions', vector: servers.positions.vector }
     const indexes = new Map<string, number>()
@@ -132,7 +142,7 @@ export class Transfers {
     this.#sent.next()
   }
 
-  /** The sessions that are here as they were offered. */
+  /** Returns the offered sessions that are still here and unchanged. */
   #offered(offers: readonly SessionOffer[]): RecoverySession[] {
     return offers.flatMap(({ pid, version }) => {
       const session = this.sessions.get(pid)
@@ -145,7 +155,7 @@ export class Transfers {
 class TransferReader {
   /** The positions of the old server. `undefined` until they have arrived. */
   end: VersionVector | undefined
-  /** By their private ids. */
+  /** Sessions by private id. */
   readonly sessions = new Map<string, SessionFields & Pick<RecoverySession, 'expiresMs' | 'events'>>()
   readonly #events: BufferedEvent[] = []
 

@@ -6,26 +6,26 @@ import { isWithinDepth } from '../../../lib/pure/json.js'
 import { wireLimits } from '../../../gossip/network/wire/bytes.js'
 import { guard, integer } from '../../../gossip/network/wire/combinators.js'
 
-/** The `type` of each of the three messages of an exchange. */
+/** The `type` codes for the three messages in an exchange. */
 export const types = { request: 0, answer: 1, completion: 2 } as const
 
 export const heartbeatKey = '__heartbeat__'
 
-/** The start of each line. No line of the new protocol starts like this. */
+/** Every old-protocol line starts with this, and no new-protocol line does. */
 export const linePrefix = '["msg",'
 
-/** Far above the time in ms, at which versions begin here, and far below `Number.MAX_SAFE_INTEGER`. */
+/** Well above the current Unix ms, where our versions start, and well below `Number.MAX_SAFE_INTEGER`. */
 const maxVersion = 1e15
 
 const version = integer('a version', 0, maxVersion)
 const { maxDepth } = wireLimits
-/** A much deeper value could not be relayed. */
+/** Depth is limited because we couldn't relay a very deeply nested value. */
 const value = guard<Json>(`JSON of at most ${maxDepth} levels`, (input) => isWithinDepth(input, maxDepth))
 /** An entry as the old package writes it: peer, key, value, version and expiry. */
 const update = t.tuple([t.string, t.string, value, version, t.union([t.number, t.null])])
 const updates = t.readonlyArray(update)
 
-/** Begins an exchange, with the highest version that the sender holds of each peer that it knows. */
+/** Starts an exchange. Carries the sender's highest known version for each peer. */
 const request = t.type({
   type: t.literal(types.request),
   digest: t.record(t.string, t.type({ maxVersionSeen: version })),
@@ -39,7 +39,7 @@ const line = t.tuple([t.literal('msg'), t.union([request, answer, completion])])
 export type Update = t.TypeOf<typeof update>
 export type Request = t.TypeOf<typeof request>
 export type Answer = t.TypeOf<typeof answer>
-/** A message of npm `grapevine` 1.x. */
+/** A message in the npm `grapevine` 1.x protocol. */
 export type Message = t.TypeOf<typeof line>[1]
 
 export const encode = (message: Message): string => `${linePrefix}${JSON.stringify(message)}]\n`

@@ -3,7 +3,9 @@ import { isDialable, parseAddress } from '../../../lib/pure/address.js'
 import type { Peers } from '../peers.js'
 import { type Answer, heartbeatKey, type Message, type Request, types, type Update } from './messages.js'
 
-/** One entry of a peer's map. Versions rise with each write of the peer, and with each of its heartbeats, which are entries, too. */
+/**
+ * An entry in a peer's map. Every write increments the peer's version, including heartbeats, which are also entries.
+ */
 interface Entry {
   readonly key: string
   readonly value: Json
@@ -13,28 +15,28 @@ interface Entry {
 }
 
 /**
- * Old nodes count versions and heartbeats from 0, new ones from the time of their start in Unix ms. So versions rise from one
- * process to the next at the same address, and a heartbeat tells whether its process speaks the new protocol.
+ * Old nodes count versions and heartbeats from 0, while new ones start from their start time in Unix ms. This keeps
+ * versions increasing across restarts, and lets us tell from a heartbeat whether a process speaks the new protocol.
  */
 const minNewVersion = 1e12
 
 /** A peer without a new heartbeat for this many ticks has failed. Old nodes take about 20. */
 const silentTicks = 30
 
-/** For this many ticks after its start a node asks others for the values of the old process that it replaces. */
+/** For this many ticks after starting, we ask peers for the values of the old process we're replacing. */
 const inheritingTicks = 10
 
 /** Peers above this limit are ignored. */
 const maxPeers = 16_384
 
 /**
- * A node of the old protocol without its sockets. It answers messages as npm `grapevine` 1.x does, and passes updates to
- * `peers`. Call `tick` once a second.
+ * The old protocol's logic, without I/O. Answers messages as npm `grapevine` 1.x does, and passes updates to `peers`.
+ * Call `tick` once a second.
  */
 export class LegacyNode {
   readonly #own: LegacyPeer
   readonly #others = new Map<string, LegacyPeer>()
-  /** Keys taken over from the old process, with the versions that they had there. */
+  /** Keys inherited from the old process, with their original versions. */
   readonly #inherited = new Map<string, number>()
   #heartbeat: number
   #ticks = 0
@@ -73,7 +75,10 @@ export class LegacyNode {
     this.#own.write(key, value, expiresAt)
   }
 
-  /** A second has passed. Silence is counted in ticks, so that a pause of this process does not make a peer fail. */
+  /**
+   * Advances by one second. Silence is measured in ticks so that a pause in this process doesn't make peers look
+   * failed.
+   */
   tick(nowMs: number): void {
     this.#ticks += 1
     this.#beat()
@@ -93,8 +98,8 @@ export class LegacyNode {
   }
 
   /**
-   * Asks for the values of the old process that this one replaces. This must not wait for the exchanges that others begin: a peer that
-   * speaks the new protocol ends the old one with this node as soon as it knows it.
+   * Builds a request for the values of the old process we're replacing. We can't wait to be contacted, because upgraded
+   * peers stop using the old protocol with us once they've met us over the new one.
    */
   inheritanceRequest(): Request {
     return { type: types.request, digest: { [this.#own.name]: { maxVersionSeen: 0 } } }
@@ -123,7 +128,7 @@ export class LegacyNode {
       if (map === undefined) continue
       if (map === this.#own) {
         if (this.#ticks < inheritingTicks && maxVersionSeen > 0) requests.push([name, 0])
-        // A former process of this name had a clock that was ahead: others would ignore all that this one writes.
+        // Our predecessor's clock was ahead. Skip past its versions, or peers would ignore our writes.
         if (maxVersionSeen > map.maxVersion) map.raiseAbove(maxVersionSeen)
       } else if (maxVersionSeen > map.maxVersion) requests.push([name, map.maxVersion])
       updates.push(map.after(maxVersionSeen))
@@ -175,11 +180,11 @@ export class LegacyNode {
 
 const isExpired = ({ expiresAt }: Entry, nowMs: number): boolean => expiresAt !== undefined && expiresAt <= nowMs
 
-/** The map of one node of the old protocol: this one, or a peer. */
+/** One node's state in the old protocol, either ours or a peer's. */
 class LegacyPeer {
   /** The latest entry of each key, in the order of their versions. */
   readonly entries = new Map<string, Entry>()
-  /** Ticks since its last heartbeat; `undefined` for a seed that was never heard of. */
+  /** Ticks since its last heartbeat, or `undefined` for a seed we've never heard from. */
   silentFor: number | undefined
   /** Whether its process speaks the new protocol as well. */
   speaksNew = false
@@ -189,7 +194,7 @@ class LegacyPeer {
     public maxVersion = 0,
   ) {}
 
-  /** Writes a key. Its owner does so with the next version. */
+  /** Writes a key. For our own writes, omit `version` to use the next one. */
   write(key: string, value: Json, expiresAt: number | undefined, version = this.maxVersion + 1): void {
     this.maxVersion = version
     this.entries.delete(key)

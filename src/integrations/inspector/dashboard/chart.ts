@@ -4,10 +4,10 @@ import { formatCount } from '../../../features/common/words.js'
 import { formatMinute, formatSecond } from './format.js'
 import { View } from './view.js'
 
-/** One figure over time. */
+/** A time series in a chart. */
 export interface Line {
   readonly label: string
-  /** A class of the style sheet. */
+  /** A CSS class name. */
   readonly color: string
   /** `undefined` leaves a gap. */
   readonly read: (sample: Sample) => number | undefined
@@ -20,12 +20,12 @@ export interface Line {
 export interface ChartOptions {
   readonly title: string
   readonly lines: readonly Line[]
-  /** What the legend says about each line, unless the pointer is at a time. */
+  /** The value shown in the legend when the user isn't hovering over a chart. */
   readonly summary: 'now' | 'peak' | 'sum'
   readonly format?: (value: number) => string
   /** The scale reaches at least this far, so that a quiet cluster looks quiet. */
   readonly minTop: number
-  /** Lets the scale begin just below the lowest value, so that one node of 300 makes a difference. */
+  /** Starts the scale just below the lowest value, so losing one node out of 300 is visible. */
   readonly isZoomed?: boolean
   /** Draws a dashed line and fixes the scale. Higher values are drawn at the top. */
   readonly threshold?: number
@@ -105,7 +105,7 @@ export class Chart {
     this.options().isZoomed ? Math.max(0, Math.min(this.top(), ...this.#values().flatMap(known)) - 1) : 0,
   )
 
-  /** The last line lies below the others. */
+  /** Reversed so that the first line is drawn on top. */
   readonly paths = computed(() =>
     this.options()
       .lines.map(({ color, hasBars = false }, i) => ({
@@ -134,7 +134,7 @@ export class Chart {
     })
   })
 
-  /** At round times of the reader's zone, and not so close to an edge that a label would stick out. */
+  /** Axis ticks at round times in the user's time zone, skipping any whose label would overflow an edge. */
   readonly ticks = computed(() => {
     const { from, to } = this.view.period()
     const stepMs = tickStepsMs.find((ms) => (to - from) / ms <= this.maxTicks()) ?? to - from

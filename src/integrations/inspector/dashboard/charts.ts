@@ -72,7 +72,7 @@ const ofThisNode: readonly ChartOptions[] = [
   },
 ]
 
-/** The charts of the overview, or those about the member whose page is open. */
+/** The charts for the overview or the selected member. */
 @Component({
   selector: 'history-charts',
   imports: [Chart],
@@ -117,7 +117,7 @@ export class Charts {
     }
   })
 
-  /** A chart that has only zeros belongs to an unused feature, or to a problem that has not occurred. */
+  /** Hides all-zero charts, which belong to unused features or problems that haven't occurred. */
   readonly shown = computed(() => {
     const hasData = ({ read }: Line): boolean => this.#view.samples().some((sample) => (read(sample) ?? 0) > 0)
     return this.#others().filter(({ lines }) => lines.some(hasData))
@@ -144,8 +144,9 @@ export class Charts {
   })
 
   /**
-   * The open peer, or each of a few peers. Of many, only those that reached the threshold have a name. They get bars, because the history
-   * has their phi only while it is among the highest.
+   * Returns a line for the selected peer, or one per peer in a small cluster. In larger clusters, only peers that
+   * reached the threshold are named. They're drawn as bars, since the history only has a peer's phi while it's among
+   * the highest.
    */
   #phiLines(suspectPhi: number): readonly Line[] {
     const peaks = highest(this.#view.samples().flatMap(({ phi }) => phi))
@@ -179,6 +180,6 @@ export class Charts {
   }
 }
 
-/** The highest value of the wanted peers. */
+/** Returns the highest value among the matching peers. */
 const valueOf = (values: ByPeer, isWanted: (peer: string, value: number) => boolean): number | undefined =>
   values.find(([peer, value]) => isWanted(peer, value))?.[1]

@@ -6,7 +6,7 @@ import { History } from './history.js'
 import { NodeLink } from './nodes.js'
 import { View } from './view.js'
 
-/** Events of one kind share a row while they follow each other this closely, as in a partition or a deploy. */
+/** Events of the same kind are grouped into one row if they're this close together, as in a partition or deploy. */
 const burstGapMs = 30_000
 const minBurstSize = 3
 const rowsPerPage = 50
@@ -21,7 +21,7 @@ const statusTexts: Readonly<Record<string, string>> = {
 
 export const isProblem = ({ kind, severity = 'info' }: LoggedEvent): boolean => kind === 'failed' || severity !== 'info'
 
-/** When an event happened last. */
+/** When an event last occurred. */
 export const lastAtOf = ({ at, repeated }: LoggedEvent): number => repeated?.lastAt ?? at
 
 /** One event, or a burst. */
@@ -31,11 +31,14 @@ interface Row {
   readonly events: LoggedEvent[]
 }
 
-/** A diagnostic or an expiry counts from its last time, so that a problem which goes on stays at the top. A failure counts from the first. */
+/**
+ * A row's sort time. Diagnostics and expiries use their latest occurrence, so ongoing problems stay on top. Other
+ * events use their first.
+ */
 const rowAt = ({ first, events }: Row): number =>
   first.severity || first.keys ? Math.max(...events.map(lastAtOf)) : first.at
 
-/** Membership events, expiries and diagnostics, latest first. On the page of a member, those about it. */
+/** Lists membership events, expiries and diagnostics, newest first. Filtered to the selected member, if any. */
 @Component({
   selector: 'event-list',
   imports: [NodeLink],
@@ -128,7 +131,10 @@ export class Events {
     return formatTime(at, this.history.node().at)
   }
 
-  /** The bursts of a deploy overlap. With one time each, all nodes would seem to have left before the first one came back. */
+  /**
+   * Formats a row's time range. Bursts overlap in a rolling deploy, so a single timestamp would suggest that every node
+   * left before any came back.
+   */
   spanOf({ first, events }: Row): string {
     const lastAt = Math.max(...events.map(lastAtOf))
     const from = this.timeOf(first.at)
@@ -152,7 +158,7 @@ export class Events {
   }
 }
 
-/** Takes and returns the oldest first. */
+/** Groups events into rows. Both input and output are sorted oldest first. */
 const rowsOf = (events: readonly LoggedEvent[]): Row[] => {
   const bursts: Row[] = []
   const latestOfKind = new Map<string, Row>()

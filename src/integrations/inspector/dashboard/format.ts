@@ -1,4 +1,4 @@
-// Names and times as the page shows them. Times are in the reader's zone.
+// Display helpers for names and times. Times use the browser's time zone.
 
 const collator = new Intl.Collator(undefined, { numeric: true })
 

@@ -11,10 +11,10 @@ import {
   type NodeView,
 } from '../message.js'
 
-/** The inspector sends a message each second. */
+/** The connection is considered dead after this long. The inspector normally sends a message every second. */
 const silenceMs = 10_000
 
-/** The page's copy of what the inspector has recorded. It stays when the connection is lost. */
+/** The browser's copy of the inspector's history. Kept if the connection is lost. */
 @Injectable({ providedIn: 'root' })
 export class History {
   readonly connection = signal<ConnectionState>('connecting')
@@ -32,7 +32,7 @@ export class History {
     inject(DestroyRef).onDestroy(() => subscription.unsubscribe())
   }
 
-  /** The inspected node. The parts of the page exist only once it is known. */
+  /** Returns the inspected node. Safe to call from child components, which aren't created until it's known. */
   node(): NodeView {
     const node = this.latest()
     if (node === undefined) throw new Error('no message of the inspector has arrived yet')
@@ -41,7 +41,7 @@ export class History {
 
   #receive({ node, series, sample, events, jobs }: HistoryMessage): void {
     this.connection.set('open')
-    // A stopped node knows no owners any more, so the page keeps its last view.
+    // A stopped node no longer reports owners, so keep the previous view.
     this.latest.update((known) => (known && node.status === 'stopped' ? { ...known, status: node.status } : node))
     if (series !== undefined) {
       this.series.set(series)

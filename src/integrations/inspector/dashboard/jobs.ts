@@ -7,7 +7,7 @@ import { History } from './history.js'
 import { NodeLink } from './nodes.js'
 import { View } from './view.js'
 
-/** The jobs with their last runs. On the page of a member, the runs that it made. */
+/** Lists jobs and their recent runs. Filtered to the selected member, if any. */
 @Component({
   selector: 'job-table',
   imports: [NodeLink],
@@ -91,7 +91,7 @@ export class Jobs {
     return `${this.timeOf(scheduledAt)}: attempt ${attempt} on ${node}, ${state}`
   }
 
-  /** The record of a run stays open when its node dies. */
+  /** Shows a run as interrupted if its node is gone, since its record would still say `running`. */
   #withFateOfNode(run: LoggedRun): LoggedRun {
     const isInterrupted = run.state === 'running' && this.#members().get(run.node)?.status !== 'alive'
     return isInterrupted ? { ...run, state: 'interrupted' } : run

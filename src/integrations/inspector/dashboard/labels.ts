@@ -1,12 +1,15 @@
 const maxLength = 30
 
-/** Kubernetes makes the random parts of a pod's name from these characters, which spell no words. */
+/** The characters Kubernetes uses for the random parts of pod names, chosen so they can't spell words. */
 const random = '[bcdfghjklmnpqrstvwxz2456789]'
 const replicaSetHash = new RegExp(`-${random}{6,10}-(?=${random}{5}\\b)`)
 
-/** The domain of a host. The last part of an IP address is none. */
+/** Matches a hostname's domain, but not the tail of an IP address. */
 const domain = /(?<=^[^.:]+)\.[\w.-]*[a-z](?=:\d+$|$)/i
-/** The rest of a UUID, or of the id of a container or task. Other tools show their first eight digits, too. */
+/**
+ * Matches everything after the first eight digits of a UUID, container id or task id. Other tools shorten ids the same
+ * way.
+ */
 const restOfId = /(?<=\b[\da-f]{8})[\da-f-]{16,}/i
 
 /**

@@ -5,7 +5,10 @@ import { provideGossip } from '../../angular/index.js'
 import { IS_PAGE_ACTIVE } from '../../angular/page-activity.js'
 import { Dashboard } from './dashboard.js'
 
-/** A browser opens six connections to the inspector, and each tab needs two. A tab that becomes visible gets the whole history again. */
+/**
+ * Hidden tabs disconnect, because browsers allow six connections per host and each tab needs two. They reload the
+ * history when shown again.
+ */
 const isVisible$ = fromEvent(document, 'visibilitychange').pipe(
   startWith(undefined),
   map(() => !document.hidden),

@@ -5,11 +5,11 @@ import { TimeLeft } from './time-left.js'
 import { type Entry, firstEntries } from './values.js'
 import { View } from './view.js'
 
-/** A row shows at most this many values. The search and the page of the member have the others. */
+/** Maximum values per row. The rest are available through search or on the member's page. */
 const maxValues = 8
 export const rowsPerPage = 12
 
-/** The members with their first values, the most urgent first, with a search. */
+/** A searchable table of members and their first few values, most urgent first. */
 @Component({
   selector: 'member-table',
   imports: [NodeLink, TimeLeft],
@@ -76,8 +76,8 @@ export class Members {
   readonly #nodes = inject(Nodes)
 
   /**
-   * A row follows each change of its member, and reads only the values that it shows. A search may have to read all values, so it
-   * runs only when the nodes change, which is about once a second.
+   * Rows update on every change, but read only the values they show. A search may have to scan every value, so it
+   * reruns only when the node list changes, about once a second.
    */
   readonly rows = computed(() => {
     const wanted = this.search()

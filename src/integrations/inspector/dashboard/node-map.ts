@@ -2,11 +2,14 @@ import { Component, computed, inject } from '@angular/core'
 import { byUrgency, conditions, type Node, Nodes } from './nodes.js'
 import { View } from './view.js'
 
-/** A larger cluster has a square for each node, and tiles only for the first ones that need attention. */
+/** Above this size, nodes are drawn as small squares, and only the most urgent get tiles. */
 const maxTiles = 40
 const maxUrgentTiles = 8
 
-/** The members at a glance, by their roles. Those that have left are only counted, because each deploy adds more. */
+/**
+ * An overview of the members, grouped by role. Members that left are counted but not drawn, since every deploy adds
+ * more.
+ */
 @Component({
   selector: 'node-map',
   template: `

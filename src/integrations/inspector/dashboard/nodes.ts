@@ -7,7 +7,7 @@ import { History } from './history.js'
 import { labelsOf } from './labels.js'
 import { View } from './view.js'
 
-/** What an operator needs to know about a member, the most urgent first. */
+/** The conditions a member can be in, most urgent first. */
 export const conditions = [
   'failed',
   'silent',
@@ -22,19 +22,19 @@ export const conditions = [
 ] as const
 export type Condition = (typeof conditions)[number]
 
-/** A shorter lag is normal while a peer writes. */
+/** Replication lag worth flagging. Anything shorter is normal while a peer is writing. */
 export const notableLagMs = 5000
 
-/** A member, with what the inspected node has just measured. */
+/** A member, with the inspected node's latest measurements. */
 export interface Node extends MemberView {
   readonly condition: Condition
-  /** The condition in a few words, with its time. */
+  /** A short description of the condition, including its age where relevant. */
   readonly summary: string
   readonly phi: number | undefined
   readonly lagMs: number
 }
 
-/** The members, as all parts of the page show them. */
+/** The member list shared by the dashboard's components. */
 @Injectable({ providedIn: 'root' })
 export class Nodes {
   readonly #members = injectCluster().members
@@ -42,7 +42,7 @@ export class Nodes {
   readonly #view = inject(View)
   readonly #sorted = computed(() => [...this.#members().values()].sort(byName))
 
-  /** In the order of their names. */
+  /** Sorted by name. */
   readonly all = computed(() => {
     const { at: now, suspectPhi, ...measured } = this.#history.node()
     const phis = new Map(measured.phi)
@@ -71,7 +71,7 @@ export class Nodes {
     })
   })
 
-  /** Also for the forgotten peers that events still name. */
+  /** Includes forgotten peers that still appear in events. */
   readonly #labels = computed(() =>
     labelsOf([...this.#members().keys(), ...this.#history.events().flatMap(({ peer }) => peer ?? [])]),
   )

@@ -9,7 +9,7 @@ import { type Node, Nodes, notableLagMs } from './nodes.js'
 import { failuresOf, failureText, sumOf } from './results.js'
 import { View } from './view.js'
 
-/** The figures that say whether something is wrong now, or was wrong in the span of the charts. */
+/** Headline numbers that show whether anything is wrong now, or was during the selected time range. */
 @Component({
   selector: 'cluster-summary',
   template: `
@@ -30,7 +30,7 @@ export class Summary {
   readonly #view = inject(View)
   readonly #cluster = injectCluster()
 
-  /** The values that the table of members shows. The node's own count includes the keys that the library uses. */
+  /** Counts the values in the member table. The node's own count would include the library's internal keys. */
   readonly #keyCount = computed(() =>
     [...this.#cluster.members().keys()].reduce((sum, name) => sum + this.#cluster.entries(name)().size, 0),
   )

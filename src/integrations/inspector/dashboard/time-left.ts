@@ -15,7 +15,7 @@ export class TimeLeft {
   readonly text = computed(() => {
     const expiresAt = this.#expiresAt()
     if (expiresAt === undefined) return ''
-    // The time moves with each message of the inspector, so it stands still while the page shows an old state.
+    // Recompute on each inspector message, so the countdown freezes while we're disconnected.
     this.#history.latest()
     return `${formatDuration(expiresAt - Date.now())} left`
   })

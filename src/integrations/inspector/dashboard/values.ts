@@ -3,9 +3,9 @@ import { injectSharedMap } from '../../angular/index.js'
 import { History } from './history.js'
 import { TimeLeft } from './time-left.js'
 
-/** A list shows at most this many values. The search finds the others. */
+/** Maximum values per list. The rest are available through search. */
 const maxValues = 100
-/** The page shows the beginning of a longer value. */
+/** Longer values are truncated. */
 const maxTextLength = 500
 
 /** A value as text. */
@@ -14,7 +14,7 @@ export interface Entry {
   readonly text: string
 }
 
-/** The first entries that contain `wanted`, which is in lower case. Without a search, it reads no others. */
+/** Returns the first `count` entries containing `wanted`, which must be lowercase. Stops reading once it has enough. */
 export const firstEntries = (entries: ReadonlyMap<string, unknown>, wanted: string, count: number): Entry[] => {
   const found: Entry[] = []
   for (const [key, value] of entries) {
@@ -26,7 +26,7 @@ export const firstEntries = (entries: ReadonlyMap<string, unknown>, wanted: stri
   return found
 }
 
-/** The first values of a map, with a search. */
+/** A searchable list of a map's values. */
 @Component({
   selector: 'value-list',
   imports: [TimeLeft],
@@ -64,7 +64,7 @@ export const firstEntries = (entries: ReadonlyMap<string, unknown>, wanted: stri
 export class ValueList {
   readonly heading = input.required<string>()
   readonly entries = input.required<ReadonlyMap<string, unknown>>()
-  /** The member that has published the values, unless they are those of a shared map. */
+  /** The member that published the values. Unset for a shared map. */
   readonly member = input<string>()
   readonly search = signal('')
   readonly #history = inject(History)

@@ -2,7 +2,7 @@ import { computed, inject, Injectable, signal, untracked } from '@angular/core'
 import { type Span, spansMs } from '../message.js'
 import { History } from './history.js'
 
-/** What the reader looks at. The node and the span are in the address, so links and the back button work. */
+/** Navigation state. The selected node and time range are stored in the URL, so links and the back button work. */
 @Injectable({ providedIn: 'root' })
 export class View {
   readonly #history = inject(History)
@@ -18,7 +18,7 @@ export class View {
     return Object.hasOwn(spansMs, span) ? (span as Span) : this.#firstSpan()
   })
 
-  /** The times at the edges of the charts. A young history gets more of the width. */
+  /** The charts' start and end times. A short history is stretched to fill more of the width. */
   readonly period = computed(() => {
     const { at, recordedSince } = this.#history.node()
     const spanMs = spansMs[this.span()]
@@ -30,7 +30,10 @@ export class View {
     return this.#history.series()[this.span()].filter(({ at }) => at >= from && at <= to)
   })
 
-  /** An hour, unless the history is much shorter or the last failure is older. It is chosen once, so that the charts do not jump. */
+  /**
+   * The default time range: an hour, unless the history is much shorter or the last failure is older. Chosen once so
+   * the charts don't jump.
+   */
   readonly #firstSpan = computed(() =>
     untracked((): Span => {
       const { at, recordedSince } = this.#history.node()
@@ -50,7 +53,7 @@ export class View {
     })
   }
 
-  /** The address of this view with one change. */
+  /** Returns a link to the current view with one parameter changed. */
   linkTo(name: 'node' | 'span', value: string | undefined): string {
     const parameters = new URLSearchParams(this.#parameters())
     if (value === undefined) parameters.delete(name)

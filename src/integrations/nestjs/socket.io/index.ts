@@ -1,5 +1,5 @@
 /**
- * A WebSocket adapter with which the gateways of all processes act as one: `grapevine-rx/nestjs/socket.io`.
+ * `grapevine-rx/nestjs/socket.io` is a WebSocket adapter that connects your gateways across processes.
  *
  * @see docs/guides/nestjs.md
  * @experimental
@@ -13,7 +13,7 @@ import { GossipService } from '../services.js'
 export type CreateServer = IoAdapter['createIOServer']
 
 /**
- * Nest's `IoAdapter` with the adapter of `grapevine-rx/socket.io`: rooms and broadcasts span all processes.
+ * A Nest `IoAdapter` backed by `grapevine-rx/socket.io`, so rooms and broadcasts span all processes.
  *
  * @example app.useWebSocketAdapter(new GossipIoAdapter(app))
  * @experimental
@@ -23,7 +23,7 @@ export class GossipIoAdapter extends IoAdapter {
 
   /**
    * @param app An application that imports `GossipModule`.
-   * @param options Those of `createAdapter`. The name of each server follows from its path.
+   * @param options Passed to `createAdapter`. Each server's name is derived from its path.
    */
   constructor(
     private readonly app: INestApplicationContext,
@@ -32,7 +32,7 @@ export class GossipIoAdapter extends IoAdapter {
     super(app)
   }
 
-  /** Nest calls this for each port and path of the gateways. */
+  /** Called by Nest once for each port and path that your gateways use. */
   override createIOServer(...[port, options]: Parameters<CreateServer>): ReturnType<CreateServer> {
     const name = this.#nameFor(port, options?.path)
     const adapter = createAdapter(this.app.get<GossipService>(GossipService), { ...this.options, name })
