@@ -7,7 +7,10 @@ const unreadable = { subject: 'the note of b', version: 2, consequence: 'this no
 describe('data that a node cannot read', () => {
   it.each([
     [{ format: 2 }, 'has version 2 of the format "notes", but this release reads only version 1'],
-    [{ format: 1 }, 'names version 1 of the format "notes", but does not match version 1 of this release'],
+    [
+      { format: 1 },
+      'claims to be version 1 of the format "notes", but does not match version 1 as this release defines it',
+    ],
     [null, 'has no version of the format "notes", but this release reads only version 1'],
   ])('is explained with both versions: %j', (json, problem) => {
     expect(format.explain({ ...unreadable, version: versionOf(json) })).toBe(

@@ -144,7 +144,7 @@ test('messages that cannot open say why, also at a second attempt', async () => 
   await gossip.start()
   try {
     for (let attempt = 0; attempt < 2; attempt++)
-      await expect(createMessages(gossip).ready()).rejects.toThrow('option "encryptionKeys"')
+      await expect(createMessages(gossip).ready()).rejects.toThrow('pass "encryptionKeys"')
   } finally {
     await gossip.stop()
   }

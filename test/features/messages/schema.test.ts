@@ -34,7 +34,7 @@ test('a schema types the messages, and both sides check them', async () => {
   b.broadcast('chat', 'hello')
   const { value }: { value: string } = await heard
   expect(value).toBe('hello')
-  expect(await lost).toMatchObject({ peer: 'b', topic: 'chat', reason: 'invalid', detail: 'it is not string' })
+  expect(await lost).toMatchObject({ peer: 'b', topic: 'chat', reason: 'invalid', detail: 'expected string' })
 
   // @ts-expect-error -- a list is not a number
   a.answer('price', () => [1]).unsubscribe()

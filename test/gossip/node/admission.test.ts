@@ -38,7 +38,7 @@ test.each<[string, () => unknown, string]>([
   ['throws', fail, ', which threw Error: no list'],
 ])('a message is refused if "admit" %s', (_, admit, hint) => {
   const refusal = { reason: 'admission', expected: 'a node that "admit" accepts', received: 'b' }
-  const content = left({ kind: 'not-admitted', detail: `b is refused by the option "admit"${hint}`, refusal })
+  const content = left({ kind: 'not-admitted', detail: `b was rejected by the "admit" option${hint}`, refusal })
   expect(admitted(fromB, admit as Admit)).toEqual({ ...fromB, content })
 })
 
@@ -51,7 +51,7 @@ test.each([
     expected: 'a certificate for b',
     received: `the certificate is for ${issuedFor}`,
   }
-  const detail = `its name is b, and its certificate is for ${issuedFor}`
+  const detail = `its name is b, but its certificate is for ${issuedFor}`
   for (const admit of [undefined, () => true]) {
     expect(admitted({ ...fromB, names }, admit).content).toEqual(left({ kind: 'not-admitted', detail, refusal }))
   }

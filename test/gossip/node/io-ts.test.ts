@@ -33,8 +33,8 @@ describe('the error of an io-ts codec names the field', () => {
     ['an intersection', t.intersection([t.partial({ id: t.string }), owner]), { mail: 1 }, 'mail'],
   ])('in %s', (_, codec, value, path) => {
     const { encode, decode } = valueCodecOf(codec)
-    expect(() => encode(value)).toThrow(`the schema wants string at "${path}", not 1`)
-    expect(() => decode(value as never)).toThrow(`"${path}" is not string`)
+    expect(() => encode(value)).toThrow(`the schema expects string at "${path}", not 1`)
+    expect(() => decode(value as never)).toThrow(`expected string at "${path}"`)
   })
 
   test('and not a valid field that has yet to be encoded', () => {

@@ -38,7 +38,7 @@ describe('a value that cannot be published', () => {
     ['an object with toJSON', { toJSON: () => 1 }, /has a toJSON method/],
     ['a cycle', cycle, /nests deeper than 32 levels \(or refers to itself\)/],
     ['one too deep', deep(33), /nests deeper than 32 levels/],
-    ['one too large', 'x'.repeat(9000), /takes \d+ bytes, more than maxEntryBytes = 8192; publish a reference/],
+    ['one too large', 'x'.repeat(9000), /the entry is \d+ bytes, more than maxEntryBytes = 8192; publish a reference/],
   ])('%s: set throws a ValueError and writes nothing', async (_, value, message) => {
     const a = (await cluster.start('a')) as unknown as Untyped
     a.set('key', 'before')
@@ -94,7 +94,9 @@ describe('a key that cannot be published', () => {
 
   test('causes a ValueError if it is too long', async () => {
     const a = (await cluster.start('a')) as unknown as Untyped
-    expect(() => a.set('ü'.repeat(257), 1)).toThrow('a key of 514 bytes: at most maxKeyBytes = 512 are allowed')
+    expect(() => a.set('ü'.repeat(257), 1)).toThrow(
+      'key is too long (514 bytes, limit 512); shorten it or raise limits.maxKeyBytes',
+    )
     expect(() => a.set('ü'.repeat(257), 1)).toThrow(ValueError)
   })
 
@@ -125,7 +127,7 @@ describe('an invalid expiry', () => {
     const a = await cluster.start('a')
     const act = () => a.set('lease', 'me', cluster.nowMs + inMs)
     expect(act).toThrow(ValueError)
-    expect(act).toThrow(/the expiry .* is not a time; give \{ ttlMs: 10_000 \}/)
+    expect(act).toThrow(/the expiry .* is not a valid time; pass \{ ttlMs: 10_000 \}/)
     expect(a.get('lease')).toBeUndefined()
   })
 
@@ -140,7 +142,7 @@ describe('an invalid expiry', () => {
     const a = await cluster.start('a')
     const act = () => a.set('lease', 'me', at(cluster.nowMs) as number)
     expect(act).toThrow(ValueError)
-    expect(act).toThrow(/the expiry .* is not a time/)
+    expect(act).toThrow(/the expiry .* is not a valid time/)
     expect(a.get('lease')).toBeUndefined()
   })
 })
@@ -149,11 +151,11 @@ describe('a value that fails validation', () => {
   const schema = { load: t.number, role: t.union([t.literal('api'), t.literal('worker')], 'Role') }
 
   test.each<[string, string, unknown, string]>([
-    ['another type', 'load', '0.5', 'cannot publish "load": the schema wants number, not "0.5"'],
-    ['none of the literals', 'role', 'db', 'cannot publish "role": the schema wants Role, not "db"'],
-    ['a BigInt inside', 'load', { x: 1n }, 'the schema wants number, not an unprintable object'],
-    ['something that JSON drops', 'load', { toJSON: () => undefined }, 'the schema wants number, not '],
-    ['undefined', 'load', undefined, 'the schema wants number, not undefined'],
+    ['another type', 'load', '0.5', 'cannot publish "load": the schema expects number, not "0.5"'],
+    ['none of the literals', 'role', 'db', 'cannot publish "role": the schema expects Role, not "db"'],
+    ['a BigInt inside', 'load', { x: 1n }, 'the schema expects number, not an unprintable object'],
+    ['something that JSON drops', 'load', { toJSON: () => undefined }, 'the schema expects number, not '],
+    ['undefined', 'load', undefined, 'the schema expects number, not undefined'],
     ['NaN, which io-ts takes for a number', 'load', NaN, 'the value is NaN'],
   ])('%s: set throws an error that describes the value', async (_, key, value, message) => {
     const a = (await cluster.start('a', { schema })) as unknown as Untyped

@@ -144,12 +144,14 @@ describe('owner', () => {
 
   test('throws if the role is given without its options object', async () => {
     const a = await cluster.start('a')
-    expect(() => a.owner('job', 'worker' as never)).toThrow("must be like { role: 'worker' }")
+    expect(() => a.owner('job', 'worker' as never)).toThrow("must look like { role: 'worker' }")
   })
 
   test('throws if the key is not a string', async () => {
     const a = await cluster.start('a')
-    expect(() => a.owner(undefined as unknown as string)).toThrow('the key of an owner must be a string, not undefined')
+    expect(() => a.owner(undefined as unknown as string)).toThrow(
+      'the key in an owner lookup must be a string, not undefined',
+    )
   })
 })
 

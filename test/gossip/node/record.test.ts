@@ -111,7 +111,7 @@ describe('a recording', () => {
 
   it('errors if the current state alone exceeds maxBytes', async () => {
     const lines$ = record(twoNodes().ada, { keys: 'all', maxBytes: 100 })
-    await expect(firstValueFrom(lines$)).rejects.toThrow('record fewer keys, or raise "maxBytes"')
+    await expect(firstValueFrom(lines$)).rejects.toThrow('record fewer keys or raise "maxBytes"')
   })
 })
 
@@ -128,5 +128,5 @@ test('record refuses a name that matches no key of the schema', () => {
   const schema = { load: t.number, 'lease:*': t.string }
   const ada = new SimulatedCluster({ options: { schema } }).start('ada')
   expect(() => record(ada, { keys: ['load', 'lo*', 'lease:*', 'lease:1', '*'] })).not.toThrow()
-  expect(() => record(ada, { keys: ['load', 'lease'] })).toThrow('"lease" matches no key of the schema')
+  expect(() => record(ada, { keys: ['load', 'lease'] })).toThrow('"lease" does not match any key in the schema')
 })

@@ -80,7 +80,7 @@ describe("a peer's value that fails validation", () => {
     b.set('load', 'high')
     cluster.run(5000)
     const message =
-      'b publishes under "load" a value that fails validation (it is not number): the value is hidden; use compatible schemas on all nodes'
+      'ignoring an invalid value for "load" from peer b (expected number); make sure all nodes use compatible schemas'
     expect(diagnostics).toMatchObject([{ kind: 'value-refused', message, peer: 'b', key: 'load' }])
     expect(updates).toEqual([])
     expect(a.value('b', 'load')).toBeUndefined()

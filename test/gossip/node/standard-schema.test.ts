@@ -40,7 +40,7 @@ describe.each(['Zod', 'Valibot'] as const)('a schema of %s', (library) => {
 
     const place = { zone: 'a', rack: 7 }
     expect(() => node.set('place', { zone: 'a', rack: 7.5 })).toThrow(ValueError)
-    expect(() => node.set('place', { zone: 'a', rack: 7.5 })).toThrow(/the schema refuses it: rack: /)
+    expect(() => node.set('place', { zone: 'a', rack: 7.5 })).toThrow(/the schema rejected it: rack: /)
     node.set('place', place)
     expect(await next(peer.updates$)).toMatchObject({ key: 'place', value: place })
 

@@ -19,7 +19,7 @@ test('a server keeps only the latest 1,000 responses whose clients have gone', (
   expect(jest.getTimerCount()).toBe(1000)
   const warn = jest.fn()
   connections.cutOff(warn)
-  expect(warn.mock.calls).toEqual([[expect.stringContaining('(1000 in all): POST /5,')]])
+  expect(warn.mock.calls).toEqual([[expect.stringContaining('(1000 in total): POST /5,')]])
 })
 
 test.each([

@@ -19,9 +19,9 @@ const terminate = async (scenario: string, ...seeds: string[]) => {
 }
 
 test.each([
-  ['failing cleanup', 1, 'the cleanup has failed during the shutdown: Error: the pool is broken'],
-  ['endless cleanup', 1, 'it has not finished within 1000 ms'],
-  ['blocking cleanup', 1, 'it has not finished within 1000 ms'],
+  ['failing cleanup', 1, 'the cleanup failed during shutdown: Error: the pool is broken'],
+  ['endless cleanup', 1, 'it did not finish within 1000 ms'],
+  ['blocking cleanup', 1, 'it did not finish within 1000 ms'],
   ['uncaught error', 1, 'the pool is broken'],
   ['long output', 0, 'last words'],
   ['no exit', 0, cleanedUp],
@@ -48,7 +48,7 @@ test('a process with a peer that gets SIGTERM before ready() keeps the delay, le
 
 test.each([
   ['worker', 'endless cleanup', 'the cleanup has failed'],
-  ['nest-worker', 'endless work', 'work still runs: export'],
+  ['nest-worker', 'endless work', 'work still running: export'],
   ['nest-worker', 'endless hook', 'raise --kill-timeout'],
 ])('under PM2, the %s with an %s says goodbye before it is killed', async (program, scenario, report) => {
   const peer = createGossip({ cluster: 'test' })

@@ -257,7 +257,7 @@ test('no sentence that replaces the message of a diagnostic repeats that message
   const sentences = Object.entries(diagnosticKinds).flatMap(([kind, { redacted }]) =>
     redacted ? [redacted({ kind, message: 'secret' })] : [],
   )
-  expect(sentences).toContain('a peer publishes a value that fails validation on this node')
+  expect(sentences).toContain('a peer published a value that fails validation on this node')
   expect(sentences.join()).not.toContain('secret')
 })
 

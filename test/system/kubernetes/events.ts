@@ -129,8 +129,8 @@ const seedsFromApiServer: KubernetesEvent = {
   },
   run: async (logs) => {
     await whileDropping('tcp dport { 443, 6443 }', async () => {
-      await expectHalt(logs, 'kubectl rollout restart deploy/orders', /no answer .* waits for seeds/)
-      await until('each old pod reports the silence', () => podsThatLog(logs, /keeps its last seeds/).size === 3)
+      await expectHalt(logs, 'kubectl rollout restart deploy/orders', /no answer .* waiting for seeds/)
+      await until('each old pod reports the silence', () => podsThatLog(logs, /keeping the previous seeds/).size === 3)
       await rollBack()
     })
     return 'halts, logs `seeds`'

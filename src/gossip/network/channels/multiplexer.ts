@@ -199,7 +199,7 @@ class SharedConnection {
 
   #accept(id: number, service: string): void {
     const isDuplicate = this.#channels.has(id) || [...this.#channels.values()].some((one) => one.service === service)
-    if (isDuplicate) throw new Error('a multiplexed channel is open already')
+    if (isDuplicate) throw new Error('a multiplexed channel is already open')
     const entry: ChannelEntry = { service, events: ignored }
     this.#channels.set(id, entry)
     const acceptor = this.context.services?.get(service)

@@ -57,7 +57,7 @@ export type KeyList = readonly [ListedKey, ...ListedKey[]]
 
 export const idOf = (key: ListedKey): KeyId => (key === plain ? plain : key.id)
 
-const howToMakeOne = 'make one with "npx grapevine-rx key"'
+const howToMakeOne = 'generate a key with "npx grapevine-rx key"'
 
 /** Validates the `encryptionKeys` option. Error messages never quote an entry, since it may be a real key. */
 export const readKeys = (input: unknown): Either<string, KeyList> => {
@@ -65,7 +65,7 @@ export const readKeys = (input: unknown): Either<string, KeyList> => {
   const keys: ListedKey[] = []
   for (const entry of input as readonly unknown[]) {
     const key = entry === plain ? plain : typeof entry === 'string' && readKey(entry)
-    if (!key) return left(`has no valid key at index ${keys.length}: ${faultOf(entry)}`)
+    if (!key) return left(`has an invalid key at index ${keys.length}: ${faultOf(entry)}`)
     keys.push(key)
   }
   const [first, ...others] = keys
@@ -74,9 +74,9 @@ export const readKeys = (input: unknown): Either<string, KeyList> => {
 }
 
 const faultOf = (entry: unknown): string => {
-  if (entry === undefined) return 'a key is a string, not undefined; is the environment variable set?'
-  if (typeof entry !== 'string') return `a key is a string, not ${entry === null ? 'null' : typeof entry}`
-  return `a key is ${keyBytes} random bytes in base64 (44 characters), not ${entry.trim().length} characters; ${howToMakeOne}`
+  if (entry === undefined) return 'a key must be a string, not undefined; is the environment variable set?'
+  if (typeof entry !== 'string') return `a key must be a string, not ${entry === null ? 'null' : typeof entry}`
+  return `a key must be ${keyBytes} random bytes in base64 (44 characters), not ${entry.trim().length} characters; ${howToMakeOne}`
 }
 
 /** A node's current keys. All connections share this object, so a rotation takes effect immediately. */

@@ -39,7 +39,7 @@ export class Format {
   explain({ subject, version, consequence }: Unreadable): string {
     const problem =
       version === this.version
-        ? `names version ${this.version} of the format "${this.name}", but does not match version ${this.version} of this release`
+        ? `claims to be version ${this.version} of the format "${this.name}", but does not match version ${this.version} as this release defines it`
         : `has ${version === undefined ? 'no version' : `version ${show(version)}`} of the format "${this.name}", but this release reads only version ${this.version}`
     return `${subject} ${problem}, so ${consequence}; run a release that reads it`
   }

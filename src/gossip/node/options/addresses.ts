@@ -49,7 +49,7 @@ export const parseAddresses = ({ host = defaultHost, advertise, seeds }: Partial
 const parseHost = (host: string): Parsed<string> => {
   if (isBindable(host)) return unlessUnset('host', host, host, host)
   return E.left(
-    `option "host" must be a host name or an IP address without brackets and without a port, not ${showRedacted(host)}`,
+    `option "host" must be a host name or an IP address without brackets or a port, not ${showRedacted(host)}`,
   )
 }
 
@@ -61,13 +61,13 @@ const parseAdvertise = (text: string | undefined): Parsed<Addresses['advertise']
     : (parseAddress(text) ?? parseAddress(`${text}:0`) ?? {})
   if (host === undefined || !isBindable(host)) {
     return E.left(
-      `option "advertise" must be "host:port" or "host" (IPv6 with a port in brackets), not ${showRedacted(text)}`,
+      `option "advertise" must be "host:port" or "host" (for IPv6 with a port, use "[address]:port"), not ${showRedacted(text)}`,
     )
   }
   if (!isWildcard(host)) return unlessUnset('advertise', text, host, { host, port: port || undefined })
   return E.left(
-    `option "advertise" must be an address or a name of this machine that others can dial, not ${showRedacted(text)}: ` +
-      'a wildcard means every interface, so peers would dial themselves',
+    `option "advertise" must be an address or host name that peers can connect to, not ${showRedacted(text)}: ` +
+      'with a wildcard address, peers would connect to themselves',
   )
 }
 
@@ -80,16 +80,16 @@ const isBindable = (host: string): boolean => isAddress({ host, port: 0 }) && (!
  */
 const unlessUnset = <T>(option: string, given: unknown, host: string, parsed: T): Parsed<T> => {
   if (host !== 'undefined' && host !== 'null') return E.right(parsed)
-  return E.left(
-    `option "${option}": ${show(given)} looks like a variable that is not set: set it, or leave the option out`,
-  )
+  return E.left(`option "${option}": ${show(given)} looks like an unset variable; set it or omit the option`)
 }
 
 /** Parses a dynamic seed source. The result is `undefined` for static seeds. */
 const parseSeedSource = (seeds: AllOptions['seeds']): Parsed<SeedSource | undefined> => {
   if (isObservable(seeds) || typeof seeds === 'function' || isSeedRegistry(seeds)) return E.right(seeds)
   if (hasMethod(seeds, 'save'))
-    return E.left('option "seeds" takes a store as storeSeeds(store), from grapevine-rx/storage')
+    return E.left(
+      'option "seeds" cannot use a store directly; wrap it with storeSeeds(store) from grapevine-rx/storage',
+    )
   const [only, ...others] = textsOf(seeds) ?? []
   if (!isSrv(only) || others.length > 0) return E.right(undefined)
   const srv = parseSrv(only)
@@ -122,7 +122,7 @@ const parseSeeds = (list: unknown): Parsed<readonly SeedAddress[]> =>
   pipe(
     textsOf(list),
     E.fromNullable(
-      'option "seeds" must be a list of "host:port", a comma-separated string, or a function or Observable that gives ' +
+      'option "seeds" must be a list of "host:port", a comma-separated string, or a function or Observable that provides ' +
         `either, not ${showRedacted(list)}`,
     ),
     E.flatMap(E.traverseArray(parseSeed)),
@@ -137,7 +137,8 @@ export const validSeeds = (list: unknown): readonly SeedAddress[] => {
 }
 
 const parseSeed = (text: unknown): Parsed<readonly SeedAddress[]> => {
-  if (isSrv(text)) return E.left(`option "seeds": ${showRedacted(text)} must be the whole option, not a part of a list`)
+  if (isSrv(text))
+    return E.left(`option "seeds": ${showRedacted(text)} cannot be part of a list; pass the SRV name on its own`)
   const addresses = typeof text === 'string' ? addressesIn(text) : []
   if (addresses[0] !== undefined) return unlessUnset('seeds', text, addresses[0].host, addresses)
   return E.left(

@@ -83,10 +83,10 @@ export class NodeChannels {
     const { services, channels } = this.#context
     if (this.#isLessProtected) {
       throw new ConfigError(
-        'messages cannot use the transport of this node and would not be encrypted: give createGossip the option "encryptionKeys"',
+        'messages cannot use a custom transport, so they would not be encrypted; pass "encryptionKeys" to createGossip',
       )
     }
-    if (services.has(service.service)) throw new LifecycleError(`this node has opened "${service.service}" already`)
+    if (services.has(service.service)) throw new LifecycleError(`this node has already opened "${service.service}"`)
     services.set(service.service, service)
     if (!this.#callsBack) this.#relay.callBack()
     this.#callsBack = true
@@ -126,7 +126,7 @@ const extraPort = (bound: Address): Report => ({
   kind: 'extra-port',
   message:
     `this node also listens on the TCP port ${formatAddress(bound)}, because messages and the features that send them ` +
-    'cannot use a custom transport: let its peers reach that port',
+    'cannot use a custom transport; make sure peers can reach that port',
 })
 
 const contextOf = (owner: ChannelOwner, connections: Connections): RoutingContext => {

@@ -48,7 +48,8 @@ export class Encryption {
   open(): Promise<void> {
     this.#opening ??= new Promise((resolve, reject) => {
       if (this.driver.config.keys === undefined) return resolve()
-      const reportTeardown = (): void => this.#report('is a stream whose teardown threw: catch errors in it')
+      const reportTeardown = (): void =>
+        this.#report('is a stream that threw during teardown; catch errors in its teardown logic')
       const lists$ = withSafeTeardown$(this.driver.config.keys(), reportTeardown).pipe(
         map(readKeys),
         defaultIfEmpty(left('is a stream that completed without a list')),
@@ -61,7 +62,7 @@ export class Encryption {
           this.publish()
           resolve()
         } else if (this.#keyring === undefined) reject(new ConfigError(`option "encryptionKeys" ${keys.left}`))
-        else this.#report(`${keys.left}; the keys from before stay in use`)
+        else this.#report(`${keys.left}; the previous keys remain in use`)
       })
     })
     return this.#opening
@@ -119,5 +120,5 @@ export class Encryption {
 
 const streamFault = (cause: unknown): string => {
   const name = cause instanceof Error ? cause.name : typeof cause
-  return `is a stream that failed with ${name}: catch errors in it and continue, as later lists do not arrive`
+  return `is a stream that failed with ${name}, so it cannot deliver new keys; catch errors inside the stream to keep it running`
 }

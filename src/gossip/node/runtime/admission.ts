@@ -33,7 +33,7 @@ export const admissionFault = (
     const issuedFor = names.length === 0 ? 'no name' : names.join(', ')
     const received = `the certificate is for ${issuedFor}`.slice(0, maxReceivedLength)
     const refusal = { reason: 'certificate', expected: `a certificate for ${name}`, received } as const
-    return { kind: 'not-admitted', detail: `its name is ${name}, and its certificate is for ${issuedFor}`, refusal }
+    return { kind: 'not-admitted', detail: `its name is ${name}, but its certificate is for ${issuedFor}`, refusal }
   }
   const detail = admit && refusalBy(admit, { name, address: parseAddress(remote)?.host ?? remote, names: names ?? [] })
   if (detail === undefined) return undefined
@@ -49,7 +49,7 @@ const maxReceivedLength = 200
  * and would admit everyone.
  */
 const refusalBy = (admit: Admit, sender: Applicant): string | undefined => {
-  const refused = `${sender.name} is refused by the option "admit"`
+  const refused = `${sender.name} was rejected by the "admit" option`
   try {
     const answer: unknown = admit(sender)
     if (!types.isPromise(answer)) return answer === true ? undefined : refused

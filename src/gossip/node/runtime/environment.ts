@@ -73,11 +73,11 @@ export const misplacedPart = (options: unknown): string | undefined => {
  * default transport.
  */
 const checkPart = (part: string, replacement: unknown): void => {
-  if (isPart(part)) return checkValue(`the part "${part}" of the environment`, replacement, rules[part])
+  if (isPart(part)) return checkValue(`"${part}" in the environment`, replacement, rules[part])
   const path = optionPaths.get(part)
   throw new ConfigError(
     path === undefined
-      ? `there is no part "${part}" of the environment (it has ${Object.keys(rules).join(', ')})`
+      ? `the environment has no "${part}" property (it has ${Object.keys(rules).join(', ')})`
       : `"${part}" belongs in the options, not in the environment: createGossip(${usageOf(path)}, environment)`,
   )
 }

@@ -177,14 +177,14 @@ test('"admit" gets the address of the dialler, and also closes an open channel',
   const { ask } = await dial(await start('a'), await start('b', { admit: ({ address }) => address !== blocked }))
   expect(await ask('hello')).toBe('hello')
   blocked = '127.0.0.1'
-  expect(await ask('hello')).toContain('refused by the option "admit"')
+  expect(await ask('hello')).toContain('rejected by the "admit" option')
 })
 
 test('the services of a node share its port, and each opens and closes by itself', async () => {
   const a = await start('a')
   const b = await start('b')
   const other = { ...a, channels: await a.open('other') }
-  await expect(a.open('other')).rejects.toThrow('has opened "other" already')
+  await expect(a.open('other')).rejects.toThrow('has already opened "other"')
   expect((await dial(other, b)).outcome).toBe('closed: b has not opened "other"')
   const atB = await b.open('other')
   const first = await dial(a, b)
@@ -248,7 +248,7 @@ test('a recorded connection is refused by its receiver, by a restarted receiver 
   for (const target of [b, await start('b', { encryptionKeys }), await start('c', { encryptionKeys })]) {
     const { socket, heard } = await rawClient(target.address)
     socket.end(recording())
-    expect(await heard).toContain('changed, repeated or left out')
+    expect(await heard).toContain('modified, replayed or dropped')
     expect(target.accepted).toEqual([])
   }
 })
@@ -296,11 +296,11 @@ test('a hello from a client without a certificate is rejected before it is parse
 test('a node with certificates accepts no channel without TLS', async () => {
   const b = await start('b', {}, await certified('b'))
   expect((await dial(await start('a'), b)).outcome).toMatch(/^closed/)
-  expect(await b.reported('transport')).toContain('(does that node use certificates of the same authority?)')
+  expect(await b.reported('transport')).toContain('(does that node use certificates from the same authority?)')
 })
 
 test('channels without keys refuse to bypass a transport that has its own encryption', async () => {
-  await expect(start('a', {}, { ...nssocketTransport(), isProtected: true })).rejects.toThrow('option "encryptionKeys"')
+  await expect(start('a', {}, { ...nssocketTransport(), isProtected: true })).rejects.toThrow('pass "encryptionKeys"')
 })
 
 test.each<[string, () => Transport, number]>([
@@ -318,7 +318,7 @@ test.each<[string, () => Transport, number]>([
 test('with a custom transport, a TCP port in use is a BindError that says why the port is needed', async () => {
   const port = await reservePorts()
   await rawServer({ host: '127.0.0.1', port })
-  await expect(start('a', { port }, custom())).rejects.toThrow(/messages need the TCP port.*in use/)
+  await expect(start('a', { port }, custom())).rejects.toThrow(/messages need a TCP port.*in use/)
 })
 
 test('a peer that takes 2.5 s for its TLS handshake is reached directly, and no search for a relay begins [slow]', async () => {
@@ -388,6 +388,6 @@ describe('if two members cannot dial each other [needs 127.0.0.2]', () => {
     await ofRelay.open(() => undefined)
     const acceptAsRelay = ofRelay.acceptTunnel.bind(ofRelay)
     jest.spyOn(Tls.prototype, 'acceptTunnel').mockImplementation(acceptAsRelay)
-    expect((await redial()).outcome).toContain('its name is b, and its certificate is for c')
+    expect((await redial()).outcome).toContain('its name is b, but its certificate is for c')
   })
 })

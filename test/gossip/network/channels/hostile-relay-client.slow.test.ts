@@ -88,7 +88,7 @@ const startCluster = () => {
 test('a relay passes on the true address of its client, also if the client claims another in a tunnel', () => {
   const { b, accept, channel$, toRelay$, claiming$, forwarded$, outcomeOf } = startCluster()
   const order$ = (carrier$: Observable<PeerChannel>) => channel$(b.name, 'orders', forwarded$(carrier$, b.name))
-  expect(outcomeOf(order$(toRelay$()))).toContain('refused by the option "admit"')
+  expect(outcomeOf(order$(toRelay$()))).toContain('rejected by the "admit" option')
   expect(outcomeOf(order$(toRelay$(claiming$('c:1'))))).toMatch(/refused|closed/)
   expect(accept).not.toHaveBeenCalled()
 })

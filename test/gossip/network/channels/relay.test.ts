@@ -76,7 +76,7 @@ describe.each([1, 80])('with links of %i ms', (latencyMs) => {
       (net) => net.setLink('b', 'a', { loss: 1 }),
       'through c',
     ],
-    ['a blocked port', ['a', 'b', 'c'], (net) => net.blockInbound('b'), 'messages travel'],
+    ['a blocked port', ['a', 'b', 'c'], (net) => net.blockInbound('b'), 'messages are being sent'],
     ['a blocked port in a cluster of two', ['a', 'b'], (net) => net.blockInbound('b'), 'that the peer opens'],
     ['a port that refuses', ['a', 'b'], (net) => net.blockInbound('b', 'reject'), 'that the peer opens'],
     ['a blocked port and a cut link', ['a', 'b', 'c'], cutAndBlock, 'through c'],
@@ -155,7 +155,7 @@ test.each<[string, (applicant: { name: string; address: string }, at: string) =>
     channels!.connect(b.name, b.address, { ...ignored, opened: () => undefined, closed })
     cluster.advanceBy(5000)
   }
-  expect(closed).toHaveBeenLastCalledWith(expect.stringContaining('refused by the option "admit"'))
+  expect(closed).toHaveBeenLastCalledWith(expect.stringContaining('rejected by the "admit" option'))
 })
 
 test('a relay makes the writer wait while the receiver does not read, and then delivers all in order', () => {

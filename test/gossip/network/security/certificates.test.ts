@@ -89,7 +89,7 @@ test('a node whose "ca" is only an intermediate certificate says that it needs t
   const report = next(second.diagnostics$, ({ message }) => message.includes('not accepted'))
   await second.start()
   expect((await report).message).toContain(
-    'the certificate comes from another authority, or "ca" lacks the root certificate, or "cert" the intermediate ones',
+    'the certificate comes from another authority, "ca" is missing the root certificate, or "cert" is missing the intermediates',
   )
 })
 
@@ -211,7 +211,7 @@ test('a certificate is renewed at run time: connections from before end, and new
   for (const gossip of [first, second]) gossip.failures$.subscribe((failure) => failures.push(failure))
   const unusable = reported(first, 'transport')
   credentials.next({ ...a!, key: b!.key })
-  expect((await unusable).message).toContain('"key" is not the private key of "cert"')
+  expect((await unusable).message).toContain('"key" does not match "cert"')
   credentials.next(await authority.issue('a'))
   const arrived = next(second.updates$)
   first.set('load', 1)
@@ -219,19 +219,19 @@ test('a certificate is renewed at run time: connections from before end, and new
   // A certificate for another name shows that it is used: the other side refuses it.
   const refused = reported(second, 'not-admitted')
   credentials.next(await authority.issue('somebody-else'))
-  expect((await refused).message).toContain('its name is a, and its certificate is for somebody-else')
+  expect((await refused).message).toContain('its name is a, but its certificate is for somebody-else')
   expect(failures).toEqual([])
 })
 
 test.each<[string, () => object, string]>([
   ['a certificate without its private key', () => ({ ca: a!.ca, cert: a!.cert }), 'needs "key"'],
-  ['the private key of another one', () => ({ ...a!, key: b!.key }), 'is not the private key of "cert"'],
+  ['the private key of another one', () => ({ ...a!, key: b!.key }), 'does not match "cert"'],
   [
     'a file name as the authority',
     () => ({ ...a!, ca: 'ca.pem' }),
-    '"ca" is not a certificate in PEM; pass the content of the file',
+    `"ca" is not a PEM certificate; pass the file's contents`,
   ],
-  ['something else than PEM', () => ({ ...a!, cert: 'a.pem' }), '"cert" is not a certificate in PEM'],
+  ['something else than PEM', () => ({ ...a!, cert: 'a.pem' }), '"cert" is not a PEM certificate'],
 ])('%s is refused at once', (_, credentials, message) => {
   expect(() => nssocketTransport({ tls: credentials() as TlsCredentials })).toThrow(ConfigError)
   expect(() => nssocketTransport({ tls: credentials() as TlsCredentials })).toThrow(message)

@@ -2,9 +2,9 @@ import { left } from 'fp-ts/lib/Either.js'
 import { generateKey, idOf, Keyring, readKey, readKeys } from '../../../../src/gossip/network/security/keyring.js'
 
 const key = generateKey()
-const advice = 'make one with "npx grapevine-rx key"'
+const advice = 'generate a key with "npx grapevine-rx key"'
 const wrongLength = (length: number): string =>
-  `a key is 32 random bytes in base64 (44 characters), not ${length} characters; ${advice}`
+  `a key must be 32 random bytes in base64 (44 characters), not ${length} characters; ${advice}`
 
 test('a list of keys may contain "plain", and a key that ends with the newline of its file', () => {
   expect(readKeys([`${key}\n`, 'plain'])).toHaveProperty('right', [readKey(key), 'plain'])
@@ -18,13 +18,13 @@ test.each<[string, unknown, string]>([
 })
 
 test.each<[string, unknown, string]>([
-  ['an unset variable', undefined, 'a key is a string, not undefined; is the environment variable set?'],
-  ['null', null, 'a key is a string, not null'],
+  ['an unset variable', undefined, 'a key must be a string, not undefined; is the environment variable set?'],
+  ['null', null, 'a key must be a string, not null'],
   ['a short key', `${key.slice(4)}\n`, wrongLength(40)],
   ['two joined keys', key + key, wrongLength(88)],
   ['a passphrase', 'correct horse battery staple', wrongLength(28)],
 ])('a list of keys with %s is refused without quoting the entry', (_, entry, message) => {
-  expect(readKeys([key, entry])).toEqual(left(`has no valid key at index 1: ${message}`))
+  expect(readKeys([key, entry])).toEqual(left(`has an invalid key at index 1: ${message}`))
 })
 
 test('a keyring sends with its first key, and accepts only the listed keys', () => {

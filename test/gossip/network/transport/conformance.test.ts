@@ -197,7 +197,10 @@ describe.each([
     await settle(next(a.transport.received$))
     a.transport.send(toB, message(3, 'x'.repeat(60_000)))
     const event = await settle(next(merge(b.transport.received$, b.transport.problems$)))
-    expect(event).toMatchObject({ kind: 'stalled', detail: expect.stringContaining('no end of a message') as string })
+    expect(event).toMatchObject({
+      kind: 'stalled',
+      detail: expect.stringContaining('a message was still incomplete') as string,
+    })
   })
 
   test('a connection that sends nothing is reported and closed', async () => {
@@ -205,6 +208,6 @@ describe.each([
     const { a, b, toB, settle } = await linked(4000, { ...sessions, open })
     a.transport.send(toB, message(1))
     const [stalled] = await settle(Promise.all([problem(b, 'stalled'), problem(a, 'disconnected')]))
-    expect(stalled.detail).toContain('connected, and no valid message')
+    expect(stalled.detail).toContain('connected but sent no valid message')
   })
 })

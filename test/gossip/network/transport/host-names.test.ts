@@ -128,10 +128,10 @@ describe('lookups', () => {
       return made
     }
     const never = new AbortController().signal
-    await expect(expectResponse('peer.test', never, [], resolver())).rejects.toThrow('no name server responds')
+    await expect(expectResponse('peer.test', never, [], resolver())).rejects.toThrow('no name server responded')
     const slow = resolver({ timeout: 60_000 })
     await expect(expectResponse('peer.test', AbortSignal.timeout(20), [], slow)).rejects.toThrow(
-      'no name server responds',
+      'no name server responded',
     )
     // the same query, as "no such name"
     server.on('message', (query, { port }) => {
@@ -182,7 +182,7 @@ describe('if only the names inside a cluster get a response', () => {
 
   test.each(['unknown', 'peer.'])('no lookup starts for "%s", because the system would wait [slow]', async (host) => {
     const response = expectResponse(host, never, domains, await resolverOf(ipv4, 100))
-    await expect(response).rejects.toThrow('no name server responds')
+    await expect(response).rejects.toThrow('no name server responded')
   })
 })
 
@@ -194,6 +194,6 @@ test.each([
   jest.spyOn(fs, 'readFile').mockResolvedValue(text)
   const timeout = Object.assign(new Error(), { code: 'ETIMEOUT' })
   const query = jest.spyOn(Resolver.prototype, 'resolve4').mockRejectedValue(timeout)
-  await expect(lookUp('peer', new AbortController().signal)).rejects.toThrow('no name server responds')
+  await expect(lookUp('peer', new AbortController().signal)).rejects.toThrow('no name server responded')
   expect(query.mock.calls.flat()).toEqual(names)
 })

@@ -177,7 +177,7 @@ describe('an unterminated last line', () => {
     const cut = problem(node, 'stalled')
     const raw = await rawClient(node.address)
     raw.socket.end(lineOf(message(1)) + lineOf(message(2)).slice(0, -1))
-    expect(await cut).toMatchObject({ outbound: false, detail: 'the connection ended within a message' })
+    expect(await cut).toMatchObject({ outbound: false, detail: 'the connection closed in the middle of a message' })
     await raw.closed
     expect(told).toMatchObject([{ right: message(1) }])
   })

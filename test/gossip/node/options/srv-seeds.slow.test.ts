@@ -104,7 +104,7 @@ test('nodes that start before their records exist report that, and then bootstra
   await serve([])
   const started = await Promise.all(ports.map((port) => start(port)))
   for (const { node, problem } of started) {
-    expect(await problem).toBe('the SRV lookup of orders.test lists no address; the node waits for seeds')
+    expect(await problem).toBe('the SRV lookup of orders.test returned no addresses; still waiting for seeds')
     expect(node.status).toBe('joining')
   }
   await serve(ports.map((port) => srv(port)))
@@ -117,7 +117,7 @@ test('a node reports a name server that has stopped, and joins through the last 
   const { node, problem, contact } = await start(ports[1])
   await contact
   await stopDnsmasq()
-  expect(await problem).toMatch(/^the SRV lookup of orders.test failed: query.*; the node keeps its last seeds$/)
+  expect(await problem).toMatch(/^the SRV lookup of orders.test failed: query.*; keeping the previous seeds$/)
   await start(ports[0], { seeds: [] })
   await Promise.all([node.joined(), untilPeers(node, 1)])
 })
@@ -136,6 +136,6 @@ test('--seed takes an SRV name, and a command explains one without records', asy
   }
   expect(await run(seeds)).toBe('0 node-0\n')
   expect(await run(seeds.replace('orders', 'typo'))).toMatch(
-    /^1 .* typo.test lists no address; check that this is a full/,
+    /^1 .* typo.test returned no addresses; check that this is a full/,
   )
 })

@@ -48,9 +48,9 @@ export class ConnectionPool<Connection extends Pooled> {
 
   /** Adds a connection that's about to be dialled, or returns a refusal if that would exceed a limit. */
   add(connection: Connection, nowMs: number): { readonly refusal?: string } {
-    const refuse = (why: string) => ({ refusal: `${why}; the message is lost` })
+    const refuse = (why: string) => ({ refusal: `${why}; the message was dropped` })
     if (!this.#unknown.tryAcquire(connection.address, nowMs))
-      return refuse(`more than ${perSecond} unknown addresses a second`)
+      return refuse(`tried to contact more than ${perSecond} unknown addresses per second`)
     if (!this.#makeRoom(nowMs)) return refuse(`all ${this.limits.maxOutboundConnections} connections are in use`)
     this.#markUsed(connection, nowMs)
     return {}

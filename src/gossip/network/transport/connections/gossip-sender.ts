@@ -74,7 +74,7 @@ class Outbound<Frame> implements Pooled {
   send(message: Message): void {
     if (this.#gossip !== undefined) this.#gossip.send(message)
     else if (this.#waiting.length < maxWaitingMessages) this.#waiting.push(message)
-    else this.#report('slow-reader', `not connected yet, and ${maxWaitingMessages} messages wait`)
+    else this.#report('slow-reader', `not connected yet, and ${maxWaitingMessages} messages are waiting`)
   }
 
   isDrained(): boolean {

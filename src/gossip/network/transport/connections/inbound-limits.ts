@@ -68,7 +68,8 @@ export class InboundLimits {
 
   add(socket: Socket): void {
     const { maxUnprovenConnections, stallTimeoutMs } = this.limits
-    const expire = (): void => this.#drop(socket, `connected, and no valid message for ${stallTimeoutMs} ms`, 'stalled')
+    const expire = (): void =>
+      this.#drop(socket, `connected but sent no valid message for ${stallTimeoutMs} ms`, 'stalled')
     const cancelTimeout = this.time.timeout(stallTimeoutMs, expire, handshakeTurns)
     this.#unproven.sockets.set(socket, { socket, host: hostOf(remoteOf(socket)), cancelTimeout, bytes: 0 })
     socket.on('close', () => this.#remove(socket))

@@ -20,5 +20,5 @@ export const checkPortIsFree = async (bind: Address): Promise<void> => {
   const socket = await connectTo(bind, probeTimeoutMs).catch(() => undefined)
   if (socket === undefined) return
   socket.destroy()
-  throw Object.assign(new Error(`another program listens on ${formatAddress(bind)}`), { code: 'EADDRINUSE' })
+  throw Object.assign(new Error(`another program is listening on ${formatAddress(bind)}`), { code: 'EADDRINUSE' })
 }
