@@ -39,7 +39,7 @@ const interrupt = async (worker, fault) => {
   const others = workers.filter((other) => other !== worker).join('|')
   for (const row of await rows(`${worker} stopped renewing`).allTextContents()) {
     const [, job] = /renewing (\S+)/.exec(row)
-    await demo.prints(new RegExp(`requeued ${job}`))
+    await demo.prints(`requeued ${job}`)
     await demo.prints(new RegExp(`(${others}) started ${job}`))
     await shows(`requeuing ${job}`)
   }

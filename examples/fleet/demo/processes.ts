@@ -34,7 +34,7 @@ export class WorkerProcess implements Record<Action, () => unknown> {
     this.child = run('worker', [this.name], this.env)
     this.child.stdout?.pipe(process.stdout)
     this.child.once('exit', () => {
-      this.state = 'stopped'
+      if (this.state !== 'restarting') this.state = 'stopped'
     })
   }
 
@@ -56,6 +56,7 @@ export class WorkerProcess implements Record<Action, () => unknown> {
   restart() {
     this.child.kill('SIGTERM')
     this.state = 'restarting'
-    this.child.once('exit', () => this.start())
+    // Pause between the two processes, so that visitors can see the `left` status.
+    this.child.once('exit', () => setTimeout(() => this.start(), 1500))
   }
 }

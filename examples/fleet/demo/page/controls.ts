@@ -45,7 +45,7 @@ export class Controls {
   )
 
   constructor() {
-    timer(0, 1500)
+    timer(0, 2000)
       .pipe(
         filter(() => this.addsJobs()),
         exhaustMap(() => this.topUpJobs().catch(() => {})),
