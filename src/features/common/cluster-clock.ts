@@ -45,7 +45,7 @@ export class ClusterClock {
     const nowMs = this.isOwnWrong ? Math.round(agreedMs) : Math.floor(wallMs)
     this.#offsetMs = nowMs - monotonicMs
     if (this.isOwnWrong && !wasWrong) {
-      const message = `the clock of this node is ${formatDuration(errorMs)} ${wallMs > agreedMs ? 'ahead of' : 'behind'} the cluster, so it follows the time of its peers: check its NTP`
+      const message = `this node's clock is ${formatDuration(errorMs)} ${wallMs > agreedMs ? 'ahead of' : 'behind'} the cluster, so it is using its peers' time instead; check NTP on this machine`
       this.node.report({ kind: 'clock-skew', message })
     }
     return nowMs

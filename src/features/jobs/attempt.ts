@@ -75,11 +75,11 @@ const run$ = (job: Job, started: RunRecord, lease: Lease, controller: AbortContr
   const preempted$ = records
     .changesOf$(job.key)
     .pipe(filter(() => !records.isOwn(job.key) && (!isLast || records.last(job.key)?.atMs === atMs)))
-  const leaseLost = new Error('this node has lost the lease of the run, so another node may repeat it')
+  const leaseLost = new Error('this node lost its lease on the run, so another node may repeat it')
   const aborts$ = merge(expired$, preempted$).pipe(perform(() => controller.abort(leaseLost)))
   const timeout: AttemptOutcome = {
     kind: 'failed',
-    error: new Error(`the work took longer than "timeoutMs", ${timeoutMs} ms`),
+    error: new Error(`the job took longer than "timeoutMs" (${timeoutMs} ms)`),
   }
   const timedOut$ = timeoutMs === undefined ? NEVER : timer(timeoutMs, namespace.scheduler).pipe(map(() => timeout))
   const stopped$ = concat(gossip.status$.pipe(ignoreElements()), of<AttemptOutcome>({ kind: 'aborted' }))
@@ -116,16 +116,16 @@ const run$ = (job: Job, started: RunRecord, lease: Lease, controller: AbortContr
 const reportStart = (job: Job, { atMs, attempt, failures }: RunRecord): void => {
   const id = job.idOf(atMs)
   const lateMs = job.schedule === undefined || failures > 0 ? 0 : job.context.clock.nowMs() - atMs
-  if (lateMs > lateAfterMs) job.report('job-late', `"${id}" starts ${formatDuration(lateMs)} late`)
-  const cause = job.schedule === undefined ? 'was interrupted or has failed' : 'was interrupted'
+  if (lateMs > lateAfterMs) job.report('job-late', `"${id}" is starting ${formatDuration(lateMs)} late`)
+  const cause = job.schedule === undefined ? 'was interrupted or failed' : 'was interrupted'
   if (attempt > failures + 1)
-    job.report('job-repeated', `"${id}" starts as attempt ${attempt}: an earlier one ${cause}`)
+    job.report('job-repeated', `"${id}" is starting attempt ${attempt} because an earlier attempt ${cause}`)
 }
 
 const reportOverrun$ = (job: Job, { atMs, nextMs = Infinity }: RunRecord): Observable<never> => {
   const { namespace, clock } = job.context
   const firstMs = Math.min(Math.max(0, nextMs - clock.nowMs()) + overrunMs, dayMs)
-  const message = `"${job.idOf(atMs)}" still runs, and later runs wait for it: give the job a "timeoutMs"`
+  const message = `"${job.idOf(atMs)}" is still running and blocking later runs; set "timeoutMs" on the job`
   return timer(firstMs, dayMs, namespace.scheduler).pipe(perform(() => job.report('job-late', message)))
 }
 
@@ -153,8 +153,8 @@ const refuseStall$ = ({ name }: JobRun, scheduler: SchedulerLike): Observable<ne
     void Promise.resolve().then(() => subscriber.complete())
     return scheduler.schedule(() => {
       throw new Error(
-        `the work of the job ${show(name)} returned a promise, which cannot settle while a test advances the time synchronously: ` +
-          'use "await cluster.advanceByAsync(ms)" or "await cluster.runUntilAsync(...)"; in a marble test, let the work return an Observable',
+        `the job ${show(name)} returned a promise, which cannot settle while a test advances time synchronously; ` +
+          'use "await cluster.advanceByAsync(ms)" or "await cluster.runUntilAsync(...)", or return an Observable in a marble test',
       )
     }, 1)
   })
@@ -180,7 +180,7 @@ const refuseLazy = (result: unknown): void => {
     typeof result === 'function' || isObservable(result) || isEffect || /^(Observable|(Async)?Generator)$/.test(type)
   if (!isLazy) return
   throw new TypeError(
-    'the work has returned something that is never started, such as a function, a generator, an Effect, or an Observable that is not ' +
-      'of RxJS or is inside a promise: start it in the work, and return a promise of its end',
+    'the job returned a lazy value that was never started, such as a function, a generator, an Effect, a non-RxJS Observable ' +
+      'or a promise of an Observable; run it inside the job and return a promise that settles when it finishes',
   )
 }

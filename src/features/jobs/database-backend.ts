@@ -127,7 +127,7 @@ export class DatabaseJobBackend implements JobBackend {
     const watch = new LeaseWatch(this.client, namespace.clock, recordsName, job.key)
     const isLastAttempt = !job.hasAttemptAfter(interrupted(running, { isGraceful: false }))
     const minUptimeMs = backoffMs(running.interruptions + 1, minUptime)
-    const warning = `"${job.idOf(running.atMs)}" was interrupted, perhaps by a restart loop, so it waits for a new process or one that has run for ${minUptimeMs / 1000} s`
+    const warning = `"${job.idOf(running.atMs)}" was interrupted, perhaps by a restart loop, so it is waiting for a new process or one that has been up for ${minUptimeMs / 1000} s`
     let mustWaitForUptime = false
     const poll$ = this.#loadUnlessSuperseded$(job.key, running).pipe(
       switchMap((row) => {
@@ -142,7 +142,7 @@ export class DatabaseJobBackend implements JobBackend {
           return EMPTY
         }
         return watch.poll$([renewal]).pipe(
-          throwIfEmpty(() => new RetryableError('the age is not saved')),
+          throwIfEmpty(() => new RetryableError('could not save the lease age')),
           switchMap(takeOverIfExpired$),
         )
       }),
@@ -158,7 +158,7 @@ export class DatabaseJobBackend implements JobBackend {
     return this.#rows.refusals$.pipe(
       filter(({ key }) => key === job.key),
       switchMap(({ reason }) =>
-        throwError(() => new JobError(`the database refuses the row of the job "${job.name}": ${reason}`)),
+        throwError(() => new JobError(`the database rejected the row for the job "${job.name}": ${reason}`)),
       ),
     )
   }
@@ -256,7 +256,7 @@ export class DatabaseJobBackend implements JobBackend {
     return this.#commit$(key, cached.record, cached).pipe(
       this.#retrying(),
       catchError((cause: unknown) => {
-        const message = `this node cannot copy the record of the job "${nameOf(key)}" into the store: ${messageOf(cause)}`
+        const message = `cannot copy the record for the job "${nameOf(key)}" into the store: ${messageOf(cause)}`
         this.context.namespace.report({ kind: 'job-failed', key: nameOf(key), message: printable(message) })
         return EMPTY
       }),

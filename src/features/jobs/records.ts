@@ -74,8 +74,8 @@ export class Records {
     const entry = this.replica.table.get(key)
     if (entry?.value === undefined || recordOf(entry) !== undefined || this.#hasExpired(entry)) return undefined
     const name = nameOf(key)
-    const consequence = 'this node keeps the record, and does not run the job'
-    return { subject: `the record of the job "${name}"`, version: versionOf(entry.value), consequence, key: name }
+    const consequence = 'this node will keep the record but not run the job'
+    return { subject: `the record for the job "${name}"`, version: versionOf(entry.value), consequence, key: name }
   }
 
   /** Whether this process made the latest claim. */
@@ -97,8 +97,8 @@ export class Records {
     } catch (cause) {
       // Replace the map's advice to delete keys or raise `maxMapBytes`, since neither is possible for jobs.
       if (!(cause instanceof ValueError) || cause.limit?.name !== 'maxMapBytes') throw cause
-      const advice = 'if you call "once" with ever new names, set "keepMs", or their records never expire'
-      throw new ValueError(`the records of all jobs have filled their ${cause.limit.max / 2 ** 20} MiB; ${advice}`)
+      const advice = 'if you call "once" with a new name each time, set "keepMs" so that old records expire'
+      throw new ValueError(`job records have reached their ${cause.limit.max / 2 ** 20} MiB limit; ${advice}`)
     }
   }
 
@@ -115,7 +115,7 @@ export class Records {
       return
     }
     if (followsFrom(next, last)) return
-    const message = `${next.node} and ${last.node} have run the job "${nameOf(key)}" without knowing of each other, so runs were probably repeated while the cluster was split; a "store" prevents that`
+    const message = `${next.node} and ${last.node} both ran the job "${nameOf(key)}" independently, so runs were probably repeated during a network partition; use a "store" to prevent this`
     this.replica.namespace.report({ kind: 'job-repeated', key: nameOf(key), message })
   }
 

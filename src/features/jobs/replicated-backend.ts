@@ -102,7 +102,7 @@ const runnerStatus$ = (job: Job, { node, processId }: RunRecord): Observable<Run
 /** Emits when the runner has left or crashed, or has been unresponsive for the whole grace period. */
 const lostRunner$ = (job: Job, running: RunRecord): Observable<RunnerStatus> => {
   const graceMs = job.options.timeoutMs ?? backoffMs(running.interruptions + 1, gracePeriod)
-  const warning = `${running.node} is unresponsive, but its process may exist: "${job.idOf(running.atMs)}" may block it, so this node waits for up to ${graceMs / 1000} s`
+  const warning = `${running.node} is unresponsive, but "${job.idOf(running.atMs)}" may just be blocking its event loop; waiting up to ${graceMs / 1000} s for it to recover`
   // Don't count time when we were paused, because the runner could have recovered without our noticing.
   const steps = Math.ceil(graceMs / 1000)
   const grace$ = afterSteps$(steps, Math.ceil(graceMs / steps), job.context.namespace.scheduler)

@@ -51,7 +51,9 @@ export class Schedule {
     try {
       if (this.after(0) === Infinity) throw new Error('no day matches it')
     } catch (cause) {
-      throw new ConfigError(`${show(expression)} is not a cron expression like "0 3 * * *": ${messageOf(cause)}`)
+      throw new ConfigError(
+        `${show(expression)} is not a valid cron expression (such as "0 3 * * *"): ${messageOf(cause)}`,
+      )
     }
   }
 

@@ -90,7 +90,7 @@ export class Topics {
     try {
       return payloadOf(codec.encode(value), headers)
     } catch (cause) {
-      throw new ValueError(`cannot send about ${show(topic)}: ${reasonOf(cause)}`, { cause })
+      throw new ValueError(`cannot send on topic ${show(topic)}: ${reasonOf(cause)}`, { cause })
     }
   }
 
@@ -110,7 +110,7 @@ export class Topics {
     const codecs = this.#codecs.get(topic)
     if (codecs !== undefined) return codecs
     const known = [...this.#codecs.keys()].map(show).join(', ')
-    const message = `the topic ${show(topic)} is not in the schema (it has ${known}); add it there or fix the name`
+    const message = `the topic ${show(topic)} is not in the schema (known topics: ${known}); add it there or fix the name`
     throw new UnknownKeyError(message)
   }
 }

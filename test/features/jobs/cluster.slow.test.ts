@@ -17,7 +17,7 @@ describe('a long job', () => {
     expect(overlapping(fleet.calls)).toEqual([])
     expect(fleet.seconds).toEqual(range(1, 10))
     expect(
-      fleet.diagnostics.map(({ message }) => Number(/:(\d\d).000Z" starts [\d.]+ s late/.exec(message)?.[1])),
+      fleet.diagnostics.map(({ message }) => Number(/:(\d\d).000Z" is starting [\d.]+ s late/.exec(message)?.[1])),
     ).toEqual(range(5, 10))
   })
 
@@ -26,7 +26,7 @@ describe('a long job', () => {
     fleet.cluster.advanceBy(10_000)
     expect(fleet.seconds).toEqual([1, 3, 6, 8])
     expect(kindsOf(fleet.diagnostics)).toEqual(['job-skipped', 'job-skipped', 'job-skipped'])
-    expect(fleet.diagnostics[0]?.message).toMatch(/from 2026-01-01T00:00:02.000Z until before 2026-01-01T00:00:03/)
+    expect(fleet.diagnostics[0]?.message).toMatch(/from 2026-01-01T00:00:02.000Z to just before 2026-01-01T00:00:03/)
   })
 
   test('makes up for the runs of the last minute by default, and for the newest one before them', () => {

@@ -111,7 +111,9 @@ describe('one node cannot stop a job', () => {
     fleet.cluster.network.heal()
     fleet.cluster.advanceBy(24_000)
     expect(fleet.seconds.filter((second) => second < 100)).toEqual([10, 20, 30, 40, 50])
-    expect(fleet.diagnostics.map(({ message }) => message).join()).toMatch(/has moved the job "report" to 2026-01-02/)
+    expect(fleet.diagnostics.map(({ message }) => message).join()).toMatch(
+      /moved the job "report" forward to 2026-01-02/,
+    )
   })
 
   test('with runs of yesterday, and the others repeat nothing', () => {
@@ -309,7 +311,9 @@ test('while two expressions are in use, each of their times either runs or is re
   fleet.startThree().cluster.advanceBy(30_000)
   expect(fleet.seconds).toEqual([10, 14, 20])
   expect(fleet.diagnostics.map(({ kind, message }) => `${kind}: ${message}`)).toEqual([
-    expect.stringMatching(/^job-skipped: .* from \S+:12.000Z until before \S+:14.000Z, because .* another expression/),
+    expect.stringMatching(
+      /^job-skipped: .* from \S+:12.000Z to just before \S+:14.000Z, because .* different cron expression/,
+    ),
   ])
 })
 

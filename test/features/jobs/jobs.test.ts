@@ -73,8 +73,8 @@ describe('registration', () => {
   const jobs = createJobs(gossip)
 
   test.each<[string, ScheduleOptions, RegExp]>([
-    ['every day', {}, /"every day" is not a cron expression/],
-    ['61 * * * *', {}, /is not a cron expression/],
+    ['every day', {}, /"every day" is not a valid cron expression/],
+    ['61 * * * *', {}, /is not a valid cron expression/],
     ['0 0 30 2 *', {}, /no day matches it/],
     ['2027-01-01T00:00:00', {}, /it is a date/],
     ['0 3 * * *', { timezone: 'Europe/Atlantis' }, /"timezone" must be an IANA name/],
@@ -101,13 +101,13 @@ describe('registration', () => {
 
   test('a node schedules a name only once at a time', () => {
     const first = jobs.schedule('report', '0 3 * * *', nothing)
-    expect(() => jobs.schedule('report', '0 4 * * *', nothing)).toThrow(/has a job "report" already/)
+    expect(() => jobs.schedule('report', '0 4 * * *', nothing)).toThrow(/already has a job named "report"/)
     first.unsubscribe()
     expect(() => jobs.schedule('report', '0 4 * * *', nothing)).not.toThrow()
   })
 
   test('once rejects an invalid name or work', async () => {
-    await expect(jobs.once('', nothing)).rejects.toThrow(/name of a job must be/)
+    await expect(jobs.once('', nothing)).rejects.toThrow(/job name must be/)
     await expect(jobs.once('é'.repeat(101), nothing)).rejects.toThrow(/1 to 200 bytes/)
     await expect(jobs.once('a\0', nothing)).rejects.toThrow(/contains NUL/)
     await expect(jobs.once('import', undefined as never)).rejects.toThrow(/must be a function/)
@@ -156,7 +156,7 @@ describe('the result of the work', () => {
     ['a task of fp-ts', () => Task.of(1)],
     ['an Observable in a promise', () => Promise.resolve(timer(1))],
   ])('fails the run if it is %s, which is never started', async (_, work) => {
-    expect(await failureOf(work)).toMatch(/^JobError: .*returned something that is never started/)
+    expect(await failureOf(work)).toMatch(/^JobError: .*returned a lazy value that was never started/)
   })
 
   test.each([null, 'done', [1], Object.create(null), { subscribe: nothing }])('may be %p', async (result: unknown) => {
@@ -167,7 +167,7 @@ describe('the result of the work', () => {
 test('work that takes longer than timeoutMs fails, and its signal aborts', async () => {
   const aborted = jest.fn()
   const work: JobWork = ({ signal }) => new Promise(() => signal.addEventListener('abort', aborted))
-  expect(await failureOf(work, { timeoutMs: 500 })).toMatch(/took longer than "timeoutMs", 500 ms/)
+  expect(await failureOf(work, { timeoutMs: 500 })).toMatch(/took longer than "timeoutMs" \(500 ms\)/)
   expect(aborted).toHaveBeenCalledTimes(1)
 })
 
@@ -186,7 +186,7 @@ test('a starting node runs only the jobs with whileStarting, and says why the ot
   cluster.run('a')
   await cluster.advanceByAsync(12_000)
   expect(log).toEqual(['migrate'])
-  expect(reports.join()).toMatch(/"import" waits for a node that is ready.*"whileStarting"/)
+  expect(reports.join()).toMatch(/"import" is waiting for a node that is ready.*"whileStarting"/)
   started.complete()
   await cluster.advanceByAsync(1000)
   expect(log.sort()).toEqual(['import', 'migrate', 'report'])

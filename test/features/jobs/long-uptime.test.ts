@@ -59,7 +59,7 @@ describe.each([
     await fleet.cluster.advanceByAsync(3000)
     expect([fleet.calls.length, fleet.messagesOf('job-failed')]).toEqual([
       1,
-      [expect.stringMatching(/the records of all jobs have filled their 128 MiB; .* set "keepMs"/)],
+      [expect.stringMatching(/job records have reached their 128 MiB limit; .* set "keepMs"/)],
     ])
     fleet.cluster.time('a').step(1.1 * hourMs)
     await fleet.cluster.settle(last, 60_000)

@@ -185,7 +185,7 @@ describe('a single node with a job for each minute', () => {
     gossip.diagnostics$.subscribe(({ message }) => warnings.push(message))
     write({ interruptions: 20 })
     cluster.advanceBy(100)
-    expect(warnings).toEqual([expect.stringContaining('waits for up to 86400 s')])
+    expect(warnings).toEqual([expect.stringContaining('waiting up to 86400 s')])
   })
 
   test('takes over the run of an unresponsive runner at the end of that day [slow]', () => {
@@ -255,7 +255,7 @@ describe('a single node with a job for each minute', () => {
     cluster.time('a').step(-skewMs)
     write({ ...completed, role, atMs: at(3660) })
     cluster.advanceBy(100)
-    expect(messages).toEqual([expect.stringContaining(`from ${from} until before 2026-01-01T00:01:01`)])
+    expect(messages).toEqual([expect.stringContaining(`from ${from} to just before 2026-01-01T00:01:01`)])
   })
 
   test('restores a valid record that a node with a slow clock has reset', () => {

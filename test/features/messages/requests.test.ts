@@ -166,7 +166,7 @@ describe('the error of a call', () => {
   test.each([new Map(), 'x'.repeat(5000)])('keeps the code, and says so, if the data cannot travel (%#)', (data) => {
     const error = errorFor(notFound(data), { maxPayloadBytes: 4096 })
     expect(error).toHaveProperty('cause', { name: 'RangeError', message: 'no such document', code: 404 })
-    expect(String(error)).toContain('cannot travel')
+    expect(String(error)).toContain('could not send the full error')
   })
 
   test('says whether the handler has run', () => {

@@ -42,7 +42,7 @@ test('a schema types the messages, and both sides check them', async () => {
   a.answerStream('price', () => of('1')).unsubscribe()
   b.answerStream('price', () => of(1, 'two', 3))
   const prices: number[] = []
-  await expect(a.stream('b', 'price', 'tea').forEach((one) => prices.push(one))).rejects.toThrow('fails validation')
+  await expect(a.stream('b', 'price', 'tea').forEach((one) => prices.push(one))).rejects.toThrow('failed validation')
   expect(prices).toEqual([1])
 
   a.answer('price', (sku) => sku.length)

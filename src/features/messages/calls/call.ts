@@ -81,7 +81,7 @@ export class Call {
     const { timeoutMs } = this.spec
     this.error(
       this.peer === undefined
-        ? this.errorOf('NO_HANDLER', `no node that answers it was available for ${timeoutMs} ms`)
+        ? this.errorOf('NO_HANDLER', `no node with a handler became available within ${timeoutMs} ms`)
         : this.errorOf('TIMEOUT', `no response within ${timeoutMs} ms`),
     )
   }

@@ -42,7 +42,7 @@ export class Connector {
 
   /** Opens a channel to a peer. Call `listen` first. */
   connect(peer: PeerName, address: Address, isMultiplexed: boolean, events: DialledChannelEvents): Channel {
-    if (this.#listener === undefined) throw new Error('the messages send before they listen')
+    if (this.#listener === undefined) throw new Error('connect() was called before listen()')
     const { dedicated, multiplexed = dedicated, accept } = this.#listener
     if (peer === this.context.gossip.name) return this.#connectLocally(events, accept)
     return (isMultiplexed ? multiplexed : dedicated).connect(peer, address, events)

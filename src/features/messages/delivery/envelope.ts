@@ -183,7 +183,7 @@ const readerOf = (fields: readonly unknown[]) => {
     index += 1
     const field = fields[index]
     if (isValid(field)) return field
-    throw new Error(`an envelope of the kind "${String(fields[0])}" has an invalid field`)
+    throw new Error(`an envelope of kind "${String(fields[0])}" has an invalid field`)
   }
 }
 

@@ -55,7 +55,7 @@ const maxDepth = 1000
 /** Copies a value for sending. Throws if the value or headers wouldn't survive serialization. */
 export const payloadOf = (original: unknown, headers?: MessageHeaders): Payload => {
   if (headers !== undefined && !isHeaders(headers))
-    throw new Error(`headers must be strings by name, not ${showRedacted(headers)}`)
+    throw new Error(`headers must be an object with string values, not ${showRedacted(headers)}`)
   let binaries: Binaries | undefined
   const detach = (instance: object): string | undefined => {
     const view = types.isArrayBuffer(instance) ? new Uint8Array(instance) : instance

@@ -9,10 +9,10 @@ import type { Gap, LostMessage } from '../types.js'
 export type LossCause = Pick<LostMessage, 'reason' | 'detail'>
 
 export const causes = {
-  closed: { reason: 'gone', detail: 'the messages of this node are closed' },
-  gone: { reason: 'gone', detail: 'the peer has left, restarted or closed its messages' },
+  closed: { reason: 'gone', detail: 'this Messages instance is closed' },
+  gone: { reason: 'gone', detail: 'the peer has left, restarted or closed its Messages instance' },
   failed: { reason: 'gone', detail: 'the peer has failed' },
-  abandoned: { reason: 'unreachable', detail: 'this node has ended while the peer counted as failed' },
+  abandoned: { reason: 'unreachable', detail: 'this node shut down while the peer was considered failed' },
   full: { reason: 'full', detail: 'the queue has reached its share of "maxUnackedBytes"' },
 } satisfies Record<string, LossCause>
 
@@ -27,13 +27,13 @@ interface LossCount {
 const reportIntervalMs = 10_000
 
 const advice: Readonly<Record<LossCause['reason'], string>> = {
-  gone: 'messages.peers$ lists the peers that take messages',
+  gone: 'messages.peers$ lists the peers that accept messages',
   full: 'use sendPaced or broadcastPaced, or raise the limit',
   unreachable:
-    'unless the peer has crashed, was paused or lacks CPU, check that this node can open TCP connections to its address, and that the MTU of the path lets large packets through',
+    'if the peer is not down, paused or short of CPU, check that this node can open TCP connections to it and that the path MTU allows large packets',
   invalid: 'use compatible schemas and releases on all nodes',
 }
-const gapAdvice = 'it could not reach this node in time; subscribe to gaps$ to repair the effects'
+const gapAdvice = 'it could not reach this node in time; subscribe to gaps$ to recover from missed messages'
 
 /** Reports lost messages individually on `lost$`, per gap on `gaps$` and in aggregate on the node's `diagnostics$`. */
 export class Losses {
@@ -74,13 +74,13 @@ export class Losses {
 
   /** Reports a message that failed validation. Counts it before notifying subscribers, which may call `close`. */
   invalid(peer: PeerName, topic: string, detail: string): void {
-    this.#count('messages-missed', peer, 1, `a value about ${show(topic)} is invalid (${detail}); ${advice.invalid}`)
+    this.#count('messages-missed', peer, 1, `a value on topic ${show(topic)} is invalid (${detail}); ${advice.invalid}`)
     inEmptyContext(() => this.#lost.next({ peer, topic, reason: 'invalid', detail }))
     inEmptyContext(() => this.#gaps.next({ peer, count: 1 }))
   }
 
   delayed(peer: PeerName, detail: string): void {
-    const message = `messages for ${peer} wait: ${detail}; ${advice.unreachable}`
+    const message = `messages for ${peer} are delayed: ${detail}; ${advice.unreachable}`
     this.namespace.report({ kind: 'messages-delayed', peer, message })
   }
 

@@ -282,9 +282,9 @@ export class PeerSender {
     const isWarningDue = this.#silentMs < warnAfterMs && this.#silentMs + elapsedMs >= warnAfterMs
     this.#waitedMs += tickMs
     this.#silentMs += elapsedMs
-    const detail = `the peer has acknowledged nothing for ${this.#waitedMs / 1000} s (${this.#lastFailure ?? 'no reply'})`
+    const detail = `the peer has not acknowledged anything for ${this.#waitedMs / 1000} s (${this.#lastFailure ?? 'no reply'})`
     if (endpoint === undefined && this.#waitedMs >= endpointTimeoutMs)
-      return this.end({ reason: 'gone', detail: 'no live peer of this name takes messages' })
+      return this.end({ reason: 'gone', detail: 'no live peer with this name accepts messages' })
     if (this.#waitedMs >= giveUpAfterMs) return this.#giveUp(detail)
     if (isWarningDue && endpoint?.isAlive === true) context.losses.delayed(peer, detail)
     if (this.#connection !== undefined) return this.#countSilenceOf(this.#connection, elapsedMs)

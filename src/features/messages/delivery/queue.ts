@@ -106,7 +106,7 @@ export class SendQueue {
    * don't exist yet.
    */
   ack(number: number): boolean {
-    if (number > this.nextNumber) throw new Error('the peer acknowledges more messages than it was sent')
+    if (number > this.nextNumber) throw new Error('the peer acknowledged more messages than it was sent')
     if (number <= this.ackedNumber) return false
     const firstKept = this.#entries.findIndex((entry) => entry.number >= number)
     const acked = this.#entries.splice(0, firstKept === -1 ? Infinity : firstKept)

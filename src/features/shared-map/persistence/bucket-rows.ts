@@ -191,8 +191,8 @@ export class BucketRows {
     const json = parseJson(meta)
     const decoded = metaCodec.decode(json)
     if (isRight(decoded)) return decoded.right
-    const subject = `the row ${id} of the type "${this.#type}" in the store`
-    const consequence = 'this node neither uses nor overwrites it'
+    const subject = `row ${id} of type "${this.#type}" in the store`
+    const consequence = 'this node will not use or overwrite it'
     this.context.namespace.report(rowFormat.diagnose({ subject, version: versionOf(json), consequence }))
     return undefined
   }

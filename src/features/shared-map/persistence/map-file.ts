@@ -27,7 +27,7 @@ const headerCodec = t.type({ format: t.literal(fileFormat.version), map: t.strin
  * replacing the whole file.
  */
 export class MapFile implements DurableStorage {
-  readonly problem = 'the file is not saved'
+  readonly problem = 'the file has not been saved yet'
   /** Emits when there is something to save. */
   readonly #changes = new Subject<void>()
   /** Changes waiting for the next save, by key. */
@@ -126,7 +126,7 @@ export class MapFile implements DurableStorage {
   #noteDamage(cause: unknown): void {
     const { name, namespace } = this.context
     this.#damagedPath = `${this.path}.damaged-${Math.floor(namespace.clock().wallMs)}`
-    const message = `the file of the shared map "${name}" is damaged (${messageOf(cause)}): this node uses only its intact beginning, and keeps a copy as ${this.#damagedPath} when it saves`
+    const message = `the file for the shared map "${name}" is damaged (${messageOf(cause)}), so only the entries before the damage were loaded; the next save will back up the file to ${this.#damagedPath}`
     namespace.report({ kind: 'map-file', message })
   }
 
@@ -146,7 +146,7 @@ export class MapFile implements DurableStorage {
       this.#state = 'saved'
     } catch (cause) {
       const { name, namespace } = this.context
-      const message = `this node cannot save the shared map "${name}" to ${this.path}, and keeps trying: ${messageOf(cause)}`
+      const message = `cannot save the shared map "${name}" to ${this.path} (will keep retrying): ${messageOf(cause)}`
       if (!followsFailure) namespace.report({ kind: 'map-file', message })
       this.#state = 'failed'
       this.#changes.next()
@@ -185,7 +185,7 @@ export class MapFile implements DurableStorage {
       await this.#appendTable(this.path, { withHeader: this.#bytes === 0 })
       this.#uncompactedBytes = file.size
       const { name, namespace } = this.context
-      const message = `this node saves the shared map "${name}", but cannot compact ${this.path}, so the file keeps growing: ${messageOf(cause)}`
+      const message = `saved the shared map "${name}" but cannot compact ${this.path}, so the file will keep growing: ${messageOf(cause)}`
       namespace.report({ kind: 'map-file', message })
     }
   }
@@ -219,7 +219,7 @@ const inspect = (path: string, name: string): 'present' | 'missing' => {
     const header = readLines(path, 0)[0]?.json
     const version = versionOf(header)
     if (version !== undefined && version !== fileFormat.version)
-      throw new Error(fileFormat.explain({ subject: 'it', version, consequence: 'this node leaves it as it is' }))
+      throw new Error(fileFormat.explain({ subject: 'it', version, consequence: 'it was left unchanged' }))
     if (headerCodec.is(header) && header.map !== name) throw new Error(`it belongs to the map "${header.map}"`)
     return 'present'
   } catch (cause) {

@@ -192,7 +192,7 @@ class StoredJobsRun implements Run {
       if (this.#attempts.some(({ run, isCompleted }) => run.id === id && isCompleted)) continue
       history.count('skipped or failed runs')
       const isReported = reports.some(({ kind, message }) => {
-        const [, from = '', until = ''] = /from (\S+) until before (\S+),/.exec(message) ?? []
+        const [, from = '', until = ''] = /from (\S+) to just before (\S+),/.exec(message) ?? []
         return kind === 'job-failed' ? message.includes(id) : from <= time && time < until
       })
       if (!isReported) history.violate('each run completes, or is reported as skipped or failed', id)

@@ -449,7 +449,7 @@ describe('set and delete with --map', () => {
     )
     await expectSentence(
       ['set', 'beta=true', ...flags],
-      '1 of 2 peers hold them after 10000 ms; no acknowledgement from cem',
+      '1 of 2 peers have them after 10000 ms; no acknowledgement from cem',
     )
   })
 
