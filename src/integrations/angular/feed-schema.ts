@@ -51,7 +51,7 @@ export const decoderOf = (schema: Schema, report: (error: Error) => void): Decod
       if (decoded?._tag === 'Right') return freezeDecoded(decoded.right, json)
       throw new Error(validator === undefined ? 'the key is unknown' : `the value is not ${validator.name}`)
     } catch (cause) {
-      const message = `the schema of this page hides a value of "${key}"; give provideGossip the schema of the server, or reload the page`
+      const message = `ignoring a value for "${key}" that doesn't match this page's schema; pass the server's schema to provideGossip, or reload the page`
       if (!reported.has(validator)) report(new Error(message, { cause }))
       reported.add(validator)
       return undefined

@@ -7,7 +7,7 @@ import type { Observable, Unsubscribable } from 'rxjs'
  */
 export class MissedEventsError extends GraphQLError {
   constructor() {
-    super('this subscription may have missed events: subscribe again, and reload', {
+    super('this subscription may have missed events; resubscribe and reload your data', {
       extensions: { code: 'MISSED_EVENTS' },
     })
   }

@@ -11,12 +11,12 @@ const advice = 'at least 16 letters, digits and symbols, for example from: opens
 export const checkAccess = (host: string, token: string | undefined): void => {
   if (token === undefined && !isLoopback(host)) {
     throw new ConfigError(
-      `the inspector needs a "token" to listen on ${host}, which other machines can reach: ${advice}`,
+      `the inspector needs a "token" to listen on ${host}, which other machines can reach; use ${advice}`,
     )
   }
   if (token !== undefined && !usableToken.test(token)) {
     throw new ConfigError(
-      `the "token" of the inspector is too short, or contains a space or a letter outside ASCII: it needs ${advice}`,
+      `the inspector's "token" is too short, or contains spaces or non-ASCII characters; use ${advice}`,
     )
   }
 }
@@ -44,11 +44,15 @@ export const authorize = (
   const access = accessOf(request, token)
   if (needs === 'none' || access === 'write' || access === needs) return
   if (token === undefined) {
-    if (needs === 'read') throw new HttpError(403, 'open the inspector as localhost, or start it with a "token"')
-    throw new HttpError(403, 'start the inspector with a "token" to change something through it')
+    if (needs === 'read')
+      throw new HttpError(
+        403,
+        'this host name is not allowed; open the inspector via localhost, or start it with a "token"',
+      )
+    throw new HttpError(403, 'the inspector is read-only; start it with a "token" to allow changes')
   }
   if (access === 'none') response.setHeader('www-authenticate', 'Basic realm="grapevine-rx", charset="UTF-8"')
-  throw new HttpError(401, 'send the token: Authorization: Bearer TOKEN')
+  throw new HttpError(401, 'missing or invalid bearer token; send it as Authorization: Bearer TOKEN')
 }
 
 /**

@@ -9,5 +9,5 @@ import { HttpError } from './access.js'
  */
 export const dashboardFile = (name: string): Promise<Buffer> =>
   readFile(new URL(`../../../dist/dashboard/${name}.gz`, import.meta.url)).catch(() => {
-    throw new HttpError(404, 'the dashboard has not been built: npm run build')
+    throw new HttpError(404, 'the dashboard has not been built; run: npm run build')
   })

@@ -141,7 +141,7 @@ export class SharedTags {
     }
     await this.#map
       .replicated({ timeoutMs: replicationTimeoutMs })
-      .catch((cause: unknown) => this.warn('some instances get a revalidation late', cause))
+      .catch((cause: unknown) => this.warn('a revalidation may reach some instances late', cause))
   }
 
   /** Reads the initial entries, which `changes$` does not emit. */

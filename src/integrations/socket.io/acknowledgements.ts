@@ -23,7 +23,7 @@ export class Acknowledgements {
     this.#askClients$ = servers.defineStream('ask-clients', (event) =>
       this.#askLocalClients$(event).pipe(
         // Drop invalid acknowledgements, which would fail the stream for the other clients too.
-        filter((report) => servers.canSend(report, 'the acknowledgement of a Socket.IO client')),
+        filter((report) => servers.canSend(report, 'an acknowledgement from a Socket.IO client')),
         map((report) => asJson(report) as AckProgress),
       ),
     )

@@ -121,7 +121,7 @@ describe('while the publishers are replaced, and any possible loss ends a subscr
     await d.post('4')
     cluster.advanceBy(1000)
     await until(() => reader.seen.length >= 4)
-    const message = 'this subscription may have missed events: subscribe again, and reload'
+    const message = 'this subscription may have missed events; resubscribe and reload your data'
     expect(reader.seen).toEqual([
       '1',
       '3',

@@ -90,7 +90,7 @@ it('the dashboard shows values and the reasons of a failure on a phone, offers i
   await page.getByRole('link', { name: 'All nodes' }).click()
   await page.getByRole('row', { name: /bob failed/ }).waitFor()
 
-  const link = page.getByRole('link', { name: 'Download the last minutes' })
+  const link = page.getByRole('link', { name: 'Download recording' })
   const [download] = await Promise.all([page.waitForEvent('download'), link.click()])
   expect(download.suggestedFilename()).toBe('incident.jsonl')
   expect(marblesOf(readFileSync(await download.path(), 'utf8'))).toMatch(/^bob .*f/i)

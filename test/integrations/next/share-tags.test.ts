@@ -136,7 +136,7 @@ test('both instances get the other revalidation of a tag after a partition, with
   cluster.network.heal()
   cluster.advanceBy(5000)
   expect([a.calls, b.calls]).toEqual([[[['price'], { expire: 0 }]], [[['price'], {}]]])
-  expect(warnings).toEqual(Array(2).fill('some instances get a revalidation late'))
+  expect(warnings).toEqual(Array(2).fill('a revalidation may reach some instances late'))
 })
 
 test('a revalidation ends when the other instances have it, and after a second at the latest', async () => {

@@ -47,5 +47,5 @@ export const encode = (message: Message): string => `${linePrefix}${JSON.stringi
 export const decode = (text: string): Message => {
   const parsed = parse(text)
   if (isRight(parsed) && line.is(parsed.right)) return parsed.right[1]
-  throw new Error('a line that is no message of npm grapevine 1.x')
+  throw new Error('not a valid npm grapevine 1.x message')
 }

@@ -58,14 +58,14 @@ const ofThisNode: readonly ChartOptions[] = [
     ],
   },
   {
-    title: 'Pauses of this process',
+    title: 'Process pauses',
     summary: 'sum',
     minTop: 1000,
     format: formatDuration,
     lines: [{ label: 'blocked', color: 'color-1', hasBars: true, read: ({ pauseMs }) => pauseMs }],
   },
   {
-    title: 'Writes that wait',
+    title: 'Queued writes',
     summary: 'peak',
     minTop: 10,
     lines: [{ label: 'keys', color: 'color-0', read: ({ waitingKeys }) => waitingKeys }],
@@ -80,10 +80,10 @@ const ofThisNode: readonly ChartOptions[] = [
     @if (!isOwnPage()) {
       <time-chart class="large" [options]="phi()" [maxTicks]="5" />
       <p class="quiet">
-        Phi adds up a peer's silence, its failed probes and the reports of other nodes. A peer above the threshold fails
+        Phi combines a peer's silence, its failed probes and reports from other nodes. A peer above the threshold fails
         only if it does not answer probes.
         @if (hasGaps()) {
-          The history keeps the ${peersPerSample} highest values of each moment, so the chart has gaps.
+          The history keeps the ${peersPerSample} highest values per sample, so the chart has gaps.
         }
       </p>
     }

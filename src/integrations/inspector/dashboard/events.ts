@@ -15,7 +15,7 @@ const statusTexts: Readonly<Record<string, string>> = {
   joining: 'This node started',
   starting: 'This node joined',
   ready: 'This node became ready',
-  draining: 'This node began to drain',
+  draining: 'This node started draining',
   stopped: 'This node stopped',
 }
 
@@ -75,7 +75,7 @@ const rowAt = ({ first, events }: Row): number =>
             }
           </b>
           @if (event.text && event.kind !== 'status') {
-            <p>{{ row.events.length > 1 ? 'The first: ' : '' }}{{ event.text }}</p>
+            <p>{{ row.events.length > 1 ? 'First event: ' : '' }}{{ event.text }}</p>
           }
           @if (event.keys; as keys) {
             <p>{{ keys.join(', ') }}{{ timesOf(row) > keys.length ? ', …' : '' }}</p>
@@ -100,7 +100,7 @@ const rowAt = ({ first, events }: Row): number =>
       }
       @if (rows().length > limit()) {
         <li class="empty">
-          <button type="button" (click)="limit.set(limit() + ${rowsPerPage})">Show older ones</button>
+          <button type="button" (click)="limit.set(limit() + ${rowsPerPage})">Show older events</button>
         </li>
       }
     </ol>
@@ -154,7 +154,7 @@ export class Events {
     const times = this.timesOf({ first, events })
     if (times === 1 || (first.severity === undefined && times === this.peersOf({ first, events }).length)) return ''
     const lost = events.reduce((sum, { lostMessages = 0 }) => sum + lostMessages, 0)
-    return `This happened ${formatCount(times)} times${lost > 0 ? `, with ${formatCount(lost)} messages in all` : ''}.`
+    return `This happened ${formatCount(times)} times${lost > 0 ? `, with ${formatCount(lost)} messages in total` : ''}.`
   }
 }
 

@@ -35,7 +35,7 @@ export class History {
   /** Returns the inspected node. Safe to call from child components, which aren't created until it's known. */
   node(): NodeView {
     const node = this.latest()
-    if (node === undefined) throw new Error('no message of the inspector has arrived yet')
+    if (node === undefined) throw new Error('no message has arrived from the inspector yet')
     return node
   }
 

@@ -53,7 +53,7 @@ import { View } from './view.js'
         </table>
       </div>
     } @else {
-      <p class="quiet">{{ view.peer() === undefined ? 'No job is registered.' : 'It made none of the last runs.' }}</p>
+      <p class="quiet">{{ view.peer() === undefined ? 'No jobs registered.' : 'No recent runs on this node.' }}</p>
     }
   `,
 })

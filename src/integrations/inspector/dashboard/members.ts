@@ -58,7 +58,7 @@ export const rowsPerPage = 12
           </tr>
         } @empty {
           <tr>
-            <td colspan="3" class="quiet">{{ search() === '' ? 'No members yet.' : 'No member matches.' }}</td>
+            <td colspan="3" class="quiet">{{ search() === '' ? 'No members yet.' : 'No matching members.' }}</td>
           </tr>
         }
       </tbody>

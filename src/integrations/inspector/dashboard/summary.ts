@@ -60,7 +60,7 @@ export class Summary {
       {
         name: 'Failed',
         value: failed,
-        note: lastFailureAt > 0 ? `last failure ${formatAge(now - lastFailureAt)}` : 'no failure seen',
+        note: lastFailureAt > 0 ? `last failure ${formatAge(now - lastFailureAt)}` : 'no failures seen',
         mark: failed > 0 ? 'error' : '',
       },
       {
@@ -72,7 +72,7 @@ export class Summary {
       {
         name: 'Replication lag',
         value: formatDuration(longestLagMs),
-        note: longestLagMs > 0 ? `behind ${this.#nodes.labelOf(slowest)}` : 'no known write is missing',
+        note: longestLagMs > 0 ? `behind ${this.#nodes.labelOf(slowest)}` : 'all known writes received',
         mark: warningIf(longestLagMs >= notableLagMs),
       },
       {

@@ -55,9 +55,9 @@ export const firstEntries = (entries: ReadonlyMap<string, unknown>, wanted: stri
       }
     </dl>
     @if (shown().length === ${maxValues} && entries().size > ${maxValues}) {
-      <p class="quiet">These are the first ${maxValues}. The search finds the others.</p>
+      <p class="quiet">Showing the first ${maxValues}. Use search to find the rest.</p>
     } @else if (shown().length === 0 && search() !== '') {
-      <p class="quiet">No value matches.</p>
+      <p class="quiet">No matching values.</p>
     }
   `,
 })

@@ -201,5 +201,5 @@ test.each([
     `["msg",{"type":2,"updates":[["a:1","key",${'['.repeat(600)}${']'.repeat(600)},1,null]]}]`,
   ],
 ])('the legacy decoder refuses a line with %s', (_, line) => {
-  expect(() => decode(line)).toThrow('a line that is no message of npm grapevine 1.x')
+  expect(() => decode(line)).toThrow('not a valid npm grapevine 1.x message')
 })
