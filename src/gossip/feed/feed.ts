@@ -18,6 +18,9 @@ const keepAliveAfter = {
   message: { kind: 'changes' },
 } satisfies Record<string, ClusterFeedMessage>
 
+/** Whether a message has nothing but its `kind`. */
+const isEmptyMessage = (message: ClusterFeedMessage): boolean => Object.keys(message).length === 1
+
 const servicesOf = memoizeByIdentity((gossip: Gossip) => {
   const namespace = gossip.namespace('feed')
   return { namespace, queue: new FeedQueue(namespace.scheduler, namespace.clock) }
@@ -125,7 +128,7 @@ export class Feed {
     } else {
       this.#schedule(this.#unfinished.kind === 'all' ? 'restOfSnapshot' : 'restOfChanges', this.#continue)
     }
-    if (part === undefined || Object.keys(part).length === 1) return
+    if (part === undefined || isEmptyMessage(part)) return
     this.#lastSent = part.hasMore === true ? 'part' : 'message'
     this.subscriber.next(part)
   }

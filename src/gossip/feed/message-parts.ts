@@ -60,8 +60,7 @@ export class MessageParts {
 
   /** Reads one event loop turn's worth of keys. Returns the next part if it's complete. */
   read(): ClusterFeedMessage | undefined {
-    // If the part is already full, read one extra key to find out whether another part follows.
-    for (let readCount = 0; readCount < entriesPerTurn + Number(this.#part.isFull);) {
+    for (let readCount = 0; readCount < this.#maxReadsPerTurn;) {
       const map = this.#maps[this.#mapIndex]
       if (map === undefined) {
         this.isFinished = true
@@ -74,6 +73,11 @@ export class MessageParts {
       if (fullPart !== undefined) return { ...fullPart.message, hasMore: true }
     }
     return undefined
+  }
+
+  /** Once the part is full, we read one key ahead to find out whether another part follows. */
+  get #maxReadsPerTurn(): number {
+    return this.#part.isFull ? entriesPerTurn + 1 : entriesPerTurn
   }
 
   /** Returns the map's next key, or advances to the next map and returns `undefined`. */
