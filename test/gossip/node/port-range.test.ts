@@ -56,5 +56,5 @@ test('an HTTP server in the range causes one warning, and the first node does no
   await gossip.start()
   await gossip.ready()
   expect(performance.now() - startMs).toBeLessThan(silentSeedMs)
-  expect(diagnostics).toEqual([expect.stringContaining(`another program listens on 127.0.0.1:${address.port}`)])
+  expect(diagnostics).toEqual([expect.stringContaining(`another program is listening on 127.0.0.1:${address.port}`)])
 })

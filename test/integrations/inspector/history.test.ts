@@ -50,7 +50,7 @@ describe('the history of the inspector', () => {
     })
     expect(events.set.filter(({ peer }) => peer === 'bob')).toMatchObject([
       { kind: 'joined' },
-      { kind: 'failed', text: expect.stringContaining('did not answer the probes of ada') as string },
+      { kind: 'failed', text: expect.stringContaining('did not answer probes from ada') as string },
       { kind: 'recovered' },
     ])
     const [day] = series!['24h']

@@ -115,7 +115,10 @@ const recordResult = ({ seeds, joining }: SeedState, seed: Seed, outcome: Outcom
     if (!seed.takeReport() || (joining.hasJoined && seed.member === undefined)) return undefined
     const advice = 'or correct "seeds"'
     return seed.entry.isUnresolved === true
-      ? problem('seed-unresolved', `has no address (${detail}): wait if a DNS cache hides new nodes, ${advice}`)
+      ? problem(
+          'seed-unresolved',
+          `could not be resolved (${detail}); wait for DNS caches to pick up new nodes, ${advice}`,
+        )
       : problem('unreachable', `does not answer (${detail}): the node keeps trying it; start it, ${advice}`)
   }
   if (outcome.kind === 'replied') {
@@ -134,7 +137,7 @@ const recordResult = ({ seeds, joining }: SeedState, seed: Seed, outcome: Outcom
     seed.isSelf = true
     return problem(
       'self-as-seed',
-      'was this node itself: it is asked again, as it may stand for several; if not, leave it out',
+      'points to this node itself, and will be retried in case other nodes share that address; if none do, remove it from "seeds"',
     )
   }
   return undefined
@@ -158,7 +161,7 @@ export const moves = (
     const former = formatAddress(own.address)
     const current = formatAddress(address)
     own.moveTo(address, now.monotonicMs)
-    const message = `the address of this machine changed from ${former} to ${current}: the node tells its peers`
+    const message = `this machine's address changed from ${former} to ${current}; notifying peers`
     journal.report({ kind: 'address-changed', message, address: current })
   }
   const search$ = outcomes$.pipe(

@@ -29,7 +29,7 @@ describe.each([1, 2, 5, 30])('a node with %d peers that cannot reach its adverti
     const { failed, reports } = run(peers, 'nowhere:7000', isSilent)
     expect(failed).toEqual([])
     expect(reports[0]).toMatchObject({ kind: 'address-unreachable', severity: 'warning', address: 'nowhere:7000' })
-    expect(reports[0]?.message).toMatch(/ nowhere:7000, .*\(tried by n\d.*set the option "advertise"/)
+    expect(reports[0]?.message).toMatch(/ nowhere:7000 \(tried by n\d.*set the "advertise" option/)
     expect(reports[0]?.atMs).toBeLessThanOrEqual(10_000)
     expect(reports.every(({ kind }) => kind === 'address-unreachable')).toBe(true)
   })
@@ -41,7 +41,7 @@ test('a node that its peers reach reports nothing', () => {
 
 test('two nodes that advertise the same address are told so at once', () => {
   const { failed, reports } = run(3, 'n0:7000')
-  const conflict = 'advertises the same address as this node, n0:7000: set the option "advertise"'
+  const conflict = 'advertises the same address as this node, n0:7000; set the "advertise" option'
   expect(failed).toEqual([])
   expect(reports[0]).toMatchObject({ kind: 'address-unreachable' })
   expect(reports[0]?.message).toContain(`behind ${conflict}`) // reported by n0

@@ -28,6 +28,6 @@ test.each([
   const { reports, reasons } = run(seed)
   const told = `two nodes advertise the address ${address}`
   expect(reasons).toEqual([expect.stringContaining(told)])
-  expect(reports).toContainEqual(expect.stringMatching(`^name-conflict: .*${told}.*set the option "advertise"`))
+  expect(reports).toContainEqual(expect.stringMatching(`^name-conflict: .*${told}.*set the "advertise" option`))
   for (const report of reports) expect(report).toContain('"advertise"')
 })

@@ -54,7 +54,7 @@ test('a catch-up stops waiting for a copy that never becomes whole after 20 roun
   expect(states).toEqual([false])
   trail(20, 4)
   expect(states).toEqual([false, true])
-  expect(reader.reported('replication-lag').at(-1)?.message).toContain('stops waiting')
+  expect(reader.reported('replication-lag').at(-1)?.message).toContain('gave up waiting')
 })
 
 test('a reader that keeps up with a steady delay reports nothing', () => {

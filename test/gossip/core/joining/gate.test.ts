@@ -34,7 +34,7 @@ test('the gate reports invalid data with advice, and answers only another protoc
       t: { kind: 'unknown-type', detail: 'so it was' },
       v: { kind: 'unknown-version', detail: 'so it was', versions: [2, 2] },
       r: like({ reason: 'protocol-version', expected: 'protocol version 1', received: 'protocol version 2' }),
-      w: report('refused-message', /^10.0.0.9:1234: so it was; find out which program connects to this port$/),
+      w: report('refused-message', /^10.0.0.9:1234: so it was; find out which program is connecting to this port$/),
       u: report(
         'refused-message',
         /upgrade all nodes to the last release of their major version of grapevine-rx before moving to the next$/,

@@ -6,7 +6,7 @@ import { addressOf, delta, row } from '../support/make.js'
 import { digest, inFramesOf, report, rumor, type Scene } from '../support/scene.js'
 import { generationAt } from '../support/settings.js'
 
-const reports = { r: report('generation-raised', /look at the clock/), c: report('name-conflict') }
+const reports = { r: report('generation-raised', /check the clock/), c: report('name-conflict') }
 
 /** Each letter is gossip about `me`, made when it arrives. Returns the diagnostics, and the hosts that the node probes. */
 const hearing = (scene: Scene, marbles: string, gossip: Record<string, () => Arrival>, answers = {}) => {

@@ -9,7 +9,7 @@ const refused = (address: string, detail: string): CoreDiagnostic => ({
 })
 const unsent = (address: string, detail: string): CoreDiagnostic => ({
   kind: 'transport',
-  message: `nothing could be sent to ${address}: ${detail}`,
+  message: `could not send to ${address}: ${detail}`,
   address,
 })
 

@@ -26,7 +26,7 @@ test.each<[string, Admit, string[]?]>([
   expect([...a.peers.keys()]).toEqual(['c'])
   expect(diagnostics.map(({ kind }) => kind)).toEqual(expect.arrayContaining(['not-admitted', 'refused-by-peer']))
   expect(diagnostics.find(({ kind }) => kind === 'refused-by-peer')?.message).toContain(
-    '"admit" does not accept b; check the option "admit" there',
+    '"admit" does not accept b; check the "admit" option on that node',
   )
 })
 

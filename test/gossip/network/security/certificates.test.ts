@@ -112,7 +112,7 @@ describe('is refused, and both sides say why:', () => {
     await second.start()
     expect((await here).message).toMatch(why)
     expect((await there).message).toMatch(why)
-    expect((await there).message).toMatch(/refuses this node: it expects a .*, but the certificate /)
+    expect((await there).message).toMatch(/rejected this node: it expects a .*, but the certificate /)
     expect(first.peers.size).toBe(0)
   })
 })

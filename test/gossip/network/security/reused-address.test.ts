@@ -30,12 +30,12 @@ const orders = (options: Options) => {
 }
 
 describe.each<[string, Options, Options, RegExp]>([
-  ['another name', {}, {}, /cluster is orders here, billing there; check "cluster" and "seeds"/],
-  ['the same key', { encryptionKeys: [key] }, { encryptionKeys: [key] }, /cluster is orders here, billing there/],
+  ['another name', {}, {}, /it belongs to cluster billing, not orders; check "cluster" and "seeds"/],
+  ['the same key', { encryptionKeys: [key] }, { encryptionKeys: [key] }, /it belongs to cluster billing, not orders/],
   ['another key', { encryptionKeys: [key] }, { encryptionKeys: [otherKey] }, /the same "encryptionKeys"/],
   ['no key', { encryptionKeys: [key] }, {}, /the same "encryptionKeys"/],
   ['the only key', {}, { encryptionKeys: [key] }, /the same "encryptionKeys"/],
-  ['"admit"', {}, { admit: () => false }, /check the option "admit"/],
+  ['"admit"', {}, { admit: () => false }, /check the "admit" option/],
 ])('a cluster with %s', (_, ours, theirs, advice) => {
   const billing = { seeds: [], options: { cluster: 'billing', encryptionKeys: undefined, ...theirs } }
 
@@ -80,7 +80,7 @@ test('a node that missed a key rotation during a partition reports it, although 
   const errors = errorsOf([behind])
   cluster.network.heal()
   cluster.advanceBy(30_000)
-  expect(errors).toContainEqual(expect.stringContaining('cannot read the messages of this node'))
+  expect(errors).toContainEqual(expect.stringContaining("cannot read this node's messages"))
 })
 
 test('a node with a certificate of another authority takes the address of a crashed peer, and is not reported [slow]', async () => {

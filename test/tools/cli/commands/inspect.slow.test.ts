@@ -499,7 +499,7 @@ describe('a command explains a problem', () => {
 
   test('with the cluster name, the key, the port or the terminal', async () => {
     const { ada, flags } = await twoNodes()
-    await expectSentence(['members', ...flags, '-c', 'blog'], 'cluster is blog here, shop there')
+    await expectSentence(['members', ...flags, '-c', 'blog'], 'it belongs to cluster shop, not blog')
     await expectSentence(['members', ...flags, '-k', fileWith('key', (await run(['key'])).out)], '--key')
     await expectSentence(['agent', '-c', 'shop', '--port', String(ada.address.port)], 'in use')
     await expectSentence(['top', ...flags], 'at least 30 columns', { columns: 20 })
