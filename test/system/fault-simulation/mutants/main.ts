@@ -9,10 +9,10 @@ import { type Mutant, mutants, mutatedSources } from './mutants.js'
 const program = new Command('npm run fuzz:mutants --')
   .description('Switches off one rule of the core at a time, and reports how soon the fault simulations notice that.')
   .addArgument(new Argument('[mutants...]', 'default: all').choices(mutants.map(({ name }) => name)))
-  .option('--from <number>', 'the first seed', positive, 1)
+  .option('--from <number>', 'the first seed (default: 1, unless the mutant sets its own)', positive)
   .option('--seconds <number>', 'the CPU time after which a mutant has survived', positive, 120)
   .parse()
-const { from, seconds } = program.opts<{ from: number; seconds: number }>()
+const { from, seconds } = program.opts<{ from?: number; seconds: number }>()
 
 /** Bundles the fuzz run with the mutant, so no file of the checkout changes. */
 const fuzzWith = async (mutant: Mutant): Promise<typeof fuzz> => {
@@ -50,17 +50,19 @@ const hunt = async (mutant: Mutant): Promise<{ readonly isDetected: boolean; rea
   const { generator = 'tiny' } = mutant
   const mutatedFuzz = await fuzzWith(mutant)
   const startSeconds = cpuSeconds()
-  let seed = from
+  const firstSeed = from ?? mutant.firstSeed ?? 1
+  let seed = firstSeed
   for (; cpuSeconds() - startSeconds < seconds; seed++) {
     const run = { from: seed, seeds: 1, generator }
-    const rule = (await mutatedFuzz(run)).failed[0]?.violations[0]?.rule
+    const violations = (await mutatedFuzz(run)).failed[0]?.violations ?? []
+    const rule = violations.find((violation) => mutant.rule === undefined || violation.rule === mutant.rule)?.rule
     const took = `${(cpuSeconds() - startSeconds).toFixed(1).padStart(5)} s`
     if (rule === undefined) continue
     if ((await fuzz(run)).failed.length === 0)
       return { isDetected: true, text: `${took}  ${generator} seed ${seed}: ${rule}` }
     console.log(`${generator} seed ${seed} also fails without a mutant`)
   }
-  return { isDetected: false, text: `SURVIVED ${seed - from} ${generator} seeds in ${seconds} s` }
+  return { isDetected: false, text: `SURVIVED ${seed - firstSeed} ${generator} seeds in ${seconds} s` }
 }
 
 const survivors: string[] = []
