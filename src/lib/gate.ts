@@ -1,4 +1,4 @@
-/** Holds work back until it opens. Unlike a promise, it then runs further work at once, so all work keeps its order. */
+/** Queues work until opened. Unlike a promise, it then runs new work synchronously, which preserves ordering. */
 export class Gate {
   readonly #waiting: (() => void)[] = []
   #isOpen = false
@@ -12,7 +12,7 @@ export class Gate {
     else this.#waiting.push(work)
   }
 
-  /** Runs the work that has waited. Idempotent. */
+  /** Opens the gate and runs the queued work. Idempotent. */
   open(): void {
     this.#isOpen = true
     for (const work of this.#waiting.splice(0)) work()

@@ -1,9 +1,9 @@
 import { isIPv6, SocketAddress } from 'node:net'
 
-/** Whether the host stands for all interfaces, like `0.0.0.0`. */
+/** Whether the host is a wildcard address, like `0.0.0.0`. */
 export const isWildcard = (host: string): boolean => wildcards.has(canonical(host))
 
-/** Whether the host stands for the local machine, like `127.0.0.1`. */
+/** Whether the host is a loopback address, like `127.0.0.1`. */
 export const isLoopback = (host: string): boolean => loopback.test(canonical(host))
 
 const wildcards: ReadonlySet<string> = new Set(['', '0.0.0.0', '[::]', '[::ffff:0:0]'])
@@ -20,7 +20,7 @@ const mappedIpv4 = /^::ffff:(?=\d+\.)/i
 /** Converts `::ffff:10.0.0.1` to `10.0.0.1`. */
 export const withoutMapping = (ip: string): string => ip.replace(mappedIpv4, '')
 
-/** Normalizes an IP address, so that equal addresses have equal text. */
+/** Normalizes an IP address so it can be compared as a string. */
 export const canonicalIp = (ip: string): string => {
   if (!ip.includes(':') || !isIPv6(ip)) return ip // `isIPv6` is slow, so the cheap test comes first
   const [address = ip, zone] = ip.split('%')

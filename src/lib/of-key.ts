@@ -14,10 +14,10 @@ export type WithKey<U extends { readonly key: string }, K> = U extends unknown
   : never
 
 /**
- * Filters `updates$`, or `changes$` of a shared map, by key, and narrows the type of `value` to that of these keys. `'lease:*'`
- * stands for all keys that begin with `lease:`.
+ * Filters `updates$` or a shared map's `changes$` by key, and narrows the type of `value` accordingly. `'lease:*'`
+ * matches all keys starting with `lease:`.
  *
- * @throws `ConfigError` without a key, and for a key that is no string or has a `*` before its end.
+ * @throws `ConfigError` if no key is given, a key isn't a string, or `*` appears anywhere but at the end.
  * @example gossip.updates$.pipe(ofKey('load')).subscribe(({ peer, value }) => console.log(peer, value?.toFixed(2)))
  */
 export const ofKey = <U extends { readonly key: string }, K extends U['key']>(

@@ -1,24 +1,26 @@
-// Browsers get this file, too, so it imports nothing of Node.
+// This file also runs in browsers, so it must not import Node modules.
 import { SortedMap } from './sorted-map.js'
 
-/** An id that is present, with the metadata of its entries, such as one for each browser tab. */
+/** An id that's present, with metadata for each of its entries (for example, one per browser tab). */
 export interface PresenceItem<M> {
   readonly id: string
   readonly metas: readonly M[]
 }
 
-/** The ids that are present in a topic. A list never changes. All nodes show the ids and their metadata in the same order. */
+/** An immutable list of the ids present in a topic. Ids and their metadata are in the same order on every node. */
 export interface PresenceList<M> extends Iterable<PresenceItem<M>> {
   /** The number of ids. */
   readonly size: number
-  /** The items as an array, built on each read. The other members copy nothing. */
+  /** The items as an array, rebuilt on each access. Use `size`, `has`, `get` or iteration to avoid the copy. */
   readonly items: readonly PresenceItem<M>[]
   has(id: string): boolean
   /** The metadata of an id's entries; `undefined` if it has none. */
   get(id: string): readonly M[] | undefined
 }
 
-/** Builds the array of an id only when it is read. So a change is also cheap for an id with many entries, such as "anonymous". */
+/**
+ * Builds each id's metadata array lazily, so changes stay cheap even for ids with many entries, such as "anonymous".
+ */
 export class List<M, V> implements PresenceList<M> {
   readonly size: number
   declare readonly items: readonly PresenceItem<M>[]
@@ -29,11 +31,11 @@ export class List<M, V> implements PresenceList<M> {
     this.size = byId.size
     this.#byId = byId
     this.#metasOf = metasOf
-    // An own property, because assertions and `JSON.stringify` see no others. A closure, because Jest copies the getter.
+    // Use an own property so assertions and `JSON.stringify` see it, and a closure because Jest copies the getter.
     Object.defineProperty(this, 'items', { enumerable: true, get: () => [...this] })
   }
 
-  /** Includes all ids whose entries differ. For two lists of a node, the time depends only on the changes between them. */
+  /** Returns a superset of the ids that changed. For lists from the same node, the cost depends only on the changes. */
   static changedIds(before: PresenceList<unknown>, after: PresenceList<unknown>): Iterable<string> {
     if (#byId in before && #byId in after) return SortedMap.changedKeys<unknown>(before.#byId, after.#byId)
     return new Set([...before, ...after].map(({ id }) => id))

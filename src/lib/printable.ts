@@ -1,4 +1,4 @@
-/** Escapes control characters as in JSON, so that outside text can neither add a line to a log nor control a terminal. */
+/** Escapes control characters JSON-style, so untrusted text can't forge log lines or control a terminal. */
 export const printable = (text: string): string =>
   text.replace(/[\p{Control}\u2028\u2029]/gu, (character) =>
     character < ' '

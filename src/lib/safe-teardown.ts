@@ -1,9 +1,9 @@
 import { Observable } from 'rxjs'
 
-/** A stream of the application whose teardown cannot stop the node: `failed` gets the error. */
+/** Wraps an application's stream so that teardown errors go to `failed` instead of stopping the node. */
 export const withSafeTeardown$ = <T>(source$: Observable<T>, failed: (cause: unknown) => void): Observable<T> =>
   new Observable((subscriber) => {
-    // A subscriber of its own, so that the error arrives here.
+    // Use a separate subscriber, so we can catch its teardown errors below.
     const subscription = source$.subscribe({
       next: (value) => subscriber.next(value),
       error: (cause: unknown) => subscriber.error(cause),

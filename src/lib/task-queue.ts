@@ -3,34 +3,35 @@ import { inEmptyContext } from './async-context.js'
 type Task = () => void
 
 /**
- * Runs one task at a time. A subscriber may therefore write to the source of its stream. Without a queue, a second subscriber would
- * see the write before its cause.
+ * Runs one task at a time, so a subscriber can safely write back to its stream's source. Without the queue, a second
+ * subscriber would see that write before the event that caused it.
  *
- * The queue of RxJS's `queueScheduler` is global, so the application and other nodes in the process could delay a task there.
+ * We avoid RxJS's `queueScheduler` because its queue is global, so the application or other nodes could delay our
+ * tasks.
  */
 export class TaskQueue {
   readonly #waiting: Task[] = []
   #isBusy = false
 
-  /** @param failed Gets the error of a task. The later tasks still run. */
+  /** @param failed Called when a task throws. Later tasks still run. */
   constructor(readonly failed: (cause: unknown) => void) {}
 
   get isBusy(): boolean {
     return this.#isBusy
   }
 
-  /** Runs a task at once, or after the running and the waiting ones. */
+  /** Runs a task immediately if idle, or queues it otherwise. */
   run(task: Task): void {
     if (this.#isBusy) this.#waiting.push(task)
     else this.runNow(task)
   }
 
-  /** Runs a task at once, also inside another one. The tasks that it adds wait until it has ended. */
+  /** Runs a task immediately, even from within another task. Any tasks it queues run after it finishes. */
   runNow(task: Task): void {
     if (this.#isBusy) return this.#attempt(task)
     this.#isBusy = true
     this.#attempt(task)
-    // Not `shift`, which moves all other items of a long array.
+    // Avoid `shift`, which is O(n) on long arrays.
     while (this.#waiting.length > 0) for (const next of this.#waiting.splice(0)) this.#attempt(next)
     this.#isBusy = false
   }
@@ -45,8 +46,8 @@ export class TaskQueue {
 }
 
 /**
- * A queue whose tasks serve all requests of an application, so none runs in the asynchronous context of the request that added it.
- * Only the task of `runNow` stays in the context of its caller.
+ * A queue shared by all of an application's requests, so its tasks run in an empty async context. Only `runNow`
+ * preserves the caller's context.
  */
 export class SharedTaskQueue extends TaskQueue {
   override run(task: Task): void {

@@ -6,19 +6,19 @@ import { show } from '../../lib/show.js'
 import { createFeatureMessages, type TopicsOf, type TypedMessages } from '../messages/for-features.js'
 import { rateLimitFormat, registration, schema } from './protocol.js'
 
-/** A live process that has the rate limit. */
+/** A live process that shares this rate limit. */
 export interface Member extends Pick<Peer, 'name' | 'zone' | 'isReady'> {
   readonly id: number
   readonly isLeaving: boolean
 }
 
-/** The processes that share one rate limit, as this process sees them, and its means to reach them. */
+/** Tracks the processes that share a rate limit and provides messaging between them. */
 export class Cluster {
   readonly node: Namespace
   readonly messages: TypedMessages<TopicsOf<typeof schema>>
-  /** These end when the store closes or the node stops. */
+  /** Unsubscribed when the store closes or the node stops. */
   readonly subscriptions = new Subscription()
-  /** Why processes beyond the members may count the same keys, if there is a sign of that. */
+  /** Why we suspect that non-members are counting the same keys, or `undefined` if we don't. */
   splitReason: string | undefined
   readonly #id: number
   readonly #warnings = new RateLimiter({ intervalMs: 10_000 })
@@ -27,7 +27,7 @@ export class Cluster {
   /** Emits the current members, including this process, and again whenever they may have changed. */
   readonly members$ = this.#members.asObservable()
 
-  /** @param channel Names both the gossip key of the registration and the namespace of the messages. */
+  /** @param channel Used as both the registration's gossip key and the message namespace. */
   constructor(
     readonly gossip: Gossip,
     private readonly channel: string,
@@ -88,7 +88,7 @@ export class Cluster {
       ({ name }) => this.node.value(name, this.channel) !== undefined,
     )
     const live = registered.filter(({ status }) => status === 'alive')
-    // A process that has joined after a failure has probably replaced a crashed one.
+    // Ignore failures from before the latest join: the new process probably replaced a crashed one.
     const lastJoinMs = Math.max(...live.map(({ since }) => since))
     const failed = registered.filter(({ status, since }) => status === 'failed' && since >= lastJoinMs)
     this.splitReason = failed.length >= live.length ? 'at least half of the processes are unreachable' : undefined

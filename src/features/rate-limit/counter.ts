@@ -1,8 +1,9 @@
 /**
- * The counter of one key is a state-based CRDT, like a G-counter: each writer counts in a share of its own, and the count is the sum.
+ * A key's counter. It's a state-based CRDT similar to a G-counter: each writer updates its own share, and the total is
+ * their sum.
  *
- * A counter records only usage. The limit and the window come with each command, because counters outlive the settings of a release.
- * All times are whole milliseconds on the monotonic clock of the process that has the copy.
+ * Counters only record usage. Each command carries the limit and window, since a deploy can change those while the
+ * counter lives on. Times are whole milliseconds on the local monotonic clock.
  */
 export type Counter = Share[]
 
@@ -10,7 +11,7 @@ export interface Share {
   readonly writerId: number
   /** The writer uses even versions. `clear` moves to the next odd one, so it cannot overwrite hits that it has not seen. */
   version: number
-  /** An empty share also stays until this time, as a tombstone for its older copies. */
+  /** When the share expires. Even an empty share is kept until then, as a tombstone for older copies. */
   expiresMs: number
   /** When the current period began. Each algorithm defines its periods. */
   sinceMs: number
@@ -40,18 +41,20 @@ export interface Command {
   readonly blockMs: number
 }
 
-/** A rate-limiting algorithm. The owner of a key applies it to the counter, and other processes apply it to their estimates. */
+/** A rate-limiting algorithm. A key's owner applies it to the counter; other processes apply it to their estimates. */
 export interface Algorithm {
   /** Adds hits that a process has already admitted, so they count even beyond the limit. */
   add(counter: Counter, writer: Writer, group: HitGroup, command: Command): void
-  /** Applies a command, and returns how many hits it has admitted. The result is negative if it has taken hits back. */
+  /** Applies a command and returns the number of hits admitted, which is negative for a decrement. */
   apply(counter: Counter, writer: Writer, command: Command, nowMs: number): number
 }
 
-/** This writer's share has no hits. Its version rises with each reset, and it expires a window after the last one. */
+/**
+ * A pseudo-writer that tracks resets. Its empty share gets a higher version on each reset and expires a window later.
+ */
 const resetWriterId = -2
 const noBlock: HitGroup = { atMs: 0, hits: 0 }
-/** Beyond this many groups, the hits within each hundredth of the window are combined. That bounds a share for any limit. */
+/** Beyond this many groups, hits are bucketed into hundredths of the window, which bounds a share's size. */
 const exactGroups = 100
 
 export const hitsOf = (groups: readonly HitGroup[]): number => groups.reduce((sum, { hits }) => sum + hits, 0)
@@ -68,7 +71,7 @@ export const latestOf = (groups: readonly HitGroup[]): number =>
 export const sinceOf = (counter: Counter): number =>
   counter.reduce((ms, { sinceMs }) => Math.max(ms, sinceMs), -Infinity)
 
-/** Adds a group, and drops those that are a window older. Combining two groups may make a hit count longer, but never shorter. */
+/** Adds a group and drops those outside its window. Merging groups can make a hit expire late, but never early. */
 export const withGroup = (groups: readonly HitGroup[], added: HitGroup, windowMs: number): HitGroup[] => {
   const live = groups.filter(({ atMs }) => atMs > added.atMs - windowMs)
   const stepMs = live.length < exactGroups ? 1 : windowMs / exactGroups
@@ -78,7 +81,7 @@ export const withGroup = (groups: readonly HitGroup[], added: HitGroup, windowMs
   return live.map((group) => (group === near ? combined : group))
 }
 
-/** Returns the share of a writer with a new version, so that the caller may change it. */
+/** Bumps the version of a writer's share and returns the share for the caller to modify. */
 export const write = (counter: Counter, writer: Writer, sinceMs: number): Share => {
   let share = counter.find(({ writerId }) => writerId === writer.id)
   if (share === undefined) {
@@ -102,14 +105,17 @@ export const clear = (counter: Counter): void => {
 const lastResetOf = (counter: Counter): Pick<Share, 'version' | 'expiresMs'> =>
   counter.find(({ writerId }) => writerId === resetWriterId) ?? { version: 0, expiresMs: -Infinity }
 
-/** A new owner lacks the earlier resets if all their holders hang. The time of its claim still puts its own after them. */
+/**
+ * Resets a counter. The version is based on the claim time, so it also supersedes earlier resets that a new owner
+ * missed because their holders were unresponsive.
+ */
 export const reset = (counter: Counter, { claimedAtMs = 0 }: Writer, nowMs: number): void => {
   const version = Math.max(lastResetOf(counter).version, 2 * Math.floor(claimedAtMs))
   clear(counter)
   write(counter, { id: resetWriterId, version }, nowMs)
 }
 
-/** Keeps each share for as long as it matters to commands with these settings. */
+/** Extends each share's expiry to cover the command's window and block duration. */
 export const extendExpiry = (counter: Counter, { windowMs, blockMs }: Command): void => {
   for (const share of counter) {
     share.expiresMs = Math.max(share.expiresMs, share.sinceMs + windowMs, latestOf(share.groups) + windowMs)
@@ -118,11 +124,12 @@ export const extendExpiry = (counter: Counter, { windowMs, blockMs }: Command): 
 }
 
 /**
- * Keeps the higher version of each share. If one copy has all of these, the result is that copy itself, preferably `ours`.
- * A copy that has missed a reset loses as a whole, or an owner that returns from a hang would bring back the old hits.
+ * Merges two copies, keeping the newer version of each share. If one copy is already up to date, returns that same
+ * object, preferring `ours`. A copy that missed a reset is discarded, so an owner recovering from a hang can't restore
+ * old hits.
  *
- * The times of two copies differ by the delay of their messages. So all shares come from one copy where possible, and those of one
- * fixed window still end together.
+ * Network delay skews the times between copies, so we take shares from a single copy where possible. That way, shares
+ * in the same fixed window still expire together.
  */
 export const merge = (ours: Counter, theirs: Counter, nowMs: number): Counter => {
   const resetOrder = lastResetOf(ours).version - lastResetOf(theirs).version

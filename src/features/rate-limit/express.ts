@@ -14,31 +14,35 @@ import type { Present } from './limiter.js'
 import { finite } from './protocol.js'
 import { type Closable, openRateLimit, type RateLimitOptions } from './rate-limit.js'
 
-/** The requests of a client in its current window, and the end of that window. */
+/** A client's request count in the current window, and when that window resets. */
 export interface ClientInfo {
   readonly totalHits: number
   readonly resetTime: Date
 }
 
-/** A `Store` of `express-rate-limit`, without the optional `resetAll`. */
+/** An `express-rate-limit` `Store`. The optional `resetAll` method isn't supported. */
 export interface RateLimitStore extends Closable {
-  /** The name of the store, by which the library tells it from others. */
+  /** The store's name, which `express-rate-limit` uses to tell stores apart. */
   readonly prefix: string
-  /** `tolerance` applies only if `limit` is a number. A store never learns the result of a function. */
+  /**
+   * Receives the limiter's options. `tolerance` only applies if `limit` is a number, because stores never see what a
+   * `limit` function returns.
+   */
   init(options: { readonly windowMs: number; readonly limit?: unknown }): void
   get(key: string): Promise<ClientInfo | undefined>
   increment(key: string): Promise<ClientInfo>
   decrement(key: string): Promise<void>
   /**
-   * Settles within `timeoutMs`. This process repeats the reset until an owner confirms it, which also erases the hits up to then.
-   * Rejects with the `RequestError` `OVERLOADED` if 20,000 resets wait already.
+   * Resets a client's counter, settling within `timeoutMs`. The reset is retried until an owner confirms it, and also
+   * erases any hits made in the meantime. Rejects with an `OVERLOADED` `RequestError` if 20,000 resets are already
+   * pending.
    */
   resetKey(key: string): Promise<void>
 }
 
 /**
- * The algorithm of the library's memory store: a window begins with its first hit. All its hits are recorded at that time, so they
- * expire together. `sinceMs` is the end of the previous window, or the time of a reset.
+ * A fixed window that starts at the first hit, as in `express-rate-limit`'s memory store. All hits are recorded at the
+ * window's start, so they expire together. `sinceMs` is when the previous window ended or was reset.
  */
 export const fixedWindow: Algorithm = {
   add(counter, writer, { atMs, hits }, { windowMs }) {
@@ -47,7 +51,7 @@ export const fixedWindow: Algorithm = {
     if (atMs < sinceMs || (open.length === 0 && hits <= 0)) return
     if (open.length === 0)
       sinceMs = Math.max(sinceMs, latestOf(groupsAfter(counter, -Infinity)) + windowMs, atMs - windowMs)
-    // A hit that is reported late may be older than the one that has opened the window.
+    // A hit reported late may predate the one that opened the window.
     for (const group of open) group.atMs = Math.min(group.atMs, atMs)
     const startMs = open.length === 0 ? atMs : latestOf(open)
     const share = write(counter, writer, sinceMs)
@@ -62,11 +66,11 @@ export const fixedWindow: Algorithm = {
   },
 }
 
-/** The library compares `resetTime` with `Date.now()`, so it is on that clock, whatever the clock of the owner shows. */
+/** Builds the store's result. `resetTime` uses our clock, not the owner's, since it's compared with `Date.now()`. */
 const present: Present<ClientInfo | undefined> = ({ counter, addedHits, nowMs }, { windowMs }) => {
   const open = groupsAfter(counter, nowMs - windowMs)
   if (open.length === 0) return undefined
-  // The sum is too low if both sides of a partition have taken back the same hit.
+  // The sum can be too low if both sides of a partition decremented the same hit.
   const totalHits = Math.max(hitsOf(open), addedHits)
   return { totalHits, resetTime: new Date(Date.now() + latestOf(open) + windowMs - nowMs) }
 }
@@ -74,11 +78,12 @@ const present: Present<ClientInfo | undefined> = ({ counter, addedHits, nowMs },
 const storeKind = { factory: 'createRateLimitStore', prefix: 'rate-limit', algorithm: fixedWindow, present }
 
 /**
- * A store for one limiter of `express-rate-limit`. The stores with the same name count together in all processes.
- * If you create it before `gossip.start()`, the node becomes ready only after the store is ready.
+ * Creates a store for a single `express-rate-limit` limiter. Stores with the same name share their counters across the
+ * cluster. If you create it before `gossip.start()`, the node isn't ready until the store is.
  *
  * @param name 1 to 50 letters, digits, `_`, `.` or `-`.
- * @throws `ConfigError` for an invalid argument; `LifecycleError` if the node has stopped, or has a store of this name already.
+ * @throws `ConfigError` for an invalid argument; `LifecycleError` if the node has stopped or already has a store with
+ * this name.
  * @example app.use(rateLimit({ limit: 10, windowMs: 60_000, store: createRateLimitStore(gossip, 'api') }))
  * @experimental
  */
@@ -86,7 +91,7 @@ export const createRateLimitStore = (gossip: Gossip, name: string, options: Rate
   const { limiter, closable } = openRateLimit(gossip, name, options, storeKind)
   let windowMs = 60_000
   let limit = 0
-  // The library's memory store also takes a number from a `keyGenerator`, such as the id of a user.
+  // Like the built-in memory store, accept numeric keys from `keyGenerator`, such as user ids.
   const count = (key: unknown, kind: Command['kind']) =>
     limiter.count(String(key), { kind, windowMs, limit, blockMs: 0 })
   const resetKey = async (key: string): Promise<void> => {
@@ -100,14 +105,14 @@ export const createRateLimitStore = (gossip: Gossip, name: string, options: Rate
       limit = typeof settings.limit === 'number' ? finite(settings.limit) : 0
     },
     get: async (key) => count(key, 'read'),
-    // A window of 0 ms has ended already.
+    // A 0 ms window expires immediately, leaving no count.
     increment: async (key) => (await count(key, 'increment')) ?? { totalHits: 1, resetTime: new Date() },
     decrement: async (key) => {
       await count(key, 'decrement')
     },
     resetKey: (key) => {
       const done = resetKey(key)
-      done.catch(() => undefined) // the library declares no promise here, so few callers would catch it
+      done.catch(() => undefined) // express-rate-limit types this as void, so few callers catch it
       return done
     },
   }

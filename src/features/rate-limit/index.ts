@@ -1,5 +1,5 @@
 /**
- * One rate limit for the whole cluster: stores for `express-rate-limit` and `@nestjs/throttler`. It imports neither.
+ * Cluster-wide rate limiting for `express-rate-limit` and `@nestjs/throttler`. Doesn't import either package.
  *
  * @see docs/guides/rate-limit.md
  * @experimental

@@ -24,7 +24,7 @@ export interface Reading {
   readonly nowMs: number
 }
 
-/** Turns a reading into the result of a store. */
+/** Converts a reading to the result a store returns. */
 export type Present<R> = (reading: Reading, command: Command) => R
 
 /** What this process knows about one key. */
@@ -47,18 +47,18 @@ interface PendingReset {
 const maxCachedKeys = 10_000
 const maxDirtyKeys = 2 * maxCachedKeys
 const maxDepartures = 1000
-/** How long the process collects the hits that it has admitted before it sends them to their owners. */
+/** How long locally admitted hits are batched before being sent to their owners. */
 const flushIntervalMs = 250
 const retryBackoff = { firstMs: 10, maxMs: 100 }
 
 /**
- * Answers the requests of this process. Normally it sends each hit to the owner of its key, and waits for the count. It decides by
- * itself within its part of the tolerance, and while the owner does not answer. It sends those hits to the owner later.
+ * Rate-limits this process's requests. Normally, it sends each hit to the key's owner and waits for the count. If the
+ * hit is within our share of the tolerance, or the owner is unresponsive, it decides locally and reports the hit later.
  */
 export class Limiter<R> {
   /** An LRU cache. The least recently used key comes first. */
   readonly #cache = new Map<string, Usage>()
-  /** Until this time, a key that is new to the cache may have been evicted after it had used its allowance. */
+  /** Until this time, a cache miss could be an evicted key that has already used its allowance. */
   #evictedUntilMs = -Infinity
   /** The times at which members have left or failed, oldest first. */
   #departuresMs: number[] = []
@@ -99,7 +99,7 @@ export class Limiter<R> {
     return this.#countLocally(usage, command, { sendsLater: true })
   }
 
-  /** Sends the resets and the hits that this process has applied by itself. */
+  /** Sends locally applied resets and hits to their owners. */
   flush(): void {
     for (const reset of this.#resets.values()) void this.#flushReset(reset)
     for (const usage of this.#dirty) this.#flushHits(usage)
@@ -120,8 +120,8 @@ export class Limiter<R> {
   }
 
   /**
-   * The allowance is the number of unacknowledged hits that a process may admit for a key. The members divide `limit * tolerance`
-   * equally. One that has gone may have used its part, so it counts for one more window.
+   * Whether we can admit a hit without asking the owner. Each member is allowed an equal share of `limit * tolerance`
+   * unacknowledged hits per key. Departed members count for one more window, since they may have used their share.
    */
   #isWithinAllowance({ estimate, unsent, inFlight, hasAnswer }: Usage, { kind, limit, windowMs }: Command): boolean {
     if (this.tolerance === 0 || kind !== 'increment') return false
@@ -146,11 +146,11 @@ export class Limiter<R> {
     for (let attempts = 1; sentMs < deadlineMs; attempts++) {
       const outcome = await this.#send(usage, command, deadlineMs - sentMs)
       if (typeof outcome === 'object') return this.present(outcome, command)
-      // A hit that may have arrived is not sent again, because a client should never be refused below its limit.
+      // Don't resend a hit that may have arrived: double counting could reject a client that's under its limit.
       if (outcome !== 'later') return this.#countLocally(usage, command, { sendsLater: false })
       const nowMs = cluster.nowMs()
       const pauseMs = backoffMs(attempts, retryBackoff, cluster.node.random)
-      // An attempt without the time for a round trip would time out, and lose its hits.
+      // Don't retry without enough time for a round trip, because a timeout would lose the hits.
       const roundTripMs = Math.min(2 * (nowMs - sentMs), cluster.timeoutMs / 4)
       if (nowMs + pauseMs + roundTripMs >= deadlineMs) break
       this.#runningCalls += 1
@@ -162,7 +162,7 @@ export class Limiter<R> {
     return this.#countLocally(usage, command, { sendsLater: true })
   }
 
-  /** Sends the unsent hits of a key and a command to the owner, and updates the estimate from its answer. */
+  /** Sends a command and any unsent hits to the key's owner, then updates our estimate from the reply. */
   async #send(usage: Usage, command: Command, timeoutMs: number): Promise<Reading | Extract<Outcome, string>> {
     const { cluster } = this
     const sentMs = cluster.nowMs()
@@ -185,7 +185,7 @@ export class Limiter<R> {
 
     const nowMs = cluster.nowMs()
     const counter = decode(outcome.counter, nowMs)
-    // Answers arrive in order, so this one lacks exactly the unacknowledged hits.
+    // Replies arrive in order, so only our unacknowledged hits are missing from this one.
     for (const group of [...usage.inFlight, ...usage.unsent]) this.algorithm.add(counter, this.#writer, group, command)
     usage.estimate = counter
     usage.hasAnswer = true
@@ -216,7 +216,7 @@ export class Limiter<R> {
 
   #enqueue(usage: Usage, group: HitGroup): void {
     usage.unsent = withGroup(usage.unsent, group, usage.command.windowMs)
-    // An evicted key stays here until its hits are sent, so this set needs a bound of its own.
+    // Evicted keys stay in this set until their hits are sent, so it needs its own limit.
     if (this.#dirty.size < maxDirtyKeys) this.#dirty.add(usage)
     else this.cluster.warn('too many hits wait for their owners')
     this.#becameDirty.next()

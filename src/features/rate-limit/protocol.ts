@@ -1,4 +1,4 @@
-/** What the processes of a rate limit send each other. See docs/internals/protocol.md#rate-limits. */
+/** The wire protocol for rate limits. See docs/internals/protocol.md#rate-limits. */
 import { hash } from 'node:crypto'
 import * as t from 'io-ts'
 import { fnv, mixed } from '../../lib/pure/hash.js'
@@ -13,13 +13,15 @@ export const slotCount = 256
 
 export const slotIndexOf = (key: string): number => mixed(fnv(key)) % slotCount
 
-/** The key of a client's counter. It is short, and with its 72 bits a client cannot find a name that has the key of another. */
+/**
+ * Hashes a client's name to a short counter key. At 72 bits, forging a collision with another client is impractical.
+ */
 export const keyOf = (client: string): string => hash('sha256', client, 'base64').slice(0, 12)
 
-/** Stands for `Infinity`, which JSON lacks. As milliseconds it is over 100,000 years, and sums with it are still exact. */
+/** Represents `Infinity` in JSON. It's over 100,000 years in milliseconds, yet small enough for exact addition. */
 export const infinite = 2 ** 52
 
-/** A negative setting has the same effect as 0. */
+/** Clamps a setting to between 0 and `infinite`. */
 export const finite = (value: number): number => (value > 0 ? Math.min(value, infinite) : 0)
 
 /** Encodes times as offsets from `originMs`. A message uses the current time as its origin, so clocks need not agree. */
@@ -36,7 +38,7 @@ export const decodeGroups = (numbers: readonly number[], originMs: number, start
   return groups
 }
 
-/** The numbers of a share that precede its groups. */
+/** The fields that precede the groups in an encoded share. */
 type ShareHead = [number, number, number, number, number, number]
 
 export const encode = (counter: Counter, originMs: number): string => {
@@ -63,10 +65,13 @@ const counterPattern = new RegExp(`^(?:${share}(?:;${share})*)?$`)
 const counter = t.refinement(t.string, (text) => counterPattern.test(text))
 const wholeNumber = t.refinement(t.number, Number.isSafeInteger)
 
-/** Each process gossips this. The `id` tells it from an earlier process with its name, whose counters are gone. */
+/**
+ * Gossiped by each process. The `id` distinguishes it from an earlier process with the same name, whose counters are
+ * gone.
+ */
 export const registration = t.type({ format: t.literal(rateLimitFormat.version), id: t.number, isClosing: t.boolean })
 
-/** The owner first adds the hits that the sender has `admitted` by itself, and then applies the command. */
+/** An update for a key's owner, which adds the hits the sender `admitted` locally and then applies the command. */
 const update = t.type({
   key: t.string,
   admitted: t.array(wholeNumber),
@@ -77,9 +82,11 @@ const update = t.type({
     blockMs: wholeNumber,
   }),
 })
-/** After `later`, the sender tries again. `full` refuses a new key. Neither has changed the counter. */
+/**
+ * The owner's reply. `later` means retry, and `full` means there's no room for a new key. Neither changes the counter.
+ */
 const answer = t.union([t.type({ addedHits: t.number, counter }), t.keyof({ later: null, full: null })])
-/** The origin of the counter's times lies `ageMs` in the past, so a process sends the text that it has stored. */
+/** A replicated counter. Its times are relative to `ageMs` ago, so stored text can be sent without re-encoding. */
 const copy = t.type({ key: t.string, counter, ageMs: wholeNumber })
 
 export type Update = t.TypeOf<typeof update>

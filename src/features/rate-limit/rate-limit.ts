@@ -1,6 +1,6 @@
 /**
- * Builds the parts of one rate limit, and starts and ends them with the gossip node. A hit goes from the `Limiter` through the `Router`
- * to the `Owner` of its key, which counts it in its `Table`. `Replication` then sends the counter to a backup.
+ * Wires up a rate limit and ties it to the node's lifecycle. A hit goes from the `Limiter` through the `Router` to the
+ * key's `Owner`, which counts it in its `Table`. `Replication` then sends the counter to a backup.
  */
 import {
   concat,
@@ -28,21 +28,22 @@ import { Replication } from './replication.js'
 import { Router } from './router.js'
 import { Table } from './table.js'
 
-/** The options of both stores. */
+/** Options for `createRateLimitStore` and `createThrottlerStorage`. */
 export interface RateLimitOptions {
   /**
-   * How long a request waits for the owner of its counter. Then this node reports `rate-limit-local`, and counts by itself until that
-   * owner answers again. Default `1000`.
+   * How long a request waits for its counter's owner. On timeout, this node reports `rate-limit-local` and counts
+   * locally until the owner responds again. Default `1000`.
    */
   readonly timeoutMs?: number | undefined
   /**
-   * The share of the limit, from 0 to 1, by which a client may exceed it, so that ordinary requests wait for no other process. Each of
-   * N processes admits up to `floor(limit * tolerance / N)` hits of a key before the owner has acknowledged them. Default `0`.
+   * How far a client may exceed the limit, as a fraction from 0 to 1. In return, typical requests don't wait for
+   * another process. With N processes, each admits up to `floor(limit * tolerance / N)` hits per key that the owner
+   * hasn't acknowledged yet. Default `0`.
    */
   readonly tolerance?: number | undefined
 }
 
-/** The methods that both stores share with the other entry points. */
+/** Lifecycle methods common to both rate limit stores. */
 export interface Closable extends AsyncDisposable {
   /** Resolves when the store knows its peers. Rejects with a `LifecycleError` if it closes before its node has joined. */
   ready(): Promise<void>
@@ -58,7 +59,7 @@ interface StoreKind<R> {
   readonly present: Present<R>
 }
 
-/** In a larger cluster, a connection between each pair of processes would make a start too expensive. */
+/** Larger clusters skip the catch-up, because connecting every pair of processes would make startup too expensive. */
 const maxCatchUpMembers = 16
 const catchUpTimeoutMs = 5000
 const handoverPollMs = 20
@@ -100,7 +101,7 @@ export const openRateLimit = <R>(
   }
 }
 
-/** Fetches the counters of a new process before it owns them, so that no request waits for their transfer or for a handshake. */
+/** Prefetches the counters we're about to own, so requests don't have to wait for a transfer or handshake. */
 const catchUp$ = (cluster: Cluster): Observable<unknown> =>
   defer(() => (cluster.members.length > maxCatchUpMembers ? EMPTY : cluster.members)).pipe(
     mergeMap(({ name }) =>
@@ -108,10 +109,10 @@ const catchUp$ = (cluster: Cluster): Observable<unknown> =>
     ),
   )
 
-/** Completes when the processes that stay have all hits and counters of this one. */
+/** Completes once the remaining processes have all our hits and counters, or the handover times out. */
 const handOver$ = (cluster: Cluster, limiter: Limiter<unknown>, replication: Replication): Observable<unknown> => {
   if (cluster.subscriptions.closed) return EMPTY
-  // The process could not send any further hits that it admitted by itself.
+  // Stop admitting hits locally, since we may not get to report them.
   limiter.tolerance = 0
   const overdue$ = replication.acknowledged$.pipe(
     startWith(undefined),

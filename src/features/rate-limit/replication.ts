@@ -7,14 +7,14 @@ import { merge } from './counter.js'
 import { type Copy, encode } from './protocol.js'
 import { liveSharesOf, type Slot, type StoredCounter, type Table } from './table.js'
 
-/** A request does not wait for the backup, so a crash loses the hits of this time. */
+/** How often changes are replicated. Requests don't wait for the backup, so a crash loses the last interval's hits. */
 const intervalMs = 100
-/** A page takes a few milliseconds to merge, and the next one waits for its acknowledgement. */
+/** Small enough to merge in a few milliseconds. Each page is acknowledged before the next is sent. */
 const pageBytes = 16 * 1024
 /** A replica gets at least this long to answer, because its connection may have to open first. */
 const minTimeoutMs = 2500
 
-/** A counter as it was when it entered a page, and the set from which an acknowledgement removes its key. */
+/** A snapshot of a counter in a page. Its key is removed from `pending` once acknowledged. */
 interface PageEntry {
   readonly key: string
   readonly stored: StoredCounter
@@ -22,14 +22,14 @@ interface PageEntry {
 }
 
 /**
- * Sends each change that this process makes or learns of to the replicas of its slot, until they acknowledge it. This one
- * rule keeps the backups current, moves the counters in a deploy, and merges the sides of a partition.
+ * Sends every local or received change to the slot's replicas, retrying until acknowledged. This one mechanism updates
+ * backups, moves counters during deploys, and merges them after a partition.
  */
 export class Replication {
   readonly #triggers = new Subject<void>()
   readonly #acknowledged = new Subject<void>()
 
-  /** Emits whenever a peer that stays has acknowledged a page. */
+  /** Emits when a page is acknowledged by a peer that isn't leaving. */
   readonly acknowledged$ = this.#acknowledged.asObservable()
 
   constructor(
@@ -57,12 +57,12 @@ export class Replication {
     cluster.subscriptions.add(transfers$.subscribe())
   }
 
-  /** Call this after a change of the table. */
+  /** Schedules replication. Call it after changing the table. */
   schedule(): void {
     this.#triggers.next()
   }
 
-  /** The peers that stay in the cluster and lack a change. */
+  /** Returns the peers with unacknowledged changes, excluding those that are leaving. */
   laggingPeers(): PeerName[] {
     const names = new Set<PeerName>()
     for (const { counters, replicas } of this.table.slots) {
@@ -84,7 +84,7 @@ export class Replication {
     this.schedule()
   }
 
-  /** Sends a new owner what it lacks of some slots, or only these `keys`. Returns the last page, which saves a round trip. */
+  /** Sends a new owner its missing counters in `slots`, or just `keys`. Returns the last page, to save a round trip. */
   async transfer(peer: PeerName, slots: readonly Slot[], keys?: readonly string[]): Promise<Copy[]> {
     return this.#copiesOf(await this.#sendFullPages(peer, slots, keys))
   }
@@ -100,7 +100,7 @@ export class Replication {
     }
   }
 
-  /** Returns the pending counters that have not filled a page. */
+  /** Sends pending counters in full pages and returns the remainder. */
   async #sendFullPages(peer: PeerName, slots: readonly Slot[], keys?: readonly string[]): Promise<PageEntry[]> {
     let page: PageEntry[] = []
     let bytes = 0
@@ -127,7 +127,7 @@ export class Replication {
     const timeoutMs = Math.max(this.cluster.timeoutMs, minTimeoutMs)
     const response$ = this.cluster.messages.request(peer, 'replicate', this.#copiesOf(page), { timeoutMs })
     const { isLeaving } = await firstValueFrom(response$, { defaultValue: { isLeaving: true } })
-    // A peer that leaves may have handed over its counters already, so these would end with it.
+    // A leaving peer may have finished its handover, so keep these counters pending or they could be lost.
     if (isLeaving) return
     for (const { key, stored, pending } of page)
       if (this.table.slotOf(key).counters.get(key) === stored) pending.delete(key)

@@ -16,14 +16,14 @@ interface Call {
 }
 
 const maxBatchSize = 250
-/** The pause between two probes. A probe itself waits for up to `timeoutMs`, so an answer is noticed at once. */
+/** The pause between probes. Each probe waits up to `timeoutMs`, so we notice a recovery almost immediately. */
 const probePauseMs = 50
 
-/** Sends updates to the owners of their keys in batches, and has a circuit breaker for each owner. */
+/** Batches updates and sends them to their keys' owners, with one circuit breaker per owner. */
 export class Router {
-  /** The calls of this turn of the event loop, by their owner and timeout. */
+  /** Calls made in this event loop turn, grouped by owner and timeout. */
   readonly #batches = new Map<string, Call[]>()
-  /** `undefined` is the circuit of the keys that have no owner. */
+  /** Owners whose circuit is open. `undefined` covers keys with no owner. */
   readonly #openCircuits = new Set<PeerName | undefined>()
 
   constructor(
@@ -45,7 +45,7 @@ export class Router {
     return this.cluster.subscriptions.closed || this.#openCircuits.has(this.table.slotOf(key).owner)
   }
 
-  /** Keeps the circuit of a key's owner open until that owner answers a probe, or the key has another owner. */
+  /** Opens the circuit for a key's owner until it answers a probe or the key changes owners. */
   openCircuit(key: string): void {
     if (this.isCircuitOpen(key)) return
     const { cluster } = this
@@ -79,14 +79,14 @@ export class Router {
     this.cluster.messages.request(owner, 'update', updates, { timeoutMs }).subscribe({
       next: (answers) => batch.forEach((call, i) => this.#settle(call, owner, answers[i] ?? 'unknown')),
       error: (error: unknown) => {
-        // An owner answers before it replicates. So if it has ended without an answer, no other process has these hits.
+        // Owners reply before replicating, so if one exits without replying, these hits are safe to resend.
         const { isRetrySafe, code } = error as RequestError
         for (const { resolve } of batch) resolve(isRetrySafe || code === 'UNAVAILABLE' ? 'later' : 'unknown')
       },
     })
   }
 
-  /** The owner may be lost before its backup has a reset, so this process replicates the result, too. */
+  /** Resolves a call. We also replicate resets ourselves, in case the owner crashes before updating its backup. */
   #settle({ update: { key, command }, resolve }: Call, owner: PeerName | undefined, outcome: Outcome): void {
     if (command.kind === 'reset' && typeof outcome === 'object')
       this.replication.receive(owner, [{ key, counter: outcome.counter, ageMs: 0 }])

@@ -6,7 +6,7 @@ import type { Cluster, Member } from './cluster.js'
 import type { Counter } from './counter.js'
 import { decode, slotCount, slotIndexOf } from './protocol.js'
 
-/** A counter is stored in its wire form, because its objects would take several times the memory. */
+/** A counter in wire format. Decoded objects would take several times as much memory. */
 export interface StoredCounter {
   readonly text: string
   readonly originMs: number
@@ -16,24 +16,24 @@ export interface Slot {
   readonly index: number
   readonly counters: Map<string, StoredCounter>
   owner?: PeerName | undefined
-  /** The members that hold it, which may include this process. */
+  /** The members that store this slot, possibly including us. */
   holders: readonly Member[]
-  /** The peers to which this process sends its changes of the slot. */
+  /** The peers we replicate this slot to. */
   replicas: Replica[]
 }
 
 export interface Replica {
   readonly name: PeerName
   readonly id: number
-  /** The keys whose latest state the peer has not acknowledged. Until the first transfer it is absent, and all keys are pending. */
+  /** Keys with changes the peer hasn't acknowledged. Unset before the first transfer, meaning all keys are pending. */
   pending?: Set<string>
 }
 
-/** A share stays this long after its expiry, so that hits which are reported late do not count in the next window. */
+/** How long expired shares are kept, so that hits reported late don't count toward the next window. */
 const graceMs = 2000
 const sweepPauseMs = 30_000
 
-/** The counters that this process has, and the placement of their slots. Those of a slot that has moved away stay until they expire. */
+/** Stores our counters and assigns slots to members. When a slot moves away, its counters stay until they expire. */
 export class Table {
   readonly slots: readonly Slot[] = Array.from({ length: slotCount }, (_, index) => ({
     index,
@@ -43,7 +43,7 @@ export class Table {
   }))
   /** The number of counters. */
   size = 0
-  /** The members of the last placement. */
+  /** The members as of the last slot assignment. */
   #members = new Map<PeerName, Member>()
 
   constructor(private readonly cluster: Cluster) {
@@ -84,7 +84,10 @@ export class Table {
     }
   }
 
-  /** While the holders of a slot stay as they are, only a new or changed member can beat them. */
+  /**
+   * Reassigns slots after a membership change. If a slot's holders are unchanged, only new or changed members can
+   * displace them.
+   */
   #follow(members: readonly Member[]): void {
     const before = this.#members
     const added = members.filter((member) => !isUnchanged(member, before.get(member.name)))
@@ -100,7 +103,7 @@ export class Table {
   #place(slot: Slot, members: readonly Member[]): void {
     const staying = members.filter(({ isLeaving }) => !isLeaving)
     const ready = staying.filter(({ isReady }) => isReady)
-    // A process that starts or leaves owns slots only if there is no better one.
+    // Only assign slots to starting or leaving processes as a last resort.
     const candidates = [ready, staying].find(({ length }) => length > 0) ?? members
     const best = (eligible: readonly Member[]): Member | undefined => {
       const names = eligible.map(({ name }) => name)
@@ -109,7 +112,7 @@ export class Table {
     const owner = best(candidates)
     const others = candidates.filter((member) => member !== owner)
     const backup = best(others.filter(({ zone }) => zone !== owner?.zone)) ?? best(others)
-    // A starting process already gets the slots that it will own.
+    // Also replicate to a starting process that will own this slot once it's ready.
     const holders = [owner, backup, best(staying)]
     slot.holders = members.filter((member) => holders.includes(member))
     const peers = slot.holders.filter(({ name }) => !this.cluster.isSelf(name))

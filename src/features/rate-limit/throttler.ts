@@ -18,9 +18,12 @@ import type { Reading } from './limiter.js'
 import { finite, infinite } from './protocol.js'
 import { type Closable, openRateLimit, type RateLimitOptions } from './rate-limit.js'
 
-/** A `ThrottlerStorage` of `@nestjs/throttler`. */
+/** A cluster-wide `ThrottlerStorage` for `@nestjs/throttler`. */
 export interface GossipThrottlerStorage extends Closable {
-  /** Counts a request. As in the library, times go in as milliseconds and come out as seconds. Each number may be `Infinity`. */
+  /**
+   * Counts a request. Like the built-in storage, it takes milliseconds and returns seconds. Any number may be
+   * `Infinity`.
+   */
   increment(
     key: string,
     ttlMs: number,
@@ -30,13 +33,15 @@ export interface GossipThrottlerStorage extends Closable {
   ): Promise<{ totalHits: number; timeToExpire: number; isBlocked: boolean; timeToBlockExpire: number }>
 }
 
-/** The end of the client's last block, if it has one. A block does not apply once the limit covers the count that has caused it. */
+/**
+ * Returns when the client's latest block ends, if any. Ignores blocks triggered by a count that the limit now allows.
+ */
 const blockEndOf = (counter: Counter, { limit, blockMs }: Command): number | undefined => {
   const blocks = counter.map(({ block }) => block).filter(({ hits }) => hits > limit)
   return blockMs > 0 && blocks.length > 0 ? latestOf(blocks) + blockMs : undefined
 }
 
-/** Removes the hits that have left the window, or all hits at the end of a block. Returns the share of the writer. */
+/** Drops hits outside the window, or all hits if a block has ended. Returns the writer's share. */
 const slide = (counter: Counter, writer: Writer, command: Command, nowMs: number): Share => {
   const startMs = nowMs - command.windowMs
   if ((blockEndOf(counter, command) ?? Infinity) <= nowMs) clear(counter)
@@ -45,8 +50,9 @@ const slide = (counter: Counter, writer: Writer, command: Command, nowMs: number
 }
 
 /**
- * The algorithm of the library's memory storage, a sliding window log: each hit counts for one window from its own time. A refused
- * request counts only if it starts a block. `sinceMs` serves only the header `X-RateLimit-Reset`, which shows fixed periods.
+ * A sliding window log, as in the throttler's built-in storage: each hit expires one window after it happened. A
+ * rejected request only counts if it triggers a block. `sinceMs` is only used for the `X-RateLimit-Reset` header, which
+ * reports fixed periods.
  */
 export const slidingWindow: Algorithm = {
   add(counter, writer, group, command) {
@@ -66,7 +72,10 @@ export const slidingWindow: Algorithm = {
   },
 }
 
-/** When the count falls below the limit. Several hits must expire for that after a partition, or if the limit was lowered. */
+/**
+ * Returns when the count will drop below the limit. After a partition or a limit change, several hits may have to
+ * expire.
+ */
 const nextRoomMs = (groups: readonly HitGroup[], { limit, windowMs }: Command): number | undefined => {
   let remaining = hitsOf(groups)
   for (const { atMs, hits } of groups.toSorted((a, b) => a.atMs - b.atMs)) {
@@ -94,11 +103,12 @@ const present = ({ counter, addedHits, nowMs }: Reading, command: Command) => {
 const storeKind = { factory: 'createThrottlerStorage', prefix: 'throttler', algorithm: slidingWindow, present }
 
 /**
- * The `storage` for all throttlers of `ThrottlerModule`. The storages with the same name count together in all processes.
- * If you create it before `gossip.start()`, the node becomes ready only after the storage is ready.
+ * Creates the `storage` for all throttlers in `ThrottlerModule`. Instances with the same name share their counters
+ * across the cluster. If you create it before `gossip.start()`, the node isn't ready until the storage is.
  *
  * @param name 1 to 50 letters, digits, `_`, `.` or `-`.
- * @throws `ConfigError` for an invalid argument; `LifecycleError` if the node has stopped, or has a storage of this name already.
+ * @throws `ConfigError` for an invalid argument; `LifecycleError` if the node has stopped or already has a storage with
+ * this name.
  * @example useFactory: (gossip: GossipService) => ({ throttlers, storage: createThrottlerStorage(gossip, 'api') })
  * @experimental
  */

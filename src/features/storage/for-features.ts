@@ -1,4 +1,4 @@
-// All that other features may import from this one. It is not published.
+// The internal API that other features may import. Not a public entry point.
 export type { LoadedRows } from './guarded-store.js'
 export type { IdentityVerdict } from './identity.js'
 export { LeaseWatch, maxAgeStepMs } from './lease-watch.js'

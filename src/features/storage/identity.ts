@@ -1,4 +1,7 @@
-/** A cluster and its store recognize each other by one row, which the first node writes. docs/internals/protocol.md has its format. */
+/**
+ * The identity row, written by the first node, ties a store to its cluster. See docs/internals/protocol.md for the
+ * format.
+ */
 import * as t from 'io-ts'
 import {
   catchError,
@@ -56,7 +59,7 @@ interface IdentityRow {
   readonly identity: Identity | undefined
 }
 
-/** Whether a node may use a store. It holds for the life of the node. */
+/** Whether a node may use a store. The verdict is final for the node's lifetime. */
 export type IdentityVerdict =
   { readonly kind: 'accepted'; readonly storeId: string } | { readonly kind: 'refused'; readonly error: ConfigError }
 
@@ -73,7 +76,7 @@ export class IdentityCheck {
   readonly #attempt$: Observable<IdentityVerdict>
   readonly #settled = new Subject<IdentityVerdict>()
 
-  /** Emits the verdict before the subscribers of `verdict$` get it. It starts no attempt, and does not replay. */
+  /** Emits the verdict just before `verdict$` does. Subscribing doesn't start a check or replay an earlier verdict. */
   readonly settled$ = this.#settled.asObservable()
 
   /** Emits the verdict, or errors if the store fails. Concurrent subscribers share one attempt. */
@@ -93,7 +96,7 @@ export class IdentityCheck {
       tap((verdict) => this.#settle(verdict)),
       takeUntil(this.#stopped$),
       throwIfEmpty(() => new Error('the node has stopped')),
-      // An attempt makes several calls, so it may take longer than one caller waits.
+      // Keep going if a caller times out, since an attempt takes several store calls.
       share({ resetOnRefCountZero: false }),
     )
   }
@@ -120,7 +123,9 @@ export class IdentityCheck {
     return { format: identityFormat.version, storeId: randomId(8), cluster: shareWith ?? cluster, isDurable: false }
   }
 
-  /** Emits the id of the store, or nothing after a conflict. The second save only spares later nodes a write. */
+  /**
+   * Saves the identity and emits the store id, or nothing on conflict. Marking it durable lets later nodes skip this.
+   */
   #commit$(identity: Identity, expectedVersion: number): Observable<string> {
     const version = versionAfter(expectedVersion, this.#node)
     return this.#save$(identity, expectedVersion, version).pipe(
@@ -153,7 +158,7 @@ export class IdentityCheck {
 
   #reportChanges$(storeId: string): Observable<never> {
     return interval(recheckMs, this.#node.scheduler).pipe(
-      // The features report an outage.
+      // Ignore errors here, because the features already report outages.
       exhaustMap(() => this.#load$().pipe(catchError(() => EMPTY))),
       filter(({ identity }) => identity?.storeId !== storeId),
       perform(({ identity }) => this.#node.report({ kind: 'store-mismatch', message: explainChange(identity) })),

@@ -1,22 +1,23 @@
-// How a lease in a store ages, be it the claim of a job or the entry of a seed. The row version that last renewed a lease identifies it.
+// Tracks the age of stored leases, such as job claims and seed entries. A lease is identified by the row version that
+// last renewed it.
 //
-// A process that finds a lease and its age unchanged since its last poll adds the time between the two polls, and saves that by
-// compare-and-set. So the age outlives the processes that measure it, no time counts twice, and no clocks are compared. While the
-// database takes no writes, the holder cannot renew its lease, but the lease does not age either.
+// If a lease and its age haven't changed since our last poll, we add the elapsed time and save it with compare-and-set.
+// Ages therefore survive restarts, no time is counted twice, and clocks are never compared. While the database is
+// rejecting writes, a lease can't be renewed, but it doesn't age either.
 //
-// The ages have a row of their own. In the row of the lease, these saves would make each renewal of a slow holder conflict.
+// Ages are stored in a separate row, so saving them doesn't conflict with a slow holder's renewals.
 import * as t from 'io-ts'
 import { defer, EMPTY, filter, map, type Observable, of, switchMap, tap } from 'rxjs'
 import type { Clock } from '../../lib/pure/clock.js'
 import { parseJson } from '../../lib/pure/json.js'
 import type { StoreClient } from './store-client.js'
 
-/** The most that one poll adds. A longer time between two polls may hide an outage. */
+/** The most a lease can age in one poll. A longer gap between polls could be hiding an outage. */
 export const maxAgeStepMs = 3000
 
 const agesMeta = t.type({ agesMs: t.array(t.tuple([t.number, t.number])) })
 
-/** At least this much time has passed since each renewal. */
+/** A lower bound on the time since each renewal. */
 type AgesMs = ReadonlyMap<number, number>
 
 /** Measures the ages of the leases in one row. */
@@ -34,12 +35,12 @@ export class LeaseWatch {
     this.#agesId = `ages:${id}`
   }
 
-  /** The age as of the last poll that has succeeded. */
+  /** Returns a lease's age as of the last successful poll. */
   ageMsOf(renewal: number): number {
     return this.#agesMs.get(renewal) ?? 0
   }
 
-  /** Takes the renewals that the row has now. Emits when their ages are up to date, and completes without a value after a failure. */
+  /** Updates the ages of the row's current renewals. Emits on success, or completes without emitting on failure. */
   poll$(renewals: readonly number[]): Observable<unknown> {
     const mayHaveAged = (renewal: number): boolean => this.#polledMs === -Infinity || this.#agesMs.has(renewal)
     const fresh: AgesMs = new Map(renewals.map((renewal) => [renewal, 0]))

@@ -1,8 +1,9 @@
 /**
- * The SQL of the store for PostgreSQL. Each call is one statement without session state, so it works behind a transaction pooler.
+ * SQL for the PostgreSQL store. Each call is a single statement with no session state, so it works behind a transaction
+ * pooler.
  *
- * States travel as `text`, because some drivers encode a `json` parameter a second time. Results are `text`, too, so they depend neither
- * on the driver's type parsers nor on the setting `extra_float_digits`.
+ * States are sent as `text`, because some drivers double-encode `json` parameters. Results are also `text`, so they
+ * don't depend on the driver's type parsers or the `extra_float_digits` setting.
  */
 import { tablesFormat } from './versions.js'
 
@@ -29,16 +30,17 @@ export const statementsFor = (schemaName: string) => {
 }
 
 /**
- * A condition that is true on a primary, and raises an error on a standby, which may lack commits. Each read needs it, because a proxy may
- * choose a server for each statement. pgpool-II sees its volatile functions, and chooses the primary. As a subquery, it runs exactly once,
- * even if no row matches.
+ * True on a primary, but raises an error on a standby, which may be stale. Every read needs this check, because a proxy
+ * can route each statement separately. The volatile functions also make pgpool-II pick the primary. As a subquery, it
+ * runs exactly once, even if no row matches.
  */
 const onPrimary = '(SELECT CASE WHEN pg_is_in_recovery() THEN pg_current_wal_lsn() IS NULL ELSE true END)'
 
 /**
- * - `CREATE SCHEMA IF NOT EXISTS` would need the right to create a schema even if an operator has created it.
- * - The state is `json`, because `jsonb` would reorder its keys.
- * - The version of the tables is a view, so that it survives a TRUNCATE and a copy without data.
+ * Creates the schema and tables.
+ * - `CREATE SCHEMA IF NOT EXISTS` would require the CREATE privilege even if the schema exists.
+ * - `state` is `json`, because `jsonb` would reorder its keys.
+ * - The schema version is a view, so it survives a TRUNCATE or a schema-only dump.
  */
 const setUp = (schema: string): string => `DO $$ BEGIN
   IF to_regclass('${schema}.rows') IS NOT NULL THEN RETURN; END IF;
@@ -55,8 +57,8 @@ const setUp = (schema: string): string => `DO $$ BEGIN
 END $$;`
 
 /**
- * The lateral query forces one index lookup for each id. With a join, the server would read all rows of a type that its statistics do not
- * know yet. A row with the known version comes without `state` and `meta`.
+ * Loads rows, omitting `state` and `meta` for known versions. The lateral subquery forces one index lookup per id. With
+ * a join, the planner would scan all rows of any type that isn't in its statistics yet.
  */
 const load = (table: string): string => `
   SELECT stored.id, version::text,
@@ -66,21 +68,21 @@ const load = (table: string): string => `
     LATERAL (SELECT * FROM ${table} WHERE type = $1 AND id = wanted.id LIMIT 1) stored
   WHERE ${onPrimary}`
 
-/** The fields of a write, in the order of the parameters from `$2` on. Each parameter is an array, except in `updateOne`. */
+/** A write's fields in parameter order, starting at `$2`. Each parameter is an array, except in `updateOne`. */
 export const writeParameters = ['id', 'expectedVersion', 'version', 'state', 'meta'] as const
 
 const given = `
   unnest($2::text[], $3::int8[], $4::int8[], $5::text[], $6::text[])
   AS given (id, expected_version, version, state, meta)`
 
-/** An insert waits for an open transaction that has written the same id. The order prevents a deadlock, and the timeout a long wait. */
+/** Inserts block on open transactions that wrote the same id, so sort to avoid deadlocks and set a lock timeout. */
 const insert = (table: string): string => `
   INSERT INTO ${table} (type, id, version, state, meta)
   SELECT $1, id, version, state::json, meta FROM ${given}
   WHERE expected_version = 0 AND set_config('lock_timeout', '500ms', true) IS NOT NULL
   ORDER BY id ON CONFLICT (type, id) DO NOTHING RETURNING id`
 
-/** An update skips a row that an open transaction has locked, so that this row delays no others. It looks rows up as `load` does. */
+/** Skips locked rows so they don't delay the rest of the batch. Uses the same lateral lookup as `load`. */
 const update = (table: string): string => `
   UPDATE ${table} stored SET (version, state, meta) = (given.version, given.state::json, given.meta)
   FROM ${given},
@@ -88,7 +90,7 @@ const update = (table: string): string => `
   WHERE stored.type = locked.type AND stored.id = locked.id AND stored.version = given.expected_version
   RETURNING stored.id`
 
-/** The most frequent save. The server plans it in a fraction of the time. */
+/** A fast path for the most common save, a single-row update, which is much cheaper to plan. */
 const updateOne = (table: string): string => `
   UPDATE ${table} SET (version, state, meta) = ($4, $5::text::json, $6)
   WHERE type = $1 AND id = $2 AND version = $3

@@ -1,31 +1,31 @@
-// The row that lists the seeds of a cluster, and the rules by which a node changes it. docs/internals/protocol.md explains them.
+// The row that lists a cluster's seeds, and the rules for updating it. See docs/internals/protocol.md.
 import * as t from 'io-ts'
 import { formatAddress } from '../../lib/pure/address.js'
 import type { Peer } from '../../gossip/index.js'
 import { Format } from '../../gossip/for-features.js'
 
 export const seedsFormat = new Format('store-seeds', 1)
-/** The id of the row is the name of the cluster, so clusters that share a store stay apart. */
+/** The row type for seeds. Rows are keyed by cluster name, so clusters that share a store stay separate. */
 export const seedsType = 'grapevine-rx:seeds'
 
-/** A member lists itself unless this many of its live peers are listed. Each side of a split therefore has entries of its own. */
+/** A member lists itself unless this many of its live peers are listed, so each side of a partition gets entries. */
 const wantedEntries = 5
-/** While a process waits, more members list themselves, because it may be able to reach one of them. */
+/** While a process is waiting to join, more members list themselves to improve its chances of reaching one. */
 const wantedEntriesForWaiting = 16
-/** Bounds the row if many processes are cut off from each other. The entry that was renewed longest ago goes first. */
+/** Caps the row's size when many processes can't reach each other. The least recently renewed entry is evicted. */
 const maxEntries = 32
 
 const seedEntry = t.intersection([
   t.type({
     /** The advertised `host:port`. */
     address: t.string,
-    /** The version of the row that last renewed it. */
+    /** The row version that last renewed this entry. */
     renewal: t.number,
-    /** A random id of the process that renews it. */
+    /** The random id of the process that renews this entry. */
     processId: t.number,
   }),
   t.partial({
-    /** Present if the process has reached no member. The members dial it, and it delays no bootstrap. */
+    /** Set if the process hasn't reached a member. Members try to connect to it, and it doesn't delay bootstrapping. */
     isWaiting: t.literal(true),
   }),
 ])
@@ -36,11 +36,11 @@ export const isOfMember = ({ isWaiting }: SeedEntry): boolean => isWaiting !== t
 
 export const seedRowState = t.type({ format: t.literal(seedsFormat.version), entries: t.readonlyArray(seedEntry) })
 
-/** What a node knows when it decides about the row. */
+/** The information a node uses to decide how to update the row. */
 export interface SeedView {
-  /** The entry with which this node would list itself. */
+  /** The entry we'd add for ourselves. */
   readonly own: SeedEntry
-  /** The unexpired entry at the address of this node. */
+  /** The unexpired entry with our address, if any. */
   readonly listed: SeedEntry | undefined
   /** The unexpired entries at other addresses. */
   readonly others: readonly SeedEntry[]
@@ -55,19 +55,19 @@ export type SeedRule = (view: SeedView) => readonly SeedEntry[] | undefined
 export const asObserver: SeedRule = () => undefined
 
 /**
- * Only a node that finds no member lists itself as one before it has joined, so the compare-and-set elects one founder. A node that
- * reaches no member leaves its address, because they may be able to reach it.
+ * A joining node lists itself as a member only if none is listed, so compare-and-set elects a single founder. If it
+ * can't reach the listed members, it adds a waiting entry in case they can reach it.
  */
 export const whileJoining: SeedRule = ({ own, listed, others, hasSeeds, peers }) => {
   if (!others.some(isOfMember)) return [...others, own].slice(-maxEntries)
   if (!hasSeeds || listed?.isWaiting === true) return undefined
   const wantsEntry = addressesOf(peers, 'alive').size === 0 && others.length < maxEntries
   if (wantsEntry) return [...others, { ...own, isWaiting: true }]
-  // An earlier process at this address has left its entry, for which others would wait.
+  // Remove any stale entry from an earlier process at our address, so others don't wait for it.
   return listed === undefined ? undefined : others
 }
 
-/** The entry of a failed peer stays until it expires, because that peer may run on the other side of a partition. */
+/** Keeps enough live members listed. Failed peers stay until they expire, since they may just be partitioned. */
 export const asMember: SeedRule = (view) => {
   const entries = withoutLeftPeers(view)
   const wanted = entries.every(isOfMember) ? wantedEntries : wantedEntriesForWaiting
@@ -76,8 +76,8 @@ export const asMember: SeedRule = (view) => {
 }
 
 /**
- * The last member of all empties the row, so the next start need not wait. While a peer stays, the last listed member keeps its entry
- * until another one is listed. It does not list that peer itself, because the peer may just have begun to leave, too.
+ * The last member to leave empties the row, so the next startup doesn't have to wait. If peers remain but none is
+ * listed, we keep our entry until one is. We don't list a peer ourselves, because it may have just started leaving too.
  */
 export const whenLeaving: SeedRule = (view) => {
   const entries = withoutLeftPeers(view)
@@ -94,7 +94,7 @@ const countLive = (entries: readonly SeedEntry[], peers: readonly Peer[]): numbe
   return entries.filter((entry) => isOfMember(entry) && live.has(entry.address)).length
 }
 
-/** A new process with another name may have the address of one that has left. */
+/** Drops the entries of peers that have left, unless a new process has reused the address. */
 const withoutLeftPeers = ({ others, peers }: SeedView): readonly SeedEntry[] => {
   const live = addressesOf(peers, 'alive')
   const left = addressesOf(peers, 'left')

@@ -2,7 +2,7 @@ import { dirname, join } from 'node:path'
 import { ConfigError } from '../../gossip/index.js'
 import { reasonOf, showRedacted } from '../../lib/show.js'
 
-/** The part of a `DatabaseSync` of `node:sqlite`, or of a `Database` of better-sqlite3, that the store uses. */
+/** A `node:sqlite` `DatabaseSync` or a better-sqlite3 `Database`. Only the methods the store uses are listed. */
 export interface SqliteDatabase {
   exec(sql: string): unknown
   prepare(sql: string): { all(...values: (string | number | null)[]): unknown[] }
@@ -23,7 +23,10 @@ export const openSqlite = (path: string): SqliteFile => {
   }
 }
 
-/** The package belongs to the application, so the search starts there. A bundler would fail on a plain import if it is missing. */
+/**
+ * Resolves better-sqlite3 from the application's directory. A static import would break bundlers when it's not
+ * installed.
+ */
 const loadBetterSqlite = (): Driver => {
   const load = process.getBuiltinModule('node:module').createRequire(join(process.cwd(), 'package.json'))
   const paths = [dirname(process.argv[1] ?? '.'), process.cwd()]

@@ -13,11 +13,11 @@ export type StoreReply<T> = { readonly kind: 'value'; readonly value: T } | Fail
 export interface FailedCall {
   readonly kind: 'store-failed'
   readonly reason: string
-  /** Whether the database refuses the contents of one of its rows, so that the same save would fail again. */
+  /** Whether the database rejected a row's contents, so retrying won't help. */
   readonly isPermanent: boolean
 }
 
-/** A call has failed or met a conflict. The caller should load its rows again, and need not report anything. */
+/** A call failed or hit a conflict. The caller should reload its rows, and doesn't need to report it. */
 export class RetryableError extends Error {}
 
 export const valueOf = <T>(reply: StoreReply<T>): T => {
@@ -34,17 +34,17 @@ const identityBackoff = { firstMs: 100, maxMs: 1000 }
 const identityChecks = new WeakMap<Gossip, WeakMap<Store, IdentityCheck>>()
 
 /**
- * How a feature calls a store. Each call is cold, emits one reply within the timeout by the node's scheduler, and never errors. A failure
- * is also reported. No call reaches a store that belongs to another cluster.
+ * A feature's client for a store. Each call is cold, emits one reply within the timeout (on the node's scheduler), and
+ * never errors. Failures are also reported as diagnostics. Calls are blocked if the store belongs to another cluster.
  *
- * A caller must allow for two things:
- * - A loaded row may not be durable yet. Only a successful save proves that the row survives a failover.
- * - A conflict does not prove that nothing was written, because a database client may resend a save. Only a later load shows the outcome.
+ * Callers must handle two cases:
+ * - A loaded row may not be durable yet. Only a successful save proves that it will survive a failover.
+ * - A save that reports a conflict may still have been written, because drivers can resend it. Reload to find out.
  */
 export class StoreClient {
   /** How long a call may take. */
   readonly timeoutMs = 5000
-  /** Emits once whether this node may use the store. While the store fails, it reports that and retries. */
+  /** Emits a single verdict on whether we may use the store. Store failures are reported and retried. */
   readonly identity$: Observable<IdentityVerdict>
   readonly #node: Namespace
   readonly #store: GuardedStore
@@ -63,12 +63,13 @@ export class StoreClient {
     this.#store = new GuardedStore(store, { scheduler, timeoutMs: this.timeoutMs, teardownFailed })
 
     const checks = identityChecks.get(gossip) ?? new WeakMap<Store, IdentityCheck>()
-    // A node that has stopped can report no failure.
+    // Release the store when the node stops. Ignore errors, since it's too late to report them.
     if (!checks.has(store)) onErrorResumeNext(gossip.status$, this.#store.release$()).subscribe()
     this.#identity = checks.get(store) ?? new IdentityCheck(gossip, this.#store, store)
     identityChecks.set(gossip, checks.set(store, this.#identity))
 
-    // Any call may bring the verdict during the backoff. The feature must compare it with its peers before that call goes on.
+    // Another call may get the verdict while we're backing off. Emit it right away, so the feature can compare store
+    // ids with its peers before that call continues.
     const attempts$ = this.#identity.verdict$.pipe(
       tap({ error: (error: unknown) => this.#fail('setUp', error) }),
       retry(withBackoff(identityBackoff, this.#node)),
@@ -82,7 +83,7 @@ export class StoreClient {
     return verdict?.kind === 'accepted' ? verdict.storeId : undefined
   }
 
-  /** The `version` for a write that expects this one. */
+  /** Returns a new `version` for a write that replaces `expectedVersion`. */
   nextVersion(expectedVersion: number): number {
     return versionAfter(expectedVersion, this.#node)
   }
@@ -100,7 +101,7 @@ export class StoreClient {
     return this.#reply$('list', this.#store.list$(type))
   }
 
-  /** The diagnostic about a peer that publishes another `storeId` for the same feature. */
+  /** Builds the diagnostic for a peer that publishes a different `storeId` for this feature. */
   otherStoreReport(peer: PeerName): Omit<Diagnostic, 'severity'> {
     const message = `${this.subject}: ${peer} uses another store than this node, so they exchange no work; give all processes of a cluster the same database and schema, or give these two different cluster names`
     return { kind: 'store-mismatch', peer, message }

@@ -8,30 +8,30 @@ export interface Address {
 
 /** An address through which a node joins. */
 export interface SeedAddress extends Address {
-  /** Whether it is one port of a range. Some of those ports are usually unused. */
+  /** Whether the port comes from a range, where some ports are usually unused. */
   readonly isInRange?: boolean
-  /** Whether it is an address of the node itself. */
+  /** Whether this is one of our own addresses. */
   readonly isOwn?: boolean
-  /** Whether its source lets only one node bootstrap, so that this node need not wait for others to appear. */
+  /** Whether the seed source lets only one node bootstrap, so we don't have to wait for others to appear. */
   readonly isArbitrated?: boolean
-  /** Whether it is on the machine of the node, where a closed port proves that no node runs. */
+  /** Whether the address is on this machine, where a closed port proves that no node is running. */
   readonly isLocal?: boolean
-  /** The DNS name that led to the address. */
+  /** The DNS name that resolved to this address. */
   readonly name?: string | undefined
-  /** Whether that name stands for several machines. */
+  /** Whether the DNS name resolves to several machines. */
   readonly isOneOfSeveral?: boolean
-  /** Whether the host is a name for which DNS has given no address yet. */
+  /** Whether the host is a DNS name that hasn't resolved yet. */
   readonly isUnresolved?: boolean
 }
 
 const longestHost = 253
 const hostPattern = /^[A-Za-z0-9._:%-]+$/
 
-/** Addresses that were parsed lately, by their text: each message carries the same few. */
+/** Caches recently parsed addresses, since messages keep repeating the same few. */
 const parsed = new BoundedMap<string, Address>(4096)
 
 /**
- * Writes an address as `host:port`, an IPv6 host in brackets.
+ * Formats an address as `host:port`, with brackets around an IPv6 host.
  *
  * @example formatAddress({ host: '::1', port: 7820 }) // '[::1]:7820'
  */
@@ -56,10 +56,10 @@ export const parseAddress = (text: string): Address | undefined => {
   return address
 }
 
-/** The host of a written address, such as `[::1]`. An incoming connection has a different port each time. */
+/** Strips the port from a formatted address. Useful for inbound connections, whose source port keeps changing. */
 export const hostOf = (text: string): string => text.slice(0, text.lastIndexOf(':'))
 
-/** Whether host and port are the same string and number; names are not resolved. */
+/** Compares two addresses literally, without resolving host names. */
 export const isSameAddress = (a: Address, b: Address): boolean => a.host === b.host && a.port === b.port
 
 export const distinct = <A extends Address>(addresses: readonly A[]): A[] => [

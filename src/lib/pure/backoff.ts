@@ -1,6 +1,6 @@
 import type { Random } from './random.js'
 
-/** The longest wait after the first failure, and after any later one. */
+/** The maximum delay after the first failure, and the cap for later ones. */
 export interface BackoffRange {
   readonly firstMs: number
   readonly maxMs: number

@@ -1,4 +1,4 @@
-/** A map with a maximum size. When it is full, a new key replaces the key that was set longest ago. */
+/** A size-limited map that evicts the least recently set key when full. */
 export class BoundedMap<K, V> extends Map<K, V> {
   constructor(private readonly maxSize: number) {
     super()

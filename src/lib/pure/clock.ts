@@ -1,8 +1,8 @@
 /**
- * The time of one input, on two clocks.
+ * A point in time, read from two clocks.
  *
- * The monotonic clock measures deadlines, intervals and ages, so a step of the wall clock expires nothing. The wall clock
- * makes and checks generations, and dates what applications see.
+ * Deadlines, intervals and ages use the monotonic clock, so a wall clock jump can't expire anything. The wall clock is
+ * used for generations and for the timestamps that applications see.
  */
 export interface Instant {
   /** Milliseconds on a clock that never goes back, from an arbitrary origin. */
@@ -12,14 +12,17 @@ export interface Instant {
 }
 
 export interface NodeInstant extends Instant {
-  /** The monotonic clock without the time in which the process was paused or overloaded. It measures timeouts and the silence of peers. */
+  /**
+   * Monotonic time, excluding periods when the process was paused or overloaded. Used for timeouts and failure
+   * detection.
+   */
   readonly awakeMs: number
 }
 
 /** Reads both clocks. */
 export type Clock = () => Instant
 
-/** The interval of the timer that all features of a node share. The first tick of a subscriber may come earlier. */
+/** The interval of the timer shared by a node's features. A subscriber's first tick may come sooner. */
 export const tickMs = 1000
 
 /** The latest time that a `Date` can hold (ECMAScript, "Time Values and Time Range"). */
@@ -33,15 +36,15 @@ export const wallTimeOf = (deadlineMs: number, { monotonicMs, wallMs }: Instant)
 const minSuspensionMs = 1000
 
 /**
- * For how long the machine was suspended between two instants. Its monotonic clock stands still meanwhile, and its wall clock jumps
- * forward. A wall clock that somebody sets forward looks the same.
+ * Estimates how long the machine was suspended between two instants. Suspending stops the monotonic clock but not the
+ * wall clock, so it's indistinguishable from setting the wall clock forward.
  */
 export const suspendedMsBetween = (before: Instant, now: Instant): number => {
   const jumpMs = now.wallMs - now.monotonicMs - (before.wallMs - before.monotonicMs)
   return jumpMs < minSuspensionMs ? 0 : jumpMs
 }
 
-/** A duration in the one unit that suits it, such as `0.4 s` or `5 min`. */
+/** Formats a duration in a suitable unit, such as `0.4 s` or `5 min`. */
 export const formatDuration = (ms: number): string => {
   if (ms < 10_000) return `${Math.max(0, Math.round(ms / 100) / 10)} s`
   if (ms < 120_000) return `${Math.round(ms / 1000)} s`

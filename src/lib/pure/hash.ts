@@ -1,4 +1,6 @@
-/** FNV-1a over UTF-16 units. It continues another hash if it gets one. Similar strings have related hashes: see `mixed`. */
+/**
+ * FNV-1a over UTF-16 code units. Pass `from` to continue a hash. Similar strings get correlated hashes; see `mixed`.
+ */
 export const fnv = (text: string, from = 0x811c9dc5): number => {
   let hash = from
   for (let i = 0; i < text.length; i++) hash = Math.imul(hash ^ text.charCodeAt(i), 0x01000193)
@@ -17,9 +19,9 @@ export const mixed = (hash: number): number => {
 }
 
 /**
- * Rendezvous hashing (Thaler and Ravishankar 1996): returns the names by their falling score for a key. The first one owns the key.
+ * Rendezvous hashing (Thaler and Ravishankar 1996): sorts names by descending score for a key. The first owns the key.
  *
- * The order of the given names does not matter. Adding or removing a name moves only the keys of that name.
+ * The input order doesn't matter, and adding or removing a name only moves that name's keys.
  */
 export const rankedByScore = (key: string, names: readonly string[]): string[] => {
   const keyHash = fnv(key)
@@ -29,7 +31,9 @@ export const rankedByScore = (key: string, names: readonly string[]): string[] =
     .map(({ name }) => name)
 }
 
-/** The first name of `rankedByScore`, without sorting. An application may ask for an owner with each request. */
+/**
+ * Returns the top name from `rankedByScore` without sorting, since applications may look up an owner on every request.
+ */
 export const highestScoring = (key: string, names: readonly string[]): string | undefined => {
   const keyHash = fnv(key)
   let best = undefined as string | undefined

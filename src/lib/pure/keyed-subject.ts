@@ -1,8 +1,8 @@
 import { Observable, Subject } from 'rxjs'
 
 /**
- * One stream for each key. An emission costs nothing for the subscribers of other keys, unlike a `filter` on a common stream. A key
- * takes memory only while it has a subscriber.
+ * One stream per key. Unlike filtering a shared stream, emitting doesn't touch other keys' subscribers. A key only uses
+ * memory while it has subscribers.
  */
 export class KeyedSubject<T> {
   readonly #subjects = new Map<string, Subject<T>>()

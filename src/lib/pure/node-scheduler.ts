@@ -2,7 +2,7 @@ import { type SchedulerAction, type SchedulerLike, Subscription } from 'rxjs'
 import type { Instant, NodeInstant } from './clock.js'
 import { LazyDeletionHeap } from './heap.js'
 
-/** Converting between the two clocks may round a time up, and must not postpone a timer that is due. */
+/** Tolerance for rounding errors when converting between the two clocks, so a due timer isn't postponed. */
 const roundingMs = 1e-3
 
 interface NodeTimer {
@@ -14,10 +14,11 @@ interface NodeTimer {
 }
 
 /**
- * The time and the timers of one node. It has no timer of its own: the node moves it with each input, so a run can be repeated exactly.
+ * A node's clock and timers. It uses no real timers: the node advances it on each input, which makes runs reproducible.
  *
- * Its time is the awake time, which never runs more than `toleranceMs` past a timer that has not fired. So it stops while the process
- * is paused or overloaded, and no timeout blames a peer for that (the local health of Lifeguard, Dadgar et al. 2017).
+ * It runs on awake time, which never gets more than `toleranceMs` past an unfired timer. Time therefore stops while the
+ * process is paused or overloaded, so timeouts don't blame peers for our own delays (Lifeguard's local health, Dadgar
+ * et al. 2017).
  */
 export class NodeScheduler implements SchedulerLike, NodeInstant {
   monotonicMs: number
@@ -54,12 +55,12 @@ export class NodeScheduler implements SchedulerLike, NodeInstant {
     return Math.max(this.awakeMs, Math.min(monotonicMs, this.dueMs + this.toleranceMs) - this.#lostMs)
   }
 
-  /** By how many milliseconds the awake time would fall behind in `moveTo`. */
+  /** Returns how much further awake time would fall behind after `moveTo`. */
   lostMsAt({ monotonicMs }: Instant): number {
     return Math.max(0, monotonicMs - this.dueMs - this.toleranceMs)
   }
 
-  /** Moves the time, and runs no timer. */
+  /** Advances the clock without running timers. */
   moveTo(now: Instant): void {
     const { monotonicMs, wallMs } = now
     this.#lostMs += this.lostMsAt(now)
@@ -68,17 +69,17 @@ export class NodeScheduler implements SchedulerLike, NodeInstant {
     this.awakeMs = Math.max(this.awakeMs, monotonicMs - this.#lostMs)
   }
 
-  /** Runs the timers that are due, including those that they set without a delay. */
+  /** Runs all due timers, including any zero-delay timers they schedule. */
   runDue(): void {
     while (this.dueMs <= this.monotonicMs + roundingMs) {
       const { dueMs, run } = this.#timers.pop() as NodeTimer
-      // A timer must never find that its time has not come: it would wait for the rest, which is due at once, and so on forever.
+      // Never let a timer see a time before its deadline, or it could keep rescheduling itself forever.
       this.awakeMs = Math.max(this.awakeMs, dueMs)
       run()
     }
   }
 
-  /** RxJS schedules an action again only while it runs, so each action has at most one timer. */
+  /** RxJS only reschedules an action while it's running, so each action has at most one timer. */
   schedule<T>(work: (this: SchedulerAction<T>, state?: T) => void, delayMs = 0, state?: T): Subscription {
     let dueMs = this.awakeMs
     const schedule = (state?: T, delayMs = 0): Subscription => {

@@ -2,8 +2,8 @@ import { backoffMs } from './backoff.js'
 import { BoundedMap } from './bounded-map.js'
 
 /**
- * Counts consecutive failures, and knows when their backoff ends. It has no jitter, because the bounds on joining and on failure
- * detection rest on its exact waits.
+ * Tracks exponential backoff across consecutive failures. There's no jitter, because the time bounds for joining and
+ * failure detection depend on exact delays.
  */
 export class Backoff {
   endsMs = -Infinity
@@ -18,11 +18,11 @@ export class Backoff {
     return nowMs < this.endsMs
   }
 
-  /** An attempt failed. `limitMs` lowers the longest wait this time. */
+  /** Records a failure. `limitMs` caps the delay for this attempt only. */
   failed(nowMs: number, limitMs = Infinity): void {
     const range = { firstMs: this.firstMs, maxMs: Math.min(this.maxMs, limitMs) }
     const waitMs = backoffMs(this.#failures + 1, range)
-    // The count stops at the limit, so that the wait does not jump when a lower limit ends.
+    // Stop counting at the cap, so the delay doesn't jump when a temporary cap is lifted.
     if (waitMs < range.maxMs) this.#failures += 1
     this.endsMs = nowMs + waitMs
   }
@@ -35,7 +35,7 @@ export class Backoff {
 
 const maxRemembered = 1024
 
-/** Allows one event for each key in an interval. It forgets the oldest keys, so invented ones cannot fill the memory. */
+/** Allows one event per key per interval. Evicts the oldest keys, so bogus ones can't exhaust memory. */
 export class RateLimiter {
   readonly #lastMs = new BoundedMap<string, number>(maxRemembered)
 

@@ -11,7 +11,7 @@ export interface ClusterFlags {
   readonly json?: boolean
 }
 
-/** Adds a command with the flags that find a cluster. */
+/** Adds a command with the flags for connecting to a cluster. */
 export const clusterCommand = (program: Command, nameAndArguments: string): Command =>
   program
     .command(nameAndArguments)
@@ -23,7 +23,7 @@ export const clusterCommand = (program: Command, nameAndArguments: string): Comm
     )
     .option('-k, --key <file>', "file with the cluster's keys, one per line (default: $GOSSIP_KEY)")
 
-/** Turns these flags into options of `createGossip`. It reads the file with the keys. */
+/** Converts the flags to `createGossip` options, reading the key file if given. */
 export const nodeOptions = ({ cluster, seed = [], key }: ClusterFlags) => {
   const secret = readSecret('--key', key, 'GOSSIP_KEY')
   return {
@@ -43,10 +43,10 @@ const silencesOf$ = (events$: Observable<unknown>): Observable<unknown> =>
   )
 
 /**
- * Calls `project` with an observer that already knows the members. Prints the lines that it returns, until they end
- * or the signal aborts, and then stops the observer.
+ * Connects an observer, passes it to `project`, and prints the resulting lines. Stops the observer when the output
+ * completes or the signal aborts.
  *
- * Throws an error with the most helpful reason if the cluster is not found.
+ * If the cluster isn't found, throws an error with the most specific reason.
  */
 export const observe = async (
   flags: ClusterFlags & { readonly why?: string },
@@ -57,16 +57,16 @@ export const observe = async (
   if (seeds.length === 0) throw new UsageError('--seed <host:port> is missing: a node of the cluster')
   const observer = new Observer({ ...options, seeds }, flags.why)
   const { gossip } = observer
-  gossip.diagnostics$.subscribe() // a printed warning would garble the output, and give advice about options that a command lacks
+  gossip.diagnostics$.subscribe() // silence warnings, which garble the output and cite options the CLI lacks
   const problems: Diagnostic[] = []
-  // A list, a range of ports or a DNS name may stand for further nodes, which the observer goes on to try.
+  // With a list, port range or DNS name, there may be more nodes to try after one fails.
   const isOneAddress = /^(\[[^,]*\]|[\d.]+):\d+$/.test(seeds.join())
   const allSeedsFailed$ = gossip.diagnostics$.pipe(
     filter(({ kind }) => kind in advice),
     tap((problem) => problems.push(problem)),
     filter(({ kind }) => kind === 'seeds' || isOneAddress),
   )
-  // The search of a long range goes on for as long as it finds further closed ports.
+  // Closed ports count as progress, so scanning a long range doesn't time out.
   const silence$ = silencesOf$(merge(observer.replies$, observer.closedPorts$))
   try {
     const joined = gossip.start().then(() => gossip.joined())
@@ -83,7 +83,7 @@ export const observe = async (
   }
 }
 
-/** For a command that follows the cluster. Without this warning, a lost connection would look like a cluster in which nothing changes. */
+/** Warns when replies stop during a long-running command, so a lost connection isn't mistaken for an idle cluster. */
 export const warnOfSilence = ({ gossip, replies$ }: Observer, { stderr }: CliEnvironment): void => {
   const stopped$ = gossip.status$.pipe(filter((status) => status === 'stopped'))
   silencesOf$(replies$)
@@ -103,7 +103,7 @@ const advice = {
 const reasonOf = (problems: readonly Diagnostic[]): string => {
   for (const [kind, check] of Object.entries(advice)) {
     const problem = problems.find((candidate) => candidate.kind === kind)
-    // A diagnostic ends with advice about options, which a command does not have.
+    // Replace the diagnostic's advice, which refers to options the CLI doesn't have.
     if (problem !== undefined) return `${problem.message.replace(/; [^;]*$/, '')}; ${check}`
   }
   return 'nobody answers; check that this is the gossip port, and check --key'

@@ -4,7 +4,7 @@ import { runProgram } from './program.js'
 
 const interruption = new AbortController()
 
-// A closed output interrupts the command, so that an agent still leaves its cluster.
+// Treat a closed stdout as an interrupt, so an agent still leaves gracefully.
 process.stdout.on('error', ({ code, message }: NodeJS.ErrnoException) => {
   if (interruption.signal.aborted) return
   process.stderr.write(`grapevine-rx: ${code === 'EPIPE' ? 'the reader closed the output' : message}\n`)
@@ -13,7 +13,7 @@ process.stdout.on('error', ({ code, message }: NodeJS.ErrnoException) => {
 })
 process.stderr.on('error', () => undefined) // there is no other place to report it
 
-// The first signal lets the command end cleanly: an agent leaves its cluster. A second signal ends the process at once.
+// The first signal triggers a graceful shutdown. Sending it again kills the process.
 const signals = ['SIGINT', 'SIGTERM'] as const
 const interrupt = (): void => interruption.abort()
 for (const signal of signals) process.once(signal, interrupt)

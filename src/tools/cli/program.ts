@@ -30,7 +30,7 @@ const commandGroups = {
   'Prepare a cluster:': [key, simulate],
 }
 
-/** The commands with their flags and actions. */
+/** Builds the CLI with all its commands. */
 export const createProgram = (environment: CliEnvironment): Command => {
   const { stdout, stderr, version } = environment
   const program = new Command('grapevine-rx')

@@ -6,7 +6,7 @@ import { SimulatedCluster, simulatedPort } from '../testing/simulated-cluster.js
 /** The options that apply to all nodes alike. The simulator chooses names, addresses and seeds itself. */
 export const simulatedOptions = ['pauseToleranceMs', 'limits', 'tuning'] as const
 
-/** The cluster, the network and the experiments of a simulation. The flags of `simulate` have the same names, and explain them. */
+/** A simulation's cluster, network and experiments. See the matching `simulate` flags for descriptions. */
 export type SimulationSetup = Readonly<typeof defaultSetup>
 
 export const defaultSetup = {
@@ -28,7 +28,10 @@ export const defaultSetup = {
   options: {} as Pick<GossipOptions, (typeof simulatedOptions)[number]>,
 }
 
-/** The times that a simulation measures, with their labels. A writer has its write at once. A pair has one node on each side of the split. */
+/**
+ * Labels for the measured timings. Write timings include the writer itself. A "pair" is two nodes on opposite sides of
+ * the split.
+ */
 export const timeLabels = {
   allKnowAllMs: 'start of all nodes -> all know all',
   writeHalfMs: 'write -> half have it',
@@ -47,29 +50,31 @@ export const timeLabels = {
 export type TimeName = keyof typeof timeLabels
 type Samples = Record<TimeName, number[]>
 
-/** The results of all runs. A rate is the mean of the runs. */
+/** The combined results of all runs. Rates are averaged. */
 export type Measures = ReturnType<typeof noMeasures>
 
 const noMeasures = () => ({
-  /** The samples of each time. One that has exceeded the time limit is `Infinity`. */
+  /** Samples for each timing. `Infinity` means the time limit was exceeded. */
   times: Object.fromEntries(Object.keys(timeLabels).map((name) => [name, [] as number[]])) as Samples,
   rumorBytesPerNodeAndWrite: 0,
-  /** How often a running, reachable node was declared failed after the cluster had formed, and in how many node-hours. */
+  /**
+   * How often a healthy, reachable node was declared failed after the cluster formed, over `nodeHours` of running time.
+   */
   falseFailures: 0,
   nodeHours: 0,
   /** `coreShare` is the utilization of the shared core, from 0 to 1. */
   idle: { messagesPerNodeSecond: 0, bytesPerNodeSecond: 0, largestMessageBytes: 0, coreShare: 0 },
-  /** Real time, the simulator included. It is the only measure that the seed does not determine. */
+  /** Real CPU time, including simulator overhead. This is the only nondeterministic measurement. */
   idleCpuMsPerNodeSecond: 0,
-  /** Usually a message of the start. */
+  /** The largest message is usually sent during startup. */
   largestMessageBytes: 0,
 })
 
-/** The smallest sample that this share of the samples does not exceed; 0 if there are none. */
+/** Returns the nearest-rank quantile, or 0 if there are no samples. */
 export const quantile = (samples: readonly number[], share: number): number =>
   samples.toSorted((a, b) => a - b)[Math.max(0, Math.ceil(share * samples.length) - 1)] ?? 0
 
-/** Runs and measures as many simulated clusters as `repeats` says, each with the next seed. Calls `onPhase` when a phase begins. */
+/** Runs `repeats` simulations with consecutive seeds, calling `onPhase` as each phase starts. */
 export const runSimulation = (setup: SimulationSetup, onPhase?: (phase: string) => void): Measures => {
   const measures = noMeasures()
   for (let seed = setup.seed; seed < setup.seed + setup.repeats; seed++) {
@@ -78,19 +83,19 @@ export const runSimulation = (setup: SimulationSetup, onPhase?: (phase: string) 
   return measures
 }
 
-/** Nodes keep pushing a rumor for up to this time after all have it. */
+/** How long nodes may keep pushing a rumor after everyone has it. */
 const echoMs = 1000
 /** False failures are counted for this long after a split has healed. */
 const aftermathMs = 30_000
-/** The nodes are polled, so a time is up to 1 ms and this share too long. */
+/** Nodes are polled, so timings can be overestimated by this fraction plus 1 ms. */
 const timeResolution = 0.005
 
-/** For each time, the share of the observers that must have seen an event. Share 0 means the first one. */
+/** The fraction of observers that must see an event for each timing. 0 means the first observer. */
 type ObserverShares = Partial<Record<TimeName, number>>
 
 const peerName = (name: string): string => `${name}:${simulatedPort}`
 
-/** Takes one simulated cluster through the experiments, and adds what it observes to the measures. */
+/** Runs the experiments on one simulated cluster and adds the results to `measures`. */
 class SimulationRun {
   readonly #cluster: SimulatedCluster
   /** The peers on one side of the split, while it lasts. */
@@ -203,7 +208,7 @@ class SimulationRun {
     scheduler.advanceBy(aftermathMs)
   }
 
-  /** Lets time pass until all observers have seen an event, and records the times. */
+  /** Advances time until all observers have seen an event or the limit is reached, and records the timings. */
   #time<T>(
     shares: ObserverShares,
     observers: readonly T[],
@@ -221,7 +226,7 @@ class SimulationRun {
     for (const [name, share] of Object.entries(shares)) times[name as TimeName].push(quantile(samples, share))
   }
 
-  /** Lets the next event happen at a random time within a round. */
+  /** Advances to a random point within a round. */
   #waitAtRandom(): void {
     this.#cluster.advanceBy(randomBelow(this.#cluster.random, this.setup.options.tuning?.roundIntervalMs ?? 1000))
   }

@@ -12,10 +12,10 @@ export const columns = (
   return rows.map((row) => row.map(pad).join(separator).trimEnd())
 }
 
-/** For each heading, the text of its cell in a row. */
+/** Maps each column heading to a function that formats its cells. */
 export type TextTable<Row> = Readonly<Record<string, (row: Row) => string | undefined>>
 
-/** The headings, then one line for each row. A column without any string is left out. */
+/** Formats a table with a header line, omitting empty columns. */
 export const tableOf = <Row>(rows: readonly Row[], table: TextTable<Row>): string[] => {
   const shown = Object.entries(table).filter(([, cellOf], i) => i === 0 || rows.some(cellOf))
   return columns([
@@ -24,10 +24,10 @@ export const tableOf = <Row>(rows: readonly Row[], table: TextTable<Row>): strin
   ])
 }
 
-/** Values of other processes reach the terminal only as JSON, which has no control characters. */
+/** Formats a peer's value as JSON with control characters escaped, so it's safe to print. */
 export const valueText = (value: unknown): string => printable(JSON.stringify(value))
 
-/** A key may contain control characters, too. */
+/** Escapes control characters in a key. */
 export const keyText = (key: string): string => valueText(key).slice(1, -1)
 
 export const jsonText = (value: unknown): string => JSON.stringify(value, null, 2).split('\n').map(printable).join('\n')

@@ -9,8 +9,9 @@ import type { Store, StoreRow, StoreWrite } from '../../features/storage/store.j
 const callTimeoutMs = 30_000
 
 /**
- * Sets a store up and tests it against the rules of `Store`, in any test framework. Rejects with an `AggregateError` that names
- * each broken rule. It writes about 1,100 rows, under types that begin with `check-`, and leaves them there.
+ * Sets up a store and checks that it meets the `Store` contract. Works with any test framework. Rejects with an
+ * `AggregateError` listing the broken rules. It writes about 1,100 rows, under types starting with `check-`, and
+ * doesn't clean them up.
  *
  * @see docs/guides/database.md
  * @example test('my store keeps the rules', () => checkStore(myStore(client)))
@@ -31,7 +32,7 @@ export const checkStore = async (store: Store): Promise<void> => {
   throw new AggregateError(errors, `the store breaks these rules:\n${list}`)
 }
 
-/** The rows of a new type in a store. The results are plain arrays and objects, sorted where the store may choose the order. */
+/** Accesses a store under a fresh row type. Returns plain arrays and objects, sorted so they're easy to compare. */
 class Table {
   readonly type = `check-${randomId(8)}`
 
@@ -58,7 +59,7 @@ class Table {
 
 const fieldsOf = ({ id, version, state, meta }: StoreRow): StoreRow => ({ id, version, state, meta })
 
-/** The first write of a row, unless `fields` say otherwise. */
+/** Builds a write that creates a row, unless `fields` overrides the versions. */
 const write = (id: string, fields: Partial<StoreWrite> = {}): StoreWrite => ({
   id,
   expectedVersion: 0,
@@ -68,13 +69,13 @@ const write = (id: string, fields: Partial<StoreWrite> = {}): StoreWrite => ({
   ...fields,
 })
 
-/** It has 2,000 bytes, which hardly compress. */
+/** A 2,000-byte id that barely compresses. */
 const longestId = Array.from({ length: 1000 }, (_, i) => String.fromCharCode(0x100 + ((i * 7919) % 0x700))).join('')
 
-/** A collation may take some of these for equal, and a driver may fail to escape others. */
+/** Ids that a collation might treat as equal, or a driver might fail to escape. */
 const oddIds = ['a', 'A', 'a ', 'ä', 'a\u0308', '1', '01', 'NULL', `'"\\{,}%_`, '🍇', '\uffff', longestId]
 
-/** A column or a driver that parses JSON changes some of these. */
+/** Values that may not survive a round trip if the column or driver parses JSON. */
 const oddJson = [
   '{"b":1,"a":2}',
   '"123"',

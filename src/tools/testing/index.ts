@@ -18,7 +18,7 @@ export { differences } from './views.js'
 export { type ClusterStage, type ExpectOptions, type StreamExpectation, withCluster } from './marbles/with-cluster.js'
 export type { MarbleOptions, WithClusterOptions } from './marbles/set-up.js'
 
-// Parts of the signatures of this entry point.
+// Types referenced by the signatures above.
 export type { ScheduledWork } from '../../lib/schedulers.js'
 export type { NodesFor, ValuesFor, WithSchema } from './simulated-cluster-options.js'
 export type { SimulatedTransport } from './simulated-network.js'

@@ -1,7 +1,7 @@
 import type { Store, StoreRow } from '../../features/storage/store.js'
 
 /**
- * A store for tests, which keeps its rows in this process. Give the same store to all nodes of a simulated cluster.
+ * Creates an in-memory store for tests. Pass the same store to all nodes in a simulated cluster.
  *
  * @see docs/guides/database.md
  * @experimental

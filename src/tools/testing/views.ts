@@ -1,7 +1,7 @@
 import type { PeerState } from '../../gossip/core/state/maps/peer-state.js'
 import type { SimulatedCluster } from './simulated-cluster.js'
 
-/** The live values of a map, as comparable text by key. */
+/** Returns a node's unexpired values by key, serialized for comparison. */
 const liveEntries = (node: Pick<PeerState, 'entries'> | undefined, nowMs: number): Map<string, string> => {
   const live = new Map<string, string>()
   for (const entry of node?.entries ?? []) {
@@ -11,8 +11,8 @@ const liveEntries = (node: Pick<PeerState, 'entries'> | undefined, nowMs: number
 }
 
 /**
- * Describes why the cluster has not converged; empty if it has. In a converged cluster, each node sees exactly the running nodes as
- * alive, with their current generations and values.
+ * Lists the reasons a cluster hasn't converged, or returns an empty array if it has. A cluster has converged when every
+ * node sees exactly the running nodes as alive, with their current generations and values.
  */
 export const differences = <S extends object>(cluster: SimulatedCluster<S>, most = 10): string[] => {
   const found: string[] = []

@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import type { Json } from '../../../gossip/index.js'
 import { type AddCommand, type CliEnvironment, integerIn, parseAssignment, readSecret, UsageError } from '../command.js'
 
-/** Longer than the 10 s for which a node waits until its peers hold a write to a shared map. */
+/** Must exceed the 10 s that a node waits for a shared map write to replicate. */
 const timeoutMs = 15_000
 
 interface AdminFlags {
@@ -46,7 +46,7 @@ const pathOf = ({ map, ttlMs }: AdminFlags, key: string): string => {
   return ttlMs === undefined ? path : `${path}?ttlMs=${ttlMs}`
 }
 
-/** Without a value, it deletes the key. */
+/** Sets a key, or deletes it if no value is given. */
 const write = async (flags: AdminFlags, { stdout, stderr }: CliEnvironment, key: string, value?: Json) => {
   const peers = await call(flags, value === undefined ? 'DELETE' : 'PUT', pathOf(flags, key), value)
   if (peers === 0) stderr.write('warning: only this node holds the write, because no live peer has the map\n')
@@ -62,8 +62,8 @@ export const leave: AddCommand = (program) =>
     })
 
 /**
- * Sends a request to the inspector. After a write to a shared map, it resolves to the number of peers that hold it. Each failure is an
- * error whose message the user can act on.
+ * Sends a request to the inspector. For shared map writes, resolves to the number of peers that have the write. Rejects
+ * with a user-facing message on failure.
  */
 const call = async ({ admin, token }: AdminFlags, method: string, path: string, body?: Json) => {
   if (!/^https?:\/\//.test(admin) || !URL.canParse(admin)) {

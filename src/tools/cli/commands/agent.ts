@@ -56,7 +56,7 @@ const publish = (gossip: Gossip, assignment: string): void => {
   gossip.set(key, value)
 }
 
-/** The input ends when the parent process does, so the node does not outlive it. */
+/** Publishes each input line. Leaves when the input closes, so the node doesn't outlive its parent process. */
 const publishLines = (gossip: Gossip, input: NodeJS.ReadableStream, stderr: Output): void => {
   const lines = createInterface({ input })
   lines.on('close', () => void gossip.leave())

@@ -58,13 +58,13 @@ export const watch: AddCommand = (program, environment) =>
       })
     })
 
-/** An observer has no evidence of its own for a failure: `why` asks for it. */
+/** Observers don't collect failure evidence, so omit these fields. The `why` command fetches it from a member. */
 const noEvidence = { phi: undefined, silentForMs: undefined, evidence: undefined }
 
 type WatchedEvent = Update<UnknownValues> | MembershipEvent
 
 function selectedEvents$(gossip: Gossip, isSelected: MemberFilter): Observable<WatchedEvent> {
-  // It keeps a member until its event `forgotten` has passed; `gossip.members` drops it before.
+  // Keep our own copy, because `gossip.members` drops a member before its `forgotten` event is emitted.
   const members = new Map(gossip.members)
   const changes$ = gossip.updates$.pipe(filter(({ isInitial }) => !isInitial))
   return merge(changes$, gossip.membership$).pipe(
@@ -77,7 +77,7 @@ function selectedEvents$(gossip: Gossip, isSelected: MemberFilter): Observable<W
   )
 }
 
-/** The flags that select members. A member must fit all of them. */
+/** Flags for filtering members. A member must match all of them. */
 export interface FilterFlags {
   readonly name?: string
   readonly role?: string
@@ -95,7 +95,7 @@ export const withFilters = (command: Command): Command =>
     .addOption(new Option('--status <status>', 'only members with this status').choices(['alive', ...memberStates]))
     .option('--where <key=value>', 'only members with this value, as JSON or text; repeat it for several', collect)
 
-/** Returns a test for strings. In the pattern, `*` stands for any string. */
+/** Compiles a pattern with `*` wildcards into a predicate. */
 const matching = (pattern: string): ((text: string) => boolean) => {
   const parts = pattern.split('*').map((part) => part.replace(/\W/g, '\\$&'))
   const expression = new RegExp(`^${parts.join('.*')}$`, 's')
@@ -104,7 +104,10 @@ const matching = (pattern: string): ((text: string) => boolean) => {
 
 type MemberFilter = (member: Peer, gossip: Pick<Gossip, 'value'>) => boolean
 
-/** Throws a `UsageError` for an invalid flag, so call it before the command connects. `alive` is starting, ready or draining. */
+/**
+ * Builds a filter from the flags. Call it before connecting, since it can throw a `UsageError`. The `alive` status
+ * matches starting, ready and draining members.
+ */
 export const memberFilter = ({ name = '*', role, status, where = [] }: FilterFlags): MemberFilter => {
   const hasName = matching(name)
   const wanted = where.map(parseAssignment)
@@ -118,11 +121,11 @@ export const memberFilter = ({ name = '*', role, status, where = [] }: FilterFla
     })
 }
 
-/** A member as the commands print it. It has each field of `Peer` that is not left out here, so none is forgotten. */
+/** A member as printed by the CLI. Derived from `Peer`, so new fields can't be overlooked. */
 export interface Member extends Omit<Required<Peer>, 'address' | 'generation' | 'since' | 'lastFailure'> {
   /** `host:port` */
   readonly address: string
-  /** Until now, or until the member failed or left. */
+  /** Stops counting when the member fails or leaves. */
   readonly uptimeMs: number
   readonly values: UnknownValues
 }

@@ -26,7 +26,7 @@ Examples:
   grapevine-rx simulate --loss 0.25 --option pauseToleranceMs=10000
   grapevine-rx simulate --nodes 300 --split-s 40 --split-share 0.1 --crashes 0`
 
-/** Each node knows all others, so the memory grows with the square of their number. */
+/** Every node tracks every other node, so memory use grows quadratically. */
 const maxNodes = 1000
 
 export const simulate: AddCommand = (program, { stdout, stderr, releaseSignals }) => {
@@ -87,7 +87,7 @@ export const optionsOf = (assignments: readonly string[] = []): SimulationSetup[
   return options
 }
 
-/** One summary for each time that has samples. */
+/** Summarizes each timing that has samples. */
 const summariesOf = ({ times }: Pick<Measures, 'times'>) =>
   (Object.keys(times) as TimeName[]).flatMap((name) => {
     const samples = times[name]
@@ -95,7 +95,7 @@ const summariesOf = ({ times }: Pick<Measures, 'times'>) =>
     return samples.length === 0 ? [] : [{ name, ...summary, samples: samples.length }]
   })
 
-/** The same flags give the same document. JSON has `null` in place of `Infinity`. */
+/** Builds the JSON report, omitting CPU time to keep it deterministic. `Infinity` is serialized as `null`. */
 const documentOf = (setup: SimulationSetup, { idleCpuMsPerNodeSecond: _, ...measures }: Measures) => ({
   setup,
   ...measures,
@@ -108,7 +108,7 @@ const tableOf = (setup: SimulationSetup, measures: Measures): string => {
   const times = summariesOf(measures).map(({ name, min, median, max, samples }) => {
     return [timeLabels[name], ...[min, median, max].map(inSeconds), String(samples)]
   })
-  // Without any failure, the rule of three gives the upper bound with 95 % confidence.
+  // With zero failures, the rule of three gives a 95% upper confidence bound.
   const rate = falseFailures === 0 ? `0 (below ${brief(3 / nodeHours)})` : brief(falseFailures / nodeHours)
   const counts = [
     ['false failures per node-hour', rate, `${falseFailures} in ${brief(nodeHours)} node-hours`],

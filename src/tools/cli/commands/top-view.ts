@@ -12,13 +12,13 @@ import type { Observer } from '../observer.js'
 import { keyText, lineOf, type TextTable, tableOf } from '../text.js'
 import { type Member, memberColumns, valuesColumn } from './members.js'
 
-/** `share` is the text of its share of the keys, if it owns any. */
+/** A member with its formatted share of the keys, if it owns any. */
 export type TopMember = Member & { readonly share: string | undefined }
 
 type MemberRow = TopMember & { readonly latest?: NodeFigures; readonly earlier?: NodeFigures | undefined }
 
 const maxEvents = 5
-/** A narrower terminal leaves out the addresses, to make room for the figures and the values. */
+/** Narrower terminals hide addresses to make room for stats and values. */
 const columnsForAddress = 140
 
 const styles = { plain: 0, title: 1, quiet: 2, heading: 7, bad: 31 }
@@ -33,7 +33,7 @@ const styleOf = (kind: string | undefined): Style => (kind === 'failed' ? 'bad' 
 
 const countOrNone = (count = 0): string => (count > 0 ? formatCount(count) : '')
 
-/** The counts start again when a member restarts. */
+/** Formats a counter's rate. Returns nothing if the counter went down, which means the member restarted. */
 const perSecond = ({ latest, earlier }: MemberRow, count: 'messages' | 'requests'): string | undefined => {
   if (!latest || !earlier || latest[count] === 0 || latest[count] < earlier[count]) return undefined
   return formatCount((1000 * (latest[count] - earlier[count])) / (latest.atMs - earlier.atMs))
@@ -60,12 +60,12 @@ const jobColumns = (nowMs: number): TextTable<JobStatus> => ({
   },
 })
 
-/** What `top` knows of the cluster, and the lines of the screen that show it. */
+/** Holds the state for `top` and renders its screen. */
 export class TopView {
   jobs: readonly JobStatus[] = []
-  /** Says why `jobs` may lack some, if a replica or a record has the format of another release. */
+  /** Explains why `jobs` may be incomplete when a replica or record uses another release's format. */
   jobsProblem: string | undefined
-  /** The members on the screen that `lines` has drawn last. */
+  /** The members shown by the last call to `lines`. */
   visibleNames: readonly string[] = []
   readonly #figures = new Map<string, Pick<MemberRow, 'latest' | 'earlier'>>()
   #events: readonly ScreenLine[] = []
@@ -84,7 +84,7 @@ export class TopView {
     this.#events = [{ style: styleOf(event.kind), text: lineOf(event) }, ...this.#events.slice(0, maxEvents - 1)]
   }
 
-  /** `undefined` if the member has not answered. */
+  /** Records a member's latest stats. Pass `undefined` if it didn't respond. */
   setFigures(name: string, latest: NodeFigures | undefined): void {
     this.#figures.set(name, latest ? { latest, earlier: this.#figures.get(name)?.latest } : {})
   }
@@ -94,7 +94,7 @@ export class TopView {
     this.#firstRow += steps[key] ?? 0
   }
 
-  /** One line for each row of the terminal. The jobs and the events each get at most a quarter of them. */
+  /** Renders one line per terminal row. Jobs and events each get at most a quarter of the screen. */
   lines(members: readonly TopMember[], { width, height }: { width: number; height: number }, nowMs: number): string[] {
     const sections: ScreenLine[][] = [this.#jobLines(nowMs), [{ style: 'heading', text: 'EVENTS' }, ...this.#events]]
     const below = sections
@@ -138,7 +138,7 @@ export class TopView {
     return [{ style: 'heading', text: heading }, ...page]
   }
 
-  /** Failed jobs come first, and then those that are due next. */
+  /** Lists failed jobs first, then the rest by next run time. */
   #jobLines(nowMs: number): ScreenLine[] {
     const rankOf = ({ lastRun, nextRunAt }: JobStatus) =>
       lastRun?.state === 'failed' ? 0 : +(nextRunAt ?? Number.MAX_VALUE)
@@ -158,7 +158,7 @@ export class TopView {
   }
 }
 
-/** Each of these questions costs a member one short connection. */
+/** How often members are polled. Each poll opens a short-lived connection. */
 const askIntervalMs = 2000
 
 const explainUnreadableRecord = (records: ReadonlyMap<string, Json>): string | undefined => {
@@ -169,7 +169,7 @@ const explainUnreadableRecord = (records: ReadonlyMap<string, Json>): string | u
   return undefined
 }
 
-/** Gives the view the jobs, and the figures of the members that it shows. A member that does not answer delays no other. */
+/** Polls for jobs and the visible members' stats. An unresponsive member doesn't delay the others. */
 export const askMembers$ = (observer: Observer, view: TopView): Observable<unknown> => {
   const ask$ = (member: Peer): Observable<unknown> =>
     observer.figures$(member).pipe(

@@ -14,7 +14,9 @@ const collectMs = 20
 const minColumns = 30
 const minRows = 6
 
-/** The alternate screen, without a cursor and without line wrapping: wide characters must not break the layout. */
+/**
+ * Switches to the alternate screen, hides the cursor, and disables wrapping so wide characters can't break the layout.
+ */
 const enterScreen = '\u001b[?1049h\u001b[?25l\u001b[?7l'
 const leaveScreen = '\u001b[?7h\u001b[?25h\u001b[?1049l'
 const home = '\u001b[H'
@@ -72,7 +74,7 @@ export const top: AddCommand = (program, environment) =>
       })
     })
 
-/** The names of the pressed keys. In raw mode Ctrl-C sends no signal, so it counts as `q`. */
+/** Emits the name of each pressed key. Ctrl-C doesn't raise a signal in raw mode, so it's mapped to `q`. */
 function keyPresses(stdin: ReadStream): Observable<string> {
   return new Observable((subscriber) => {
     const onKey = (_: unknown, { name = '', ctrl }: Key): void => subscriber.next(ctrl && name === 'c' ? 'q' : name)

@@ -36,7 +36,7 @@ const firstWrong = ({ expected, received, withinMs, mode }: Comparison): string 
 const isSame = ({ kind, value }: Moment, received: Moment, mode: MatchMode): boolean =>
   kind === received.kind && ((kind === 'error' && value === undefined) || matches(value, received.value, mode))
 
-/** 350ms, 5s, 8.35s. */
+/** Formats a time, such as 350ms, 5s or 8.35s. */
 const time = (ms: number): string => (ms < 1000 && ms > 0 ? `${ms}ms` : `${ms / 1000}s`)
 
 const name = ({ kind, symbol, value }: Moment): string => {
@@ -57,7 +57,10 @@ const drawBoth = (comparison: Comparison): string => {
   return [...diagrams, '', ...legend('expected', expected), ...legend('received', received)].join('\n').trimEnd()
 }
 
-/** Gives each received value the letter of a matching expected value, or a new letter. A value that is a free letter keeps it. */
+/**
+ * Labels each received value with the letter of a matching expected value, or else a new one. A value that is itself an
+ * unused letter becomes its own label.
+ */
 const withLetters = ({ expected, received, mode }: Comparison): Moment[] => {
   const taken = new Set(expected.map(({ symbol }) => symbol))
   const free = Array.from('ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz').filter((letter) => !taken.has(letter))

@@ -1,7 +1,7 @@
 import { TestScheduler } from 'rxjs/testing'
 
 export interface Moment {
-  /** Since the beginning of the diagram. */
+  /** The time since the start of the diagram. */
   readonly atMs: number
   readonly kind: 'next' | 'complete' | 'error'
   /** The emitted value, or the error. */
@@ -17,10 +17,11 @@ export interface Diagram {
 }
 
 /**
- * Reads a diagram in the syntax of `TestScheduler.run`: blanks mean nothing, `-` lets one column pass, `1s ` a second, `a`
- * is a value (of `values`, or else the letter itself), `|` completes, `#` errs, `(ab)` happen at once.
+ * Parses a diagram in `TestScheduler.run` syntax. Spaces are ignored, `-` advances one column, and `1s ` advances a
+ * second. `a` emits `values.a` (or the letter itself), `|` completes, `#` errors, and `(ab)` groups simultaneous
+ * events.
  *
- * @param columnMs How much time one column is.
+ * @param columnMs The duration of one column.
  */
 export const readDiagram = (
   marbles: string,

@@ -10,18 +10,18 @@ export interface Axis {
 interface Row {
   /** The text of each column that is not a dash. */
   readonly cells: ReadonlyMap<number, string>
-  /** Whether a group lies too close to the next event, which the syntax of marbles cannot express. */
+  /** Whether a group overlaps the next event, which marble syntax can't express. */
   readonly isCrowded: boolean
 }
 
-/** A longer time without events is written as a duration, such as `90s`. */
+/** Longer gaps are written as a duration, such as `90s`. */
 const maxDashes = 80
 
 const crowdedAdvice =
   'A group such as (ab) lasts one column for each of its characters, so no diagram can express events this close. ' +
   'Choose a smaller columnMs, or filter the stream.'
 
-/** Returns the lines that show two streams one above the other, as diagrams that the user can copy into the test. */
+/** Draws the expected and received streams as aligned diagrams that can be pasted into a test. */
 export const drawDiagrams = (expected: readonly Moment[], received: readonly Moment[], axis: Axis): string[] => {
   const above = rowOf(expected, axis.columnMs)
   const below = rowOf(received, axis.columnMs)
@@ -57,7 +57,7 @@ const rowOf = (moments: readonly Moment[], columnMs: number): Row => {
   return { cells, isCrowded }
 }
 
-/** Blanks take no time, so they keep a row aligned with the other one where that has a wider column. */
+/** Draws a row, padding it with spaces (which take no time) to line up with the other row. */
 const drawRow = (row: Row, other: Row, { columnMs, lengthMs }: Axis): string => {
   const gap = (columns: number): string =>
     columns > maxDashes ? ` ${duration(columns * columnMs)} ` : '-'.repeat(Math.max(columns, 0))
@@ -72,5 +72,5 @@ const drawRow = (row: Row, other: Row, { columnMs, lengthMs }: Axis): string => 
   return (text + gap(Math.ceil(lengthMs / columnMs) - nextColumn)).trimEnd()
 }
 
-/** RxJS would read a fraction of a second with a rounding error. */
+/** Uses milliseconds for fractional seconds, which RxJS would parse with a rounding error. */
 const duration = (ms: number): string => (ms % 1000 === 0 ? `${ms / 1000}s` : `${ms}ms`)

@@ -9,14 +9,15 @@ import { readRecording } from './recording.js'
 import { ReplayedNode } from './replayed-node.js'
 
 /**
- * Starts a real node whose peers are those of a recording, and moves the clock of the cluster to its date. As virtual time passes, the
- * peers do what they did, at the same times. They do not react to the node. A value ends only where the recording says so.
- * The node's own recorded values change, too, until the test writes their key.
+ * Starts a real node that sees the peers from a recording, and advances the cluster's clock to the recording's start.
+ * As virtual time passes, the peers repeat their recorded behavior with the original timing, without reacting to the
+ * node. Values expire only when the recording says so. The node's own values are replayed too, until your test writes
+ * the same key.
  *
- * @param cluster A cluster without nodes. Its schema decodes the values.
- * @param recording The lines of `record`. A last line that a crash has cut off is left out.
- * @param setup Options of the node. By default it has the name, the roles and the zone of the node that recorded.
- * @throws `ConfigError` that names the line, if the recording is damaged or comes from a newer release.
+ * @param cluster An empty cluster. Its schema is used to decode the values.
+ * @param recording The output of `record`. A truncated last line is ignored.
+ * @param setup Options for the node. Its name, roles and zone default to those of the recorded node.
+ * @throws `ConfigError` with the line number if the recording is corrupt or comes from a newer release.
  * @see docs/guides/incidents.md
  * @example
  * const cluster = new SimulatedCluster()
@@ -61,13 +62,15 @@ const letters = {
 const maxColumns = 10_000
 
 /**
- * Draws a recording as marble diagrams, with a row for each peer and for each key of a member.
+ * Draws a recording as marble diagrams, with one row per peer and one for each of a member's keys.
  *
- * A value is `s` set, `d` deleted or `e` expired. A peer has `j` joined, `f` failed, `c` recovered, `l` left or `r` restarted, or is `x`
- * forgotten. A column shows its last event, in upper case if that hides one of another kind.
+ * Key rows use `s` (set), `d` (deleted) and `e` (expired). Peer rows use `j` (joined), `f` (failed), `c` (recovered),
+ * `l` (left), `r` (restarted) and `x` (forgotten). Each column shows its last event, in uppercase if it hides an event
+ * of a different kind.
  *
- * @param options `columnMs` is the duration of a column, by default 1000. `keys` selects keys or families, by default all.
- * @throws `ConfigError` as `replay` does, and if a row would have over 10,000 columns.
+ * @param options `columnMs` is the duration of a column (default 1000). `keys` selects keys or key families (default
+ * all).
+ * @throws `ConfigError` in the same cases as `replay`, or if a row would exceed 10,000 columns.
  * @example console.log(marblesOf(readFileSync('incident.jsonl', 'utf8'), { columnMs: 500 }))
  */
 export function marblesOf(
@@ -100,7 +103,7 @@ export function marblesOf(
   for (const { ms, own = [] } of steps) for (const write of own) draw({ ...write, peer: gossip.name }, ms)
   void merge(gossip.updates$, gossip.membership$).forEach((event) => draw(event, cluster.now() - startMs))
   cluster.advanceBy(durationMs)
-  void gossip.stop() // `updates$` then emits the slices of a large state that still wait
+  void gossip.stop() // flushes any initial values still queued in `updates$`
 
   const width = [...rows.keys()].reduce((max, label) => Math.max(max, label.length), 0)
   return [...rows]
