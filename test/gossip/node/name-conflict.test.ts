@@ -33,7 +33,7 @@ test('the second process that starts under a name fails to start, and the first 
 
   expect(refusal).toBeInstanceOf(NameConflictError)
   expect(refusal).toMatchObject({ rival: first.address })
-  expect(String(refusal)).toContain(`another process, at ${addressOf(first)}, uses the name api-1`)
+  expect(String(refusal)).toContain(`the name "api-1" is already in use by the process at ${addressOf(first)}`)
   expect(copy.statusDetails).toEqual({ status: 'stopped', reason: refusal })
   expect(await reported).toMatchObject({ kind: 'name-conflict', severity: 'error', peer: 'api-1' })
   if (told.length === 0) await next(other.diagnostics$, ({ kind }) => kind === 'name-conflict')

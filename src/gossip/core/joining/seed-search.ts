@@ -113,13 +113,13 @@ const recordResult = ({ seeds, joining }: SeedState, seed: Seed, outcome: Outcom
     if (result === 'closed' && isInOwnRange && seed.member === undefined) return undefined
     // Seed lists often include spare addresses, so after joining, only report those where we've seen a member.
     if (!seed.takeReport() || (joining.hasJoined && seed.member === undefined)) return undefined
-    const advice = 'or correct "seeds"'
+    const advice = 'or fix "seeds"'
     return seed.entry.isUnresolved === true
       ? problem(
           'seed-unresolved',
           `could not be resolved (${detail}); wait for DNS caches to pick up new nodes, ${advice}`,
         )
-      : problem('unreachable', `does not answer (${detail}): the node keeps trying it; start it, ${advice}`)
+      : problem('unreachable', `does not answer (${detail}), but this node will keep trying; start the seed, ${advice}`)
   }
   if (outcome.kind === 'replied') {
     seed.answered(outcome.message.sender, outcome.message.isJoining)

@@ -93,7 +93,9 @@ describe('a process that starts under the name of a live node', () => {
     expect([c.isRunning, double.isRunning]).toEqual([true, false])
     expect([a.eventsOf('c'), b.eventsOf('c'), a.valuesOf('c')]).toEqual([['joined'], ['joined'], { k: 'former' }])
     for (const node of [a, b, c, double]) expect(node.reported('name-conflict')).toHaveLength(1)
-    expect(a.reported('name-conflict')[0]?.message).toMatch(/two processes use the name c: the one at c:\d+ keeps it/)
+    expect(a.reported('name-conflict')[0]?.message).toMatch(
+      /two processes are using the name c: the one at c:\d+ keeps it/,
+    )
   })
 
   it('stops also if the live node has met nobody yet', () => {
