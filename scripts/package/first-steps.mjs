@@ -15,14 +15,11 @@ const buildTimeoutMs = 900_000
 
 const runShell = (commands, cwd, timeoutMs) => run('sh', ['-ec', commands], { cwd, env: npmSettings, timeoutMs })
 
-/** Runs the program, the marble test and the controller of the README in a new project. Only their ports are replaced. */
+/** Runs the README's first program in a new project. Only its ports are replaced. */
 export async function checkFirstSteps(tarball) {
   const cwd = join(temp, 'hello')
   const port = await reservePorts()
-  const block = (page, text) =>
-    blockWith(page, text)
-      .replaceAll('7820-7829', `${port}-${port + 9}`)
-      .replaceAll('3001', `${port + 10}`)
+  const block = (page, text) => blockWith(page, text).replaceAll('7820-7829', `${port}-${port + 9}`)
   const save = (page, file) => writeFileSync(join(cwd, file), block(page, `// ${file}\n`))
   const start = (command) => startProcess('sh', ['-c', `exec ${command}`], { cwd })
 
@@ -37,19 +34,6 @@ export async function checkFirstSteps(tarball) {
       await Promise.all([ada.prints('bob set mood to happy'), bob.prints('ada set mood to happy')])
       await bob.end('SIGINT')
       await ada.prints('bob has failed')
-    })
-    await step('the marble test of the README', () => {
-      save('README.md', 'leases.mts')
-      save('README.md', 'leases.test.mts')
-      writeFileSync(join(cwd, 'tsconfig.json'), block(guide, 'compilerOptions'))
-      runShell(block(guide, 'node leases.test.mjs'), cwd)
-    })
-    await step('the NestJS controller of the README', async () => {
-      save('README.md', 'feed.controller.mts')
-      save(guide, 'main.mts')
-      runShell(block(guide, 'npm install @nestjs'), cwd)
-      await start(block(guide, 'node main.mjs')).prints('the feed is ready')
-      await start(block(guide, 'curl')).prints('lease:report')
     })
   } finally {
     await killProcesses()

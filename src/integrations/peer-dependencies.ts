@@ -61,9 +61,16 @@ export const checkVersion = (name: Name, exports: object): object => {
   throw unusable(name, 'the installed version is older')
 }
 
-/** The error for a package that does not load. It says what to install. */
-export const loadError = (name: Name, cause: unknown): ConfigError =>
-  unusable(name, `it does not load (${messageOf(cause).replace(/\n.*/s, '')})`, { cause })
+/** Returns the error for a package that fails to load, with advice on fixing it. */
+export const loadError = (name: Name, cause: unknown): ConfigError => {
+  const reason = messageOf(cause).replace(/\n.*/s, '')
+  if (!/Cannot require\(\) ES Module .* in a cycle/.test(reason))
+    return unusable(name, `it does not load (${reason})`, { cause })
+
+  // This happens in Jest's ESM mode. The package is installed, so reinstalling it wouldn't help.
+  const problem = `grapevine-rx/${peerDependencies[name].entryPoint} can't load ${name} while it's still being imported`
+  return new ConfigError(`${problem}. Preload it, for example by running Jest with --setupFiles=${name}`, { cause })
+}
 
 const unusable = (name: Name, problem: string, options?: ErrorOptions): ConfigError => {
   const { entryPoint, version, install } = peerDependencies[name]

@@ -42,10 +42,11 @@ const feedController = (graceMs: number) => {
     '@nestjs/common': { Controller: decorator, Get: decorator, Req: decorator, Res: decorator, UseGuards: decorator },
     'grapevine-rx': grapevine,
     'grapevine-rx/nestjs': { InjectSharedMap: decorator },
+    './auth.guard.js': {},
     rxjs: { ...rxjs, timer: (dueMs: number) => rxjs.timer(dueMs, cluster.scheduler) },
   }
   const recipe = blockWith('docs/guides/browsers.md', 'class FeedController')
-  const { FeedController } = load(recipe, imports, { AuthGuard: {} }) as {
+  const { FeedController } = load(recipe, imports) as {
     FeedController: new (...services: object[]) => { feed(request: object, response: grapevine.HttpResponse): void }
   }
   const gossip = cluster.start('a')
@@ -97,7 +98,7 @@ test('the feed of the guide to browsers lists its user, ignores odd URLs, and le
   const logError = jest.spyOn(console, 'error').mockImplementation(() => undefined)
 
   try {
-    expect(await firstMessage('/feed?topic=lobby')).toContain('["ada",[{"typing":false}]]')
+    expect(await firstMessage('/feed?topic=lobby')).toContain('["ada",[{}]]')
     for (const url of ['//', '/feed?topic=%ff', '/feed?topic=__proto__&topic='])
       expect(await firstMessage(url)).not.toContain('ada')
     await expect(firstMessage('/feed', ['lobby', 'x'.repeat(600)])).rejects.toThrow()

@@ -1,16 +1,14 @@
 import type { Gossip } from 'grapevine-rx'
 import { concatWith, interval, NEVER, type Observable, take, tap, throwError } from 'rxjs'
-import { blockWith } from '../support.js'
+import { lostJobs$ } from '../../../examples/fleet/server/src/leases.js'
+import type { Values } from '../../../examples/fleet/server/src/schema.js'
 import { pause, recipe, startReplicas } from './replicas.js'
 
 interface Recipe {
   readonly runWithLease: (gossip: Gossip, job: string, percent$: Observable<number>) => Promise<string>
-  readonly lostJobs$: (gossip: Gossip) => Observable<string>
 }
 
-/** Both files as one module. The recipe already imports two of the operators of `leases.mts`. */
-const code =
-  blockWith('docs/guides/streams.md', '// leases.mts').replace('{ filter, map, ', '{ ') + recipe('run-with-lease.mts')
+const code = recipe('run-with-lease.mts')
 
 const start = async () => {
   /** The node of each report of a lost job. */
@@ -18,8 +16,8 @@ const start = async () => {
   const ends: ('completed' | 'stopped')[] = []
   /** What the callers of `runWithLease` have got. */
   const results: string[] = []
-  const replicas = await startReplicas(code, ({ runWithLease, lostJobs$ }: Recipe, gossip, time) => {
-    lostJobs$(gossip).subscribe(() => reporters.push(gossip.name))
+  const replicas = await startReplicas(code, ({ runWithLease }: Recipe, gossip, time) => {
+    lostJobs$(gossip as unknown as Gossip<Values>).subscribe(() => reporters.push(gossip.name))
     return (steps: number, stepMs: number, after$: Observable<never> | [] = []) => {
       const percent$ = interval(stepMs, time).pipe(take(steps), concatWith(after$))
       const observer = { complete: () => ends.push('completed'), unsubscribe: () => ends.push('stopped') }

@@ -26,8 +26,11 @@ const maxAgeMs = 2000
 const maxHeapBytes = 500e6
 
 const program = join(root, 'node_modules/.cache/pages-server.mjs')
-const controller = blockWith('docs/guides/browsers.md', 'class FeedController')
-const source = `import { AuthGuard, serve } from './server.js'\n${controller}\nawait serve(FeedController)`
+const controller = blockWith('docs/guides/browsers.md', 'class FeedController').replace(
+  './auth.guard.js',
+  './server.js',
+)
+const source = `import { serve } from './server.js'\n${controller}\nawait serve(FeedController)`
 buildNestProgram(source, import.meta.dirname, program)
 
 // This process is the peer of the servers. It writes the time into the flag, so that a page shows the age of its data.

@@ -1,0 +1,201 @@
+// Follows the tutorial from an empty folder with the packed package: generates the NestJS and Angular projects, saves each code
+// block unchanged, runs each command, and uses the app in Chromium. Only the commands' ports and IP addresses are replaced.
+import assert from 'node:assert/strict'
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { delimiter, dirname, join } from 'node:path'
+import { defer, firstValueFrom, retry } from 'rxjs'
+import { blocksOf, blockWith } from '../test/docs/support.ts'
+import { pathOf, protocolSpec, saveBlock, tutorialPages } from '../test/docs/tutorial.ts'
+import { startBrowser } from '../test/support/browser.ts'
+import { nodeOf } from '../test/support/node-versions.ts'
+import { reservePorts } from '../test/support/ports.ts'
+import { killProcesses, startProcess } from '../test/support/processes.ts'
+import { root, run, step, temp } from './package/steps.mjs'
+
+const folder = join(temp, 'job-board')
+const gossipPort = await reservePorts()
+const [httpPort, devServerPort] = [gossipPort + 10, gossipPort + 11]
+const commonEnv = {
+  PATH: dirname(nodeOf(26)) + delimiter + process.env.PATH,
+  PORT: `${httpPort}`,
+  NG_CLI_ANALYTICS: 'false',
+  npm_config_prefer_offline: 'true',
+  npm_config_audit: 'false',
+}
+const portRange = `${gossipPort}-${gossipPort + 9}`
+const developmentEnv = { ...commonEnv, GOSSIP_PORT: portRange, GOSSIP_SEEDS: `127.0.0.1:${portRange}` }
+const onLoopback = (text) =>
+  text
+    .replace(/\b7820\b/g, gossipPort)
+    .replace(/:3000\b/g, `:${httpPort}`)
+    .replaceAll('10.0.0.', '127.0.0.')
+
+const unread = tutorialPages.flatMap(blocksOf)
+
+/** Reads up to the next block that contains `text`, saving files along the way. Returns that block's code. */
+function readTo(text) {
+  while (unread.length > 0) {
+    const block = unread.shift()
+    if (pathOf(block) !== undefined) saveBlock(folder, block)
+    if (block.code.includes(text)) return block.code
+    assert.notEqual(block.language, 'sh', `this check skips the commands at ${block.page}:${block.line}`)
+  }
+  assert.fail(`the rest of the tutorial has no block with "${text}"`)
+}
+
+const linesWith = (text) => readTo(text).trim().split('\n')
+const shell = (commands, cwd = folder) =>
+  void run('sh', ['-ec', onLoopback(commands)], { cwd, env: commonEnv, timeoutMs: 900_000 })
+const start = (command, env = developmentEnv) =>
+  startProcess('sh', ['-c', `exec env ${onLoopback(command)}`], { cwd: folder, env })
+
+/** npm doesn't pass SIGKILL on, so the dev server gets its own process group. Resolves to a function that stops it. */
+async function startDevServer(command) {
+  const env = { ...commonEnv, PORT: `${devServerPort}`, GATEWAY_URL: `http://127.0.0.1:${httpPort}` }
+  const server = startProcess('sh', ['-c', command], { cwd: folder, env, detached: true })
+  const stop = () => {
+    process.off('exit', stop)
+    process.kill(-server.child.pid, 'SIGKILL')
+  }
+  process.on('exit', stop)
+  await server.prints(`localhost:${devServerPort}`, 300_000)
+  return stop
+}
+
+const browser = await startBrowser()
+const devUrl = `http://localhost:${devServerPort}`
+const shows = (page, text) => page.getByText(text).first().waitFor()
+
+async function open(url) {
+  const page = await browser.newPage()
+  page.setDefaultTimeout(90_000)
+  await page.goto(url)
+  return page
+}
+
+/** Adds a job in the page, and waits for its progress bar. Resolves to the job and its worker. */
+async function addJob(page) {
+  const [response] = await Promise.all([page.waitForResponse('**/jobs'), page.getByText('Add a job').click()])
+  const { job } = await response.json()
+  await shows(page, `is running ${job}`)
+  const worker = await page.getByRole('article').filter({ hasText: job }).getAttribute('aria-label')
+  return { job, worker }
+}
+
+async function followStreams() {
+  shell(readTo('npm run build'))
+  const commands = linesWith('try-it.js')
+  const [script, ada] = commands.map((command) => start(command))
+  await ada.prints('ada started report')
+  await script.prints('running jobs: 1')
+  await ada.end('SIGKILL')
+  for (const line of linesWith('ada failed')) await script.prints(line)
+  await start(commands[1]).prints('ada started report')
+  await killProcesses()
+}
+
+/** Leaves the app running, and resolves to a function that rebuilds and restarts its gateway. */
+async function followNest() {
+  const build = readTo('npm run build')
+  shell(build)
+  const commands = linesWith('dist/main.js')
+  let [gateway] = commands.map((command) => start(command))
+  await gateway.prints('gateway listening')
+  const [post, feed] = linesWith('curl').map((command) => start(command))
+  const [job] = /job-\w+/.exec(await post.prints(/job-\w+"/))
+  await feed.prints(`lease:${job}`)
+  shell(readTo('npm test'))
+  return async () => {
+    await gateway.end('SIGINT')
+    shell(build)
+    gateway = start(commands[0])
+    await gateway.prints('gateway listening')
+  }
+}
+
+async function followAngular(restartGateway) {
+  await step('ng new', () => shell(readTo('@angular/cli')))
+  const serve = readTo('npm start')
+  // Restarting the dev server for each section ensures that it serves the latest files.
+  const browse = async (action) => {
+    const stop = await startDevServer(serve)
+    await action()
+    await Promise.all(browser.contexts().map((context) => context.close()))
+    stop()
+  }
+  await step('the page', () => browse(async () => void (await addJob(await open(devUrl)))))
+  const test = readTo('npm test')
+  await step('the Angular test', () => shell(test))
+
+  await step('the login', async () => {
+    readTo('inject(Session)')
+    await restartGateway()
+    await browse(async () => {
+      await shows(await open(devUrl), 'denied')
+      await addJob(await open(`${devUrl}/?user=eve`))
+    })
+  })
+  await step('presence', async () => {
+    readTo('injectPresence')
+    await restartGateway()
+    await browse(async () => {
+      const [eve, max] = [await open(`${devUrl}/?user=eve`), await open(`${devUrl}/?user=max`)]
+      await Promise.all([shows(eve, 'max is watching'), shows(max, 'eve is watching')])
+      await addJob(eve)
+    })
+    await killProcesses()
+    shell(test)
+  })
+}
+
+function followMarbles() {
+  const test = readTo('npm test')
+  writeFileSync(join(folder, 'server/src/protocol.spec.ts'), protocolSpec)
+  mkdirSync(join(folder, 'server/src/readme'))
+  for (const file of ['leases.ts', 'leases.spec.ts', 'feed.controller.ts']) {
+    writeFileSync(join(folder, 'server/src/readme', file), blockWith('README.md', `// ${file}\n`))
+  }
+  shell(test)
+  // ts-jest only transpiles in a generated project, and the build leaves out the tests.
+  shell('npx tsc --noEmit --incremental false', join(folder, 'server'))
+}
+
+async function followDeploy() {
+  shell(readTo('npm install'))
+  shell(readTo('npm run build'))
+  const [gateway, ada, bob] = linesWith('--env-file').map((command) => start(command, commonEnv))
+  await gateway.prints('gateway listening')
+  const url = `http://127.0.0.1:${httpPort}`
+  const ready$ = defer(async () => assert.equal((await fetch(`${url}/ready`)).status, 200))
+  await firstValueFrom(ready$.pipe(retry({ count: 120, delay: 500 })))
+  assert.equal((await fetch(`${url}/feed`)).status, 403)
+
+  const page = await open(`${url}/?user=eve`)
+  await shows(page, 'eve is watching')
+  const { job, worker } = await addJob(page)
+  const [victim, survivor] = worker === 'ada' ? [ada, bob] : [bob, ada]
+  await victim.end('SIGKILL')
+  await page.getByRole('article', { name: worker }).getByText('failed').waitFor()
+  await gateway.prints(`requeued ${job}`)
+  await survivor.prints(`finished ${job}`)
+}
+
+try {
+  run('npm', ['pack', '--ignore-scripts', '--pack-destination', temp], { cwd: root })
+  await step('nest new', () => shell(readTo('@nestjs/cli'), temp))
+  await step('streams and leases', followStreams)
+  let restartGateway
+  await step('the NestJS gateway and its test', async () => void (restartGateway = await followNest()))
+  await followAngular(restartGateway)
+  await step('the marble tests of the guide and the README', followMarbles)
+  await step('three hosts and a crash', followDeploy)
+  assert.deepEqual(
+    unread.filter((block) => block.language === 'sh' || pathOf(block) !== undefined),
+    [],
+  )
+} catch (error) {
+  console.error(`FAILED  ${error.stack}`)
+  process.exitCode = 1
+}
+await browser.close()
+process.exit() // the exit handlers stop the processes that are still running

@@ -1,0 +1,35 @@
+// Keeps the tutorial in step with examples/fleet. scripts/check-tutorial.mjs builds and runs it.
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { links, read } from './support.js'
+import { bodyOf, fileBlocks, firstVersions, pathOf, saveBlock, tutorialPages } from './tutorial.js'
+
+const appFiles = ['server/src', 'page/src/app'].flatMap((folder) =>
+  readdirSync(`examples/fleet/${folder}`).map((name) => `${folder}/${name}`),
+)
+const readingOrder = ['docs/guides/install.md', ...tutorialPages]
+
+test.each(appFiles)('the tutorial quotes examples/fleet/%s exactly', (path) => {
+  const quotes = firstVersions.filter((block) => pathOf(block) === path).map(bodyOf)
+  expect(quotes).toEqual([read(`examples/fleet/${path}`)])
+})
+
+test('each diff applies to the files that the reader has by then', () => {
+  const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-tutorial-'))
+  try {
+    expect(() => fileBlocks.forEach((block) => saveBlock(folder, block))).not.toThrow()
+  } finally {
+    rmSync(folder, { recursive: true })
+  }
+})
+
+test('the index lists the tutorial first', () => {
+  const listed = links(read('docs/README.md')).map((link) => `docs/${link}`)
+  expect(listed.slice(0, readingOrder.length)).toEqual(readingOrder)
+})
+
+test('the README and the tutorial take at most 11,000 words, including code', () => {
+  const words = ['README.md', ...readingOrder].flatMap((page) => read(page).trim().split(/\s+/))
+  expect(words.length).toBeLessThanOrEqual(11_000)
+})
