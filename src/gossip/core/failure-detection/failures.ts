@@ -60,7 +60,8 @@ export const failureRumors = (failures$: Observable<Replica>): Observable<Rumor>
 const expiresMs = (state: State<'peers' | 'roundTrips'>, peer: Replica): number => {
   const { suspicion, failedProbes, slowestRefutationMs } = peer.liveness
   if (suspicion === undefined) return Infinity
-  const { live, refutedMs } = state.peers // counts the possible reporters: it includes the suspect but not us
+  // `live` includes the suspect but not us, so its size is the number of possible reporters.
+  const { live, refutedMs } = state.peers
   const { roundIntervalMs, pauseToleranceMs } = state.settings
   const declarations = failedProbes?.reportedFailedBy.size ?? 0
   const isDeclared = declarations >= declarationQuorum && suspicion.isConfirmed(live.size)

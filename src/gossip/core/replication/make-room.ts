@@ -38,7 +38,8 @@ export const makeRoom = (state: State<'peers'>, replica: Replica, delta: Delta):
 }
 
 /**
- * Evicts a resync's old entries. The values may still exist on the peer, so this bypasses the diagnostic rate limit.
+ * Evicts a resync's old entries. This can drop values that still exist on the peer, so we report it every time instead
+ * of once a minute.
  */
 const evictOld = (state: State<'peers'>, replica: Replica, room: Room): void => {
   const changes = state.peers.trackChange(replica, () => replica.copy.evictOld(room))

@@ -98,7 +98,7 @@ export class PushTarget {
   }
 }
 
-/** Caps how much a gap between pulls counts, as a fraction of a round. A longer gap may mean either process stalled. */
+/** The most that a gap between pulls can count for, in rounds. A longer gap may just mean that one side stalled. */
 const maxGapRounds = 0.25
 
 /** The rate is an average over at most this many rounds. */

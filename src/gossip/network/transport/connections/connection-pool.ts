@@ -7,7 +7,7 @@ import { minBurst, perSecond, UnknownAddresses } from './unknown-addresses.js'
 
 /**
  * How many of the most recently used connections we watch even while they're idle. In a small cluster, this lets us
- * notice any crash immediately.
+ * notice right away when a peer's process exits.
  */
 const maxWatched = 8
 

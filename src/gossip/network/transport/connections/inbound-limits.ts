@@ -6,8 +6,8 @@ import type { PortLimits } from './port.js'
 import { realTime } from './timeouts.js'
 
 /**
- * The total size of incomplete frames across a port's unproven connections. A member's first frame is usually a digest
- * of a few kilobytes, but it can be a rumor with a 4 MiB entry.
+ * Limits the total size of incomplete frames across a port's unproven connections. A member's first frame is usually a
+ * digest of a few kilobytes, but it can be a rumor with a 4 MiB entry.
  */
 const maxUnprovenBytes = 8 * 1024 * 1024
 

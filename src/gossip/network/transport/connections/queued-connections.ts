@@ -1,9 +1,9 @@
 import type { Route } from '../transport.js'
 
 /**
- * The minimum gap before opening another new route to an address that already has one, two, three or more queued.
- * Another route only helps if the address points to several nodes or a proxy has swallowed the others. Otherwise, it
- * just lengthens the queue.
+ * The minimum gap before opening another new route to an address, depending on how many are already queued (one, two,
+ * three, or more). Another route only helps if the address points to several nodes or a proxy has swallowed the others.
+ * Otherwise, it just lengthens the queue.
  */
 const newRouteGapsMs = [0, 1000, 4000, 10_000]
 
