@@ -497,6 +497,22 @@ describe('a command explains a problem', () => {
     expect(await run(argv)).toEqual({ status: 2, out: '', err: expect.stringContaining(words) as string })
   })
 
+  test.each(['me:hunter2', ':hunter2', 'hunter2'])(
+    'with credentials in --admin, without printing them: %s',
+    async (login) => {
+      const { status, err } = await run([
+        'leave',
+        '--admin',
+        `http://${login}@127.0.0.1:1`,
+        '--token',
+        fileWith('token', 'any'),
+      ])
+      expect(err).not.toContain('hunter2')
+      expect(err).toContain('must not contain credentials')
+      expect(status).toBe(2)
+    },
+  )
+
   test('with the cluster name, the key, the port or the terminal', async () => {
     const { ada, flags } = await twoNodes()
     await expectSentence(['members', ...flags, '-c', 'blog'], 'it belongs to cluster shop, not blog')
