@@ -465,7 +465,10 @@ describe('set and delete with --map', () => {
     await expectSentence(['set', 'bta=true', ...flags], 'is not in the schema')
     await expectSentence(['set', 'secret=x', ...flags], 'excludes "secret"')
     await expectSentence(['delete', 'secret', ...flags], 'excludes "secret"')
-    await expectSentence(['set', 'beta=true', ...flags, '--map', 'constructor'], 'no map "constructor"; it has "flags"')
+    await expectSentence(
+      ['set', 'beta=true', ...flags, '--map', 'constructor'],
+      `unknown map "constructor"; the inspector's "maps" option lists "flags"`,
+    )
     const headers = { authorization: `Basic ${btoa(`user:${token}`)}` }
     expect((await fetch(`${url}maps/flags/beta`, { method: 'PUT', body: 'true', headers })).status).toBe(401)
     const joining = await inspectFlags(await startNode('bob', { seeds: ['127.0.0.1:1'] }))
