@@ -63,7 +63,7 @@ test('each command that installs the package names the current tarball, and its 
 })
 
 test('docs/reference/api.md lists each entry point', () => {
-  const listed = rowsUnder(read('docs/reference/api.md'), /^entry point$/).map(([name]) => name)
+  const listed = rowsUnder(read('docs/reference/api.md'), /^entry point$/i).map(([name]) => name)
   const paths = Object.keys(manifest.exports).filter((path) => path !== './package.json')
   expect(listed).toEqual(paths.map((path) => path.replace('.', 'grapevine-rx')))
 })

@@ -43,7 +43,7 @@ describe('the doc comment of the option', () => {
 })
 
 test('docs/reference/limits.md has the defaults of the limits that it names', () => {
-  const rows = rowsUnder(read('docs/reference/limits.md'), /^limit$/)
+  const rows = rowsUnder(read('docs/reference/limits.md'), /^limit$/i)
   expect(rows).not.toEqual([])
   expect(defaults.limits).toMatchObject(Object.fromEntries(rows.map(([name = '', value]) => [name, Number(value)])))
 })
@@ -53,13 +53,13 @@ describe('docs/reference/diagnostics.md explains', () => {
 
   it('each kind of diagnostic, and no other', () => {
     const kinds = Object.keys(diagnosticKinds)
-    const documented = rowsUnder(page, /^kind$/).map(([kind]) => kind)
+    const documented = rowsUnder(page, /^kind$/i).map(([kind]) => kind)
     expect(kinds.length).toBeGreaterThan(10)
     expect(documented.sort()).toEqual(kinds.sort())
   })
 
   it('each error with its code', () => {
-    const documented = new Map(rowsUnder(page, /^class$/).map(([name, code]) => [name, code]))
+    const documented = new Map(rowsUnder(page, /^class$/i).map(([name, code]) => [name, code]))
     const classes = Object.values(errors).filter((error) => error !== errors.GossipError)
     const codeOf = (error: unknown) => new (error as new (message: string) => { code: string })('').code
     expect(documented).toEqual(new Map(classes.map((error) => [error.name, codeOf(error)])))
