@@ -1,8 +1,8 @@
-// Tries the recipes of caches/recipes.ts with real caches on two simulated processes. Install the caches first:
+// Runs the recipes in caches/recipes.ts against real caches on two simulated nodes. Install the caches first:
 // npm run extras -- frameworks
 //
-// On screen: for each way to delete, whether a value that bob has cached is gone after ada has deleted it. At the end, bob is cut off
-// for so long that he misses a deletion, and empties his caches.
+// For each cache, prints the deletion methods that evict bob's copy when ada calls them. The last check cuts bob off
+// for long enough to miss a deletion, which should make him clear his caches.
 import 'reflect-metadata'
 import { CACHE_MANAGER, CacheModule } from '@nestjs/cache-manager'
 import { Logger, Module } from '@nestjs/common'
@@ -94,14 +94,14 @@ const load = () => {
   return Promise.resolve(`version ${loads}`)
 }
 
-/** Whether bob has a cache hit before the deletion, although both read in turn, and a miss after it. */
+/** Checks that bob gets a cache hit before the deletion, even after ada reads the same key, and a miss after it. */
 const reachesBob = async (cache: string, deletion: () => Promise<unknown>): Promise<boolean> => {
   const ofAda = ada.subjects[cache]!
   const ofBob = bob.subjects[cache]!
-  // bentocache dates tags by the real clock, and drops an entry from the millisecond in which its tag was deleted.
+  // bentocache timestamps tags with the real clock, and drops entries created in the millisecond their tag was deleted.
   const beginMs = Date.now()
   while (Date.now() === beginMs) await setTimeout(1)
-  // A read that finds an entry with an old tag deletes it, and announces that. So ada fills her cache first.
+  // Fill ada's cache first, because reading an entry with an invalidated tag deletes it and broadcasts the deletion.
   await ofAda.read(load)
   await cluster.advanceByAsync(1000)
   const cached = await ofBob.read(load)

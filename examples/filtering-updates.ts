@@ -1,7 +1,7 @@
-// One stream of updates, narrowed by key and combined with ordinary RxJS operators.
+// Filters and aggregates `updates$` with ordinary RxJS operators.
 //
-// Two workers publish a role and a few loads; a watcher filters and folds what it hears. On screen: the role of each worker,
-// an alarm for each load above 0.8, and how many loads each worker has published. Ends once both have said that they are done.
+// Two workers publish their role and load. A watcher prints role changes, an alarm for each load above 0.8, and how
+// many load updates it has received from each worker. The program exits when both workers are done.
 import { createGossip, ofKey } from 'grapevine-rx'
 import * as t from 'io-ts'
 import { concatMap, delay, filter, from, map, of, scan, take } from 'rxjs'
@@ -15,7 +15,7 @@ const options = { cluster: 'filtering', schema, tuning: { roundIntervalMs: 100 }
 
 await using watcher = createGossip({ ...options, name: 'watcher' })
 
-// `ofKey` narrows the type of the value. Testing `kind` excludes deletions and expiries.
+// `ofKey` narrows the value's type. Checking `kind` filters out deleted and expired values.
 const loads$ = watcher.updates$.pipe(
   ofKey('load'),
   filter((update) => update.kind === 'set'),
@@ -51,7 +51,8 @@ web.set('role', 'api')
 mill.set('role', 'batch')
 await Promise.all([web.start(), mill.start()])
 
-// Slower than the rounds: a value that is overwritten before it was passed on is never seen. Gossip carries state, not a log.
+// Space out the writes. Gossip replicates the latest state, so peers never see a value that's overwritten before it's
+// pushed.
 const slowly$ = (...loads: number[]) => from(loads).pipe(concatMap((load) => of(load).pipe(delay(300))))
 
 await Promise.all([

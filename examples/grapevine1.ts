@@ -1,7 +1,7 @@
-// The example from the README of npm `grapevine`, the predecessor of this library.
+// A port of the README example from `grapevine`, this library's predecessor.
 //
-// A seed and 20 peers form a cluster. Another node joins, and sets a permanent key and an expiring one. The output shows what the
-// 20 peers see.
+// A seed and 20 peers form a cluster. Another node joins and sets two keys, one permanent and one that expires. The
+// output shows what the 20 peers see.
 import { createGossip, type Gossip, type Schema, type ValuesOf } from 'grapevine-rx'
 import { filter, take, takeWhile } from 'rxjs'
 
@@ -14,7 +14,8 @@ await using seed = create('seed', [])
 await seed.start()
 const seeds = [`127.0.0.1:${seed.address.port}`]
 
-// Create 20 new peers and point them at the seed; usually each would be a process of its own, and there would be several seeds.
+// Create 20 peers and point them at the seed. In production, each would be a separate process, and you'd use several
+// seeds.
 const peers = Array.from({ length: 20 }, (_, i) => create(`peer-${i + 1}`, seeds))
 
 const knowsAll = (node: Node) =>
@@ -54,7 +55,7 @@ const hasKey = (node: Node) =>
     .pipe(takeWhile(({ size }) => size === 0))
     .forEach(() => {})
 await Promise.all(peers.map(hasKey))
-// With a time to live: 5 seconds from now it disappears, here and everywhere.
+// This value expires on every node in 5 seconds.
 updater.set('lease', 'mine', Date.now() + 5000)
 
 await seen

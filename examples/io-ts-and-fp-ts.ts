@@ -1,6 +1,7 @@
-// A branded id, a union and a date travel between two nodes, and arrive with their types.
+// Sends a branded id, a union and a date between two nodes without losing their types.
 //
-// The output shows both results of a request as a `TaskEither`, a value of the depot, and a value of a newer release that the shop refuses.
+// Prints both outcomes of a request wrapped in a `TaskEither`, then two values from the depot: one that the shop
+// accepts, and one that its older schema rejects.
 import * as E from 'fp-ts/lib/Either.js'
 import { pipe } from 'fp-ts/lib/function.js'
 import * as TE from 'fp-ts/lib/TaskEither.js'
@@ -31,7 +32,7 @@ const describe = (parcel: t.TypeOf<typeof Parcel>): string =>
 
 const topics = { ship: { request: OrderId, response: DateFromMs } }
 
-// The depot runs a newer release, which knows a third state.
+// The depot runs a newer release, which adds a third state.
 const NewParcel = t.union([Parcel, t.type({ state: t.literal('lost') })])
 await using depot = createGossip({ cluster: 'parcels', name: 'depot', schema: { parcel: NewParcel } })
 createMessages(depot, { schema: topics }).answer('ship', (order) => {
@@ -46,7 +47,7 @@ await using shop = createGossip({ cluster: 'parcels', name: 'shop', seeds, schem
 const messages = createMessages(shop, { schema: topics })
 await shop.start()
 
-// A request is lazy and may fail, like a `TaskEither`. With a plain string as its id, it would not compile.
+// Like a `TaskEither`, a request is lazy and can fail. Passing a plain string as the id wouldn't compile.
 const ship = (order: t.TypeOf<typeof OrderId>): TE.TaskEither<Error, Date> =>
   // eslint-disable-next-line rxjs-x/no-ignored-default-value -- a request always emits or errors
   TE.tryCatch(() => firstValueFrom(messages.requestAny('ship', order)), E.toError)

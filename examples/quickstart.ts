@@ -1,6 +1,6 @@
-// Two nodes in one process meet and share a typed value.
+// Two nodes in one process discover each other and share a typed value.
 //
-// On screen: they meet, and bob learns ada's load; then ada leaves, and bob sees that she left, which is no failure.
+// bob prints ada's load. Then ada shuts down gracefully, so bob reports her as `left` rather than `failed`.
 import { createGossip, ofKey } from 'grapevine-rx'
 import * as t from 'io-ts'
 import { take, takeWhile } from 'rxjs'

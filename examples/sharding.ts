@@ -1,7 +1,7 @@
-// Each shopping cart lives in the memory of one process: the owner of its id. Any process can ask that owner.
+// Keeps each shopping cart in memory on the process that owns its id. Other processes send their requests to the owner.
 //
-// The output shows three processes that add to the same cart, and how many carts get a new owner when a process leaves. This example
-// only routes the requests, so a new owner lacks the earlier items. docs/guides/ownership.md adds the handover that moves them.
+// Three processes add to the same cart. Then one leaves, and we count how many carts change owner. This example only
+// routes requests, so a cart loses its items when it moves. See docs/guides/ownership.md for how to hand them over.
 import { createGossip } from 'grapevine-rx'
 import { createMessages } from 'grapevine-rx/messages'
 import { takeWhile } from 'rxjs'

@@ -1,6 +1,7 @@
-// `gossip.sink(key)` is an Observer: subscribe it to a stream, and each value of the stream is published.
-// A sensor writes `load`, and another node prints the updates. The first value is refused. 0.9 never arrives, because
-// it is overwritten at once. The last value stays after the stream has completed.
+// `gossip.sink(key)` returns an Observer that publishes the values it receives.
+//
+// One node writes `load`, and another prints the updates. The first value is rejected, and 0.9 never arrives because
+// it's overwritten immediately. The last value stays published after the stream completes.
 import { createGossip } from 'grapevine-rx'
 import * as t from 'io-ts'
 import { concat, distinctUntilChanged, filter, interval, map, of, take, takeWhile } from 'rxjs'
@@ -21,7 +22,7 @@ writer.diagnostics$
   .subscribe(({ message }) => console.log(`writer: refused: ${message}`))
 await writer.start()
 
-// The first reading is no number; then 20 that rise, and two more at once. Rounded to tenths: only what changed is worth a write.
+// An invalid reading, 20 rising ones, then two back to back. Round them and skip duplicates to avoid needless writes.
 const load$ = concat(of(NaN), interval(80).pipe(take(20)), of(22, 24)).pipe(
   map((i) => Math.round((10 * i) / 24) / 10),
   distinctUntilChanged(),

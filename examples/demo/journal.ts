@@ -15,7 +15,7 @@ import {
 import type { Report } from './messages.js'
 import type { Name } from './timeline.js'
 
-/** A report, and when the parent received it by its own clock. */
+/** A report and its arrival time on the parent's clock. */
 export interface Observation {
   readonly by: Name
   readonly atMs: number
@@ -29,19 +29,18 @@ export interface Expectation {
   readonly matches: (report: Report) => boolean
 }
 
-/** Which expectations came true, when, and which did not. */
+/** The observations that met an expectation, and a description of each unmet one. */
 export interface Outcome {
   readonly seen: readonly Observation[]
   readonly missing: readonly string[]
 }
 
 /**
- * A wait ends as soon as its reports have arrived, however busy the machine is. This limit only ends a demo that hangs.
- * Each event in any process starts it again.
+ * How long to wait without any reports before assuming that the demo has hung. Generous, to allow for busy machines.
  */
 const maxSilenceMs = 120_000
 
-/** Stores all reports, so that a wait also finds those that arrived before it began. */
+/** Records every report, so `expect` can also match ones that arrived before it was called. */
 export class Journal {
   readonly #observations = new ReplaySubject<Observation>(Infinity)
   readonly observations$: Observable<Observation> = this.#observations.asObservable()
@@ -50,15 +49,15 @@ export class Journal {
     this.#observations.next({ by, atMs: performance.now(), report })
   }
 
-  /** Ends every wait, now and later, with an error. */
+  /** Rejects all current and future waits. */
   abort(cause: Error): void {
     this.#observations.error(cause)
   }
 
-  /** Waits until all expectations have come true after `sinceMs`, or until the processes have fallen silent. */
+  /** Waits until reports since `sinceMs` meet every expectation, or until the processes go silent. */
   async expect(expectations: readonly Expectation[], sinceMs: number): Promise<Outcome> {
     const givenUp$ = this.observations$.pipe(
-      filter(({ report }) => report.kind !== 'diagnostic'), // a warning may repeat without end
+      filter(({ report }) => report.kind !== 'diagnostic'), // a warning could repeat forever
       startWith(undefined),
       debounceTime(maxSilenceMs),
     )
@@ -82,7 +81,7 @@ export class Journal {
     await lastValueFrom(this.observations$.pipe(takeUntil(timer(forMs))), { defaultValue: undefined })
   }
 
-  /** Everything so far that matches. */
+  /** Returns the matching observations recorded so far. */
   async past(matches: (observation: Observation) => boolean): Promise<Observation[]> {
     return lastValueFrom(this.observations$.pipe(filter(matches), takeUntil(timer(0)), toArray()), { defaultValue: [] })
   }

@@ -1,6 +1,7 @@
-// `npm run demo`: five processes on this machine find each other, write, fail, come back and leave.
-// All processes use the default settings. The parent measures each time from its order to the report, so the times are
-// upper bounds. The demo takes about half a minute, or longer on a busy machine, and exits with 0 only if all checks pass.
+// `npm run demo`: five local processes discover each other, share values, crash, restart and leave.
+//
+// They all use the default settings. The parent measures from sending a command to receiving a report, so the times are
+// upper bounds. The demo takes about 30 seconds (longer on a busy machine), and exits with 0 only if all checks pass.
 import { defaults } from 'grapevine-rx'
 import { falseAlarms } from './chapters/false-alarms.js'
 import { expire } from './chapters/expire.js'
@@ -40,13 +41,13 @@ const isInterrupted = (): boolean => interrupted
 async function main(): Promise<number> {
   journal.observations$.subscribe({
     next: ({ by, report, atMs }) => timeline.saw(by, report, atMs),
-    error: () => {}, // ends the waits of the chapters, and so the play
+    error: () => {}, // handled below, because it also rejects `play`
   })
   const failed = await play().then(
     () => undefined,
     (cause: unknown) => (cause instanceof Error ? cause.message : String(cause)),
   )
-  if (isInterrupted()) return new Promise<never>(() => {}) // the signal's handler ends the process
+  if (isInterrupted()) return new Promise<never>(() => {}) // the signal handler will exit
   await fleet.killAll()
   if (failed !== undefined) console.log(`\n${colors.red(failed)}`)
   stage.results.print()

@@ -10,7 +10,7 @@ export type Order =
   | { readonly kind: 'look' }
   | { readonly kind: 'leave' }
 
-/** What a process holds of a peer. */
+/** What a process knows about a peer. */
 export interface View {
   readonly status: Status
   readonly values: Values

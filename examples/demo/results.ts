@@ -1,6 +1,6 @@
 import { called, colors, pad } from './timeline.js'
 
-/** What the demo claims. Each is ticked only when every process that should see it has seen it. */
+/** The demo's checklist. An item passes only if every relevant process confirms it. */
 const claims = {
   found: 'five processes found each other through one seed',
   write: 'a write reached every process',
@@ -36,7 +36,7 @@ export class Results {
     this.#rows.push({ label, timesMs, note })
   }
 
-  /** The longest of the times under a label. */
+  /** Returns the longest time recorded under a label. */
   longestMs(label: string): number {
     return Math.max(0, ...this.#rows.filter((row) => row.label === label).flatMap((row) => row.timesMs))
   }
@@ -72,7 +72,7 @@ function median(values: readonly number[]): number {
   return (low + high) / 2
 }
 
-/** `ada, bob and cleo` */
+/** Formats names as `ada, bob and cleo`. */
 export function list(names: readonly string[]): string {
   const painted = names.map(called)
   return painted.length < 2 ? painted.join('') : `${painted.slice(0, -1).join(', ')} and ${painted.at(-1) ?? ''}`

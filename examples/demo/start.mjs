@@ -1,10 +1,10 @@
-// `npm run demo` bundles the demo with the sources of the library, and runs main.ts from that bundle.
-// With a loader for TypeScript, each process would spend most of its CPU time on loading the sources.
+// `npm run demo` bundles the demo with the library's source, then runs it. With a TypeScript loader, each process would
+// spend most of its CPU time loading modules.
 import { build, stop } from 'esbuild'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 
-/** In this folder, the bundle finds the packages of the repository. */
+/** Inside node_modules, so the bundle can resolve the repository's packages. */
 const outdir = join(import.meta.dirname, '../../node_modules/.cache/demo')
 
 await build({
@@ -12,7 +12,8 @@ await build({
   outdir,
   outExtension: { '.js': '.mjs' },
   bundle: true,
-  // Node would load RxJS and fp-ts from hundreds of files. nssocket must stay outside, because it requires modules of Node.
+  // Bundling RxJS and fp-ts saves loading hundreds of files. nssocket stays external because it `require`s Node
+  // built-ins.
   external: ['nssocket'],
   platform: 'node',
   format: 'esm',

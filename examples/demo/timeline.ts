@@ -16,10 +16,10 @@ const paint: Record<Name, (text: string) => string> = {
   eve: colors.blue,
 }
 
-/** A name in its colour. */
+/** Returns a process's name in its colour. */
 export const called = (name: string): string => paint[name as Name](name)
 
-/** What the parent saw, in the order in which it saw it, on one clock. */
+/** Prints events in the order the parent receives them, timed by the parent's clock. */
 export class Timeline {
   readonly #bornMs = performance.now()
   #mark: { readonly atMs: number; readonly words: string } | undefined
@@ -29,7 +29,7 @@ export class Timeline {
     console.log(`\n${colors.bold(title)}\n${colors.dim(explanation)}`)
   }
 
-  /** From here on each line tells how long after `words` it came. */
+  /** Sets the reference point for later reports, which are printed with "N ms after `words`". */
   mark(atMs: number, words: string): void {
     this.#mark = { atMs, words }
   }
@@ -39,7 +39,7 @@ export class Timeline {
     console.log(`${colors.dim(elapsed)}  ${paint[name](name.padEnd(4))}  ${text}`)
   }
 
-  /** Something that a process saw by itself. */
+  /** Prints a report from a process. */
   saw(name: Name, report: Report, atMs: number): void {
     const text = describe(report)
     if (text === undefined) return
@@ -58,7 +58,7 @@ function evidenceOf({ evidence: { unreachableFrom, unansweredBy }, silentForMs }
   return `${(silentForMs / 1000).toFixed(1)} s of silence`
 }
 
-/** The text of a report; `undefined` if it is not printed. */
+/** Formats a report, or returns `undefined` if it shouldn't be printed. */
 function describe(report: Report): string | undefined {
   switch (report.kind) {
     case 'started':
@@ -87,7 +87,7 @@ function describe(report: Report): string | undefined {
 
 const shorten = (text: string): string => (text.length > 60 ? `${text.slice(0, 59)}…` : text)
 
-/** Pads a text, ignoring its colour codes. */
+/** Pads a string to a visible width, ignoring colour codes. */
 export function pad(text: string, width: number): string {
   // eslint-disable-next-line no-control-regex -- colours are control characters
   const visible = text.replace(/\u001b\[\d+m/g, '').length

@@ -1,4 +1,4 @@
-// One process of the demo: a node with default settings that does what its parent orders and reports what it sees.
+// A demo process: runs a node with default settings, follows the parent's commands and reports what it sees.
 import { createGossip, type Gossip, type Schema, type ValuesOf } from 'grapevine-rx'
 import type { Order, Report, View } from './messages.js'
 
@@ -37,7 +37,7 @@ function look(gossip: Node): Record<string, View> {
 async function leave(gossip: Node): Promise<void> {
   await gossip.leave()
   report({ kind: 'gone' })
-  process.disconnect() // nothing of the library keeps the process alive: now it ends by itself
+  process.disconnect() // the library has no open handles left, so the process exits naturally
 }
 
 async function obey(order: Order): Promise<void> {
@@ -58,6 +58,6 @@ async function obey(order: Order): Promise<void> {
 
 const die = (): never => process.exit(1)
 process.on('disconnect', die) // the parent is gone
-process.on('SIGINT', () => {}) // Ctrl-C reaches the whole group; the parent decides
+process.on('SIGINT', () => {}) // Ctrl-C goes to the whole process group; let the parent handle it
 process.on('message', (order) => void obey(order as Order))
 report({ kind: 'ready' })

@@ -1,4 +1,4 @@
-// The recipe of docs/guides/kubernetes.md. `npm run test:kubernetes` runs it in a real cluster.
+// The recipe from docs/guides/kubernetes.md. `npm run test:kubernetes` runs it in a real cluster.
 import { DiscoveryV1Api, KubeConfig, Observable, type ObservableMiddleware } from '@kubernetes/client-node'
 import type { SeedFunction } from 'grapevine-rx'
 

@@ -10,7 +10,7 @@ for (const [i, NODE_NAME] of names.entries()) {
   const server = spawn(process.execPath, ['dist/server/main.js'], { env, stdio: 'inherit' })
   for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => server.kill())
   server.on('exit', (status) => {
-    if (!status) return // a signal ended it: the others go on
+    if (!status) return // after a signal or a clean exit, keep the others running
     process.exitCode = 1
     process.emit('SIGTERM')
   })

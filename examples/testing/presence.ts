@@ -2,22 +2,20 @@ import type { Gossip } from 'grapevine-rx'
 import * as t from 'io-ts'
 import { filter, map, merge, mergeMap, type Observable, scan, takeUntil, timer } from 'rxjs'
 
-/** What every node of the office tells the others. */
+/** The values that each colleague's node publishes. */
 export const officeSchema = { status: t.union([t.literal('free'), t.literal('busy')]), room: t.string }
 
 /** The values of one node. */
 export type OfficeValues = { readonly [K in keyof typeof officeSchema]: t.TypeOf<(typeof officeSchema)[K]> }
 
-/** Who is there and what they do. */
+/** Each colleague's status, by name. */
 export type Presence = Readonly<Record<string, OfficeValues['status'] | 'unreachable'>>
 
 /**
- * Who is in the office: a small cache of what the colleagues publish, for a page that shows it.
+ * Tracks who is in the office. Emits once per current status, then on every change.
  *
- * A colleague whose node fails is shown as unreachable; one that stays away for `graceMs` is taken off the list. One that
- * comes back is shown as before.
- *
- * Emits for each current status, and then at each change.
+ * A colleague whose node fails is shown as unreachable, and removed after `graceMs`. If the node comes back, their
+ * status is shown again.
  */
 export function presence(
   gossip: Pick<Gossip<OfficeValues>, 'updates$' | 'failures$' | 'membership$' | 'value'>,

@@ -1,4 +1,4 @@
-// The tests of docs/guides/testing-marbles.md. Run them with: npx jest examples/testing
+// The tests from docs/guides/testing-marbles.md. Run them with: npx jest examples/testing
 import type { Gossip } from 'grapevine-rx'
 import { SimulatedCluster, withCluster } from 'grapevine-rx/testing'
 import { distinctUntilChanged, map, of, switchMap, timer } from 'rxjs'

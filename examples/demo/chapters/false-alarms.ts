@@ -1,6 +1,6 @@
 import { type Stage, victim } from './stage.js'
 
-/** Failures that were reported for running processes. */
+/** Checks that no running process was reported as failed. */
 export async function falseAlarms({ journal, results }: Stage, killedMs: number, restartedMs: number): Promise<void> {
   const alarms = await journal.past(({ report, atMs }) => {
     if (report.kind !== 'membership' || report.event.kind !== 'failed') return false

@@ -4,7 +4,7 @@ import type { Report, View } from '../messages.js'
 import type { Results } from '../results.js'
 import { type Name, names, type Timeline } from '../timeline.js'
 
-/** What the chapters share. */
+/** State shared by all chapters. */
 export interface Stage {
   readonly fleet: Fleet
   readonly journal: Journal
@@ -38,27 +38,27 @@ export const isKind =
   (report: Report): boolean =>
     report.kind === kind
 
-/** The same expectation for each of these processes. */
+/** Creates the same expectation for each of these processes. */
 export const each = (by: readonly Name[], what: string, matches: (report: Report) => boolean): Expectation[] =>
   by.map((name) => ({ by: name, what, matches }))
 
 export const msAfter = (startMs: number, seen: readonly Observation[]): number[] =>
   seen.map(({ atMs }) => atMs - startMs)
 
-/** Waits for the expectations. Throws if one fails, because the demo cannot continue. */
+/** Returns the observations, or throws if an expectation wasn't met. Use it when the demo can't continue otherwise. */
 export const need = ({ seen, missing }: Outcome): readonly Observation[] => {
   if (missing.length > 0) throw new Error(missing.join('; '))
   return seen
 }
 
-/** Where a process listens, as it reported after `sinceMs`. */
+/** Waits for a process to report its address, ignoring reports from before `sinceMs`. */
 export async function addressOf(journal: Journal, name: Name, sinceMs: number): Promise<string> {
   const [observation] = need(await journal.expect(each([name], 'start to listen', isKind('started')), sinceMs))
   if (observation?.report.kind !== 'started') throw new Error(`${name} has no address`)
   return `${observation.report.host}:${observation.report.port}`
 }
 
-/** The current view of each process in `by`. */
+/** Asks each process in `by` for its current view of its peers. */
 export async function look(
   { fleet, journal }: Pick<Stage, 'fleet' | 'journal'>,
   by: readonly Name[],
@@ -69,6 +69,6 @@ export async function look(
   return new Map(seen.flatMap(({ by: name, report }) => (report.kind === 'looked' ? [[name, report.peers]] : [])))
 }
 
-/** `5.8 to 6.7` */
+/** Formats the minimum and maximum, as in `5.8 to 6.7`. */
 export const range = (values: readonly number[]): string =>
   values.length === 0 ? '?' : `${Math.min(...values).toFixed(1)} to ${Math.max(...values).toFixed(1)}`

@@ -93,7 +93,7 @@ export class Chat {
   constructor() {
     effect((onCleanup) => {
       this.messages.set([])
-      // WebSockets alone need no sticky sessions.
+      // Using only WebSockets avoids the need for sticky sessions.
       const socket = io({ transports: ['websocket'], forceNew: true, auth: { token: user, room: this.room() } })
       socket.on('welcome', (server: string) => this.server.set(server))
       socket.on('disconnect', () => this.server.set(undefined))
@@ -103,7 +103,8 @@ export class Chat {
       socket.once('disconnect', () =>
         socket.on('connect', () => this.problem.set(socket.recovered ? '' : 'You may have missed messages.')),
       )
-      // The browser may keep this page for its "back" button, and the user would stay online. The feed closes by itself.
+      // Close the socket on navigation, or a page in the back-forward cache would keep the user online. The feed does
+      // this automatically.
       const listeners = new AbortController()
       addEventListener('pagehide', () => socket.close(), { signal: listeners.signal })
       addEventListener('pageshow', ({ persisted }) => persisted && socket.connect(), { signal: listeners.signal })

@@ -23,10 +23,10 @@ if (LISTEN_HOST && !GOSSIP_SEEDS) throw new Error('on a network, set GOSSIP_SEED
       presence: { graceMs: 5000 }, // a user who reconnects to another server stays in the list
       shutdown: { delayMs: 2000 }, // longer than your load balancer needs to notice that /ready fails
     }),
-    SharedMapModule.forRoot('flags', { schema: z.boolean() }), // only in memory, so it lasts while one process runs
+    SharedMapModule.forRoot('flags', { schema: z.boolean() }), // in memory only, so it's lost if every process stops
     SharedMapModule.forRoot('statistics'),
     SharedMapModule.forRoot('likes', { store }),
-    JobsModule.forRoot(), // the web servers remember the runs while no worker is up
+    JobsModule.forRoot(), // web servers keep the run history while no worker is up
     TerminusModule.forRoot({ logger: false }),
     ROLE === 'worker' ? WorkerModule : WebModule,
   ],

@@ -7,7 +7,7 @@ export interface ChatMessage {
 
 export type Flags = Record<string, boolean>
 
-/** The likes that each worker has counted, by the name of the worker and then by the room. */
+/** Like counts, keyed by worker name and then by room. */
 export type Likes = Record<string, Record<string, number>>
 
 export interface Statistics {

@@ -10,7 +10,7 @@ app.useStaticAssets(join(import.meta.dirname, '../page/browser'))
 app.useWebSocketAdapter(new GossipIoAdapter(app))
 app.connectMicroservice(gossipTransport())
 app.enableShutdownHooks()
-app.getHttpServer().keepAliveTimeout = 65_000 // as behind any load balancer: longer than it keeps idle connections
+app.getHttpServer().keepAliveTimeout = 65_000 // must exceed your load balancer's idle timeout
 await app.startAllMicroservices()
 await app.listen(process.env.PORT ?? 3000, process.env.LISTEN_HOST ?? '127.0.0.1')
 console.log(`${process.env.NODE_NAME} (process ${process.pid}) serves ${await app.getUrl()}`)

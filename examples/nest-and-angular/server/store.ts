@@ -6,5 +6,5 @@ const { DATABASE_URL, SQLITE_FILE = 'chat.db' } = process.env
 const openPostgres = (connectionString: string) =>
   new pg.Pool({ connectionString, connectionTimeoutMillis: 5000, query_timeout: 10_000 })
 
-/** SQLite serves the processes of one machine. Several machines need PostgreSQL. */
+/** SQLite works if all processes run on one machine. Otherwise, use PostgreSQL. */
 export const store = DATABASE_URL ? postgresStore(openPostgres(DATABASE_URL)) : sqliteStore(SQLITE_FILE)

@@ -15,7 +15,10 @@ export class ChatController {
     @InjectSharedMap('flags') private readonly flags: SharedMap<Flags>,
   ) {}
 
-  /** Clients write over HTTP: a closing server finishes its requests, but would drop an event that is still on its way. */
+  /**
+   * Clients send messages over HTTP because a server that's shutting down finishes its requests, but drops in-flight
+   * socket events.
+   */
   @Post('rooms/:room/messages')
   async say(@User() user: string, @Param('room') room: string, @Body('text') draft: unknown) {
     if (!rooms.includes(room) || typeof draft !== 'string') throw new BadRequestException()
@@ -23,10 +26,10 @@ export class ChatController {
     this.chat.publish(room, { user, text })
   }
 
-  /** In your application, only administrators may do this. */
+  /** In a real application, restrict this to administrators. */
   @Put('flags/:name')
   async setFlag(@User() _user: string, @Param('name') name: string, @Body('on', ParseBoolPipe) on: boolean) {
     this.flags.set(name, on)
-    await this.flags.replicated({ peers: 1 }) // the flag now survives a crash of this process
+    await this.flags.replicated({ peers: 1 }) // wait for a peer's copy, in case this process crashes
   }
 }

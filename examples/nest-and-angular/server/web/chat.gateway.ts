@@ -5,7 +5,7 @@ import type { Server, Socket } from 'socket.io'
 import { type ChatMessage, rooms } from '../contract.js'
 import { userOf } from './user.js'
 
-/** With `connectionStateRecovery`, a client whose server is replaced gets the missed messages from its next server. */
+/** `connectionStateRecovery` lets a client catch up on missed messages after reconnecting to another server. */
 @WebSocketGateway({ connectionStateRecovery: {} })
 export class ChatGateway implements OnGatewayConnection {
   @WebSocketServer() private readonly server!: Server
@@ -20,19 +20,19 @@ export class ChatGateway implements OnGatewayConnection {
     const user = userOf(token)
     if (user === undefined || !rooms.includes(room)) return void socket.disconnect()
 
-    // Nest catches no error of this hook, and `track` throws when clients have used up the limits of this node.
+    // Nest doesn't catch errors from this hook, and `track` throws if the node has reached its limits.
     try {
       const online = this.presence.track(room, user, {})
       socket.on('disconnect', () => online.unsubscribe())
       await socket.join(room)
-      socket.emit('welcome', this.gossip.name) // Socket.IO can recover only a client that has received an event
+      socket.emit('welcome', this.gossip.name) // recovery only works once a client has received an event
     } catch (error) {
       Logger.warn(error, ChatGateway.name)
       socket.disconnect()
     }
   }
 
-  /** Reaches the clients of all web processes. */
+  /** Sends a message to everyone in the room, whichever web process they're connected to. */
   publish(room: string, message: ChatMessage) {
     this.server.to(room).emit('message', message)
   }

@@ -15,7 +15,7 @@ export class FeedController {
     @InjectSharedMap('statistics') private readonly statistics: SharedMap<Statistics>,
   ) {}
 
-  /** All that a browser may see. The page reads it as signals. */
+  /** Streams the data that browsers are allowed to see. The page reads it as signals. */
   @Get('feed')
   feed(@User() _user: string, @Req() { url }: { url: string }, @Res() response: HttpResponse) {
     const feed$ = clusterFeed(this.gossip, {

@@ -10,7 +10,9 @@ export class LikesController {
     private readonly messages: MessagesService,
   ) {}
 
-  /** Passes the like on to the worker that owns the room. A failed request is not repeated, because the worker may have counted it. */
+  /**
+   * Forwards the like to the worker that owns the room. Doesn't retry, because the worker may already have counted it.
+   */
   @Post()
   like(@User() _user: string, @Param('room') room: string) {
     if (!rooms.includes(room)) throw new BadRequestException()

@@ -17,7 +17,7 @@ export class Census {
   async count({ scheduledAt, attempt }: JobRun) {
     const at = scheduledAt.toISOString()
     console.log(`census ${at} begins attempt ${attempt}`)
-    await setTimeout(300) // stands for slow work, such as sending a report
+    await setTimeout(300) // simulates slow work, such as sending a report
     const online = new Set(rooms.flatMap((room) => this.presence.list(room).items.map(({ id }) => id))).size
     this.statistics.set('census', { at, online })
     console.log(`census ${at} ends: ${online} online`)

@@ -4,8 +4,9 @@ import type { SharedMap } from 'grapevine-rx/shared-map'
 import type { Likes } from '../contract.js'
 
 /**
- * In a shared map, the last write of a key wins, and a room can have two owners for a moment. So each worker writes only the key with its
- * own name, and the page adds up all keys. A key outlives its worker, and the next worker with that name continues its counts.
+ * Counts likes under this worker's name; the page adds up all the workers' counts. One key per room could lose likes,
+ * because shared maps are last-writer-wins and a room can briefly have two owners. Keys outlive their workers, so a
+ * replacement with the same name picks up where the last one left off.
  */
 @Injectable()
 export class LikeCounter {
@@ -18,12 +19,12 @@ export class LikeCounter {
   }
 
   private async count(room: string) {
-    await this.likes.ready() // an earlier write would replace the stored counts
+    await this.likes.ready() // writing before this would overwrite the stored counts
     const worker = this.gossip.name
     const counts = this.likes.get(worker)
     const count = (counts?.[room] ?? 0) + 1
     this.likes.set(worker, { ...counts, [room]: count })
-    await this.likes.replicated({ peers: 0 }) // the store has the like, so it survives the end of all processes
+    await this.likes.replicated({ peers: 0 }) // wait for the store, so the like survives a full restart
     return { worker, count }
   }
 }

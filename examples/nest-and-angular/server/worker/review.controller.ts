@@ -12,7 +12,7 @@ export class ReviewController {
   /** The web processes call this for each chat message. */
   @MessagePattern('review')
   async review(text: string) {
-    await setTimeout(50) // stands for a slow check, such as a spam filter
+    await setTimeout(50) // simulates a slow check, such as a spam filter
     return this.flags.get('emoji') ? text.replaceAll(':)', '🙂') : text
   }
 }
