@@ -10,8 +10,7 @@ const schema = {
   load: t.number,
   role: t.union([t.literal('api'), t.literal('batch'), t.literal('done')]),
 }
-// Ten times as fast as the defaults, to keep the example short.
-const options = { cluster: 'filtering', schema, tuning: { roundIntervalMs: 100 } }
+const options = { cluster: 'filtering', schema }
 
 await using watcher = createGossip({ ...options, name: 'watcher' })
 

@@ -7,8 +7,7 @@ import * as t from 'io-ts'
 import { concat, distinctUntilChanged, filter, interval, map, of, take, takeWhile } from 'rxjs'
 
 const schema = { load: t.number }
-// Ten times as fast as the defaults, to keep the example short.
-const options = { cluster: 'sink', schema, tuning: { roundIntervalMs: 100 } }
+const options = { cluster: 'sink', schema }
 
 await using reader = createGossip({ ...options, name: 'reader' })
 const arrived = reader.updates$

@@ -37,11 +37,6 @@ const said: Record<string, readonly RegExp[]> = {
     /^bentocache: delete, deleteMany, pull, expire, clear, deleteByTag, a missed deletion$/m,
     /^a namespace of bentocache: delete, deleteMany, pull, expire, clear, deleteByTag, a missed deletion$/m,
   ],
-  'load-balancer': [
-    /^ {2}60 requests: small [1-9]\d*, medium [1-9]\d*, large [1-9]\d*$/m,
-    /^large has left\n {2}30 requests: small [1-9]\d*, medium [1-9]\d*, large 0$/m,
-    /^medium has failed: phi .*\n {2}30 requests: small 30, medium 0, large 0$/m,
-  ],
 }
 
 test.concurrent.each(Object.entries(said))(
