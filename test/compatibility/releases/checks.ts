@@ -1,6 +1,6 @@
 // What each feature promises during a deploy. Each check remembers what it has done, so a later stage finds what a deploy has lost.
-import { setTimeout as delay } from 'node:timers/promises'
 import { io, type Socket } from 'socket.io-client'
+import { until } from '../../support/polling.js'
 import type { Storage } from './application/features.js'
 import { type Fleet, names } from './fleet.js'
 import type { Replica } from './replica.js'
@@ -14,18 +14,19 @@ export interface Check {
   close?(): void
 }
 
-/** Repeats an assertion until it holds. A broken promise fails with its last difference, and not only with a timeout. */
-const eventually = async (assert: () => unknown): Promise<void> => {
-  const deadlineMs = performance.now() + 30_000
-  for (;;) {
+/** Polls an assertion until it passes. On timeout, throws its last error so that the diff is shown. */
+const eventually = (assert: () => unknown): Promise<void> => {
+  let lastError: unknown
+  const passes = async (): Promise<boolean> => {
     try {
       await assert()
-      return
+      return true
     } catch (error) {
-      if (performance.now() > deadlineMs) throw error
-      await delay(100)
+      lastError = error
+      return false
     }
   }
+  return until(passes, { timeoutMs: 30_000, intervalMs: 100, error: () => lastError })
 }
 
 const expectSameItems = (actual: readonly unknown[], expected: readonly unknown[]): void =>

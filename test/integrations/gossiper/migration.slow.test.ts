@@ -1,18 +1,12 @@
 import { setTimeout as delay } from 'node:timers/promises'
+import { untilValue } from '../../support/polling.js'
 import { Member } from './member.js'
 
 const ports = [7400, 7401, 7402, 7403]
 const seeds = ['127.0.0.1:7400', '127.0.0.1:7401']
 const optionsOf = (port: number) => ({ port, seeds: seeds.filter((seed) => seed !== `127.0.0.1:${port}`) })
 
-/** Resolves once `read` returns what is expected; rejects with what it returned last, after 90 s. */
-const until = async <T>(read: () => Promise<T>, isExpected: (value: T) => boolean): Promise<void> => {
-  const deadline = performance.now() + 90_000
-  for (let value = await read(); !isExpected(value); value = await read()) {
-    if (performance.now() > deadline) throw new Error(`still ${JSON.stringify(value)}`)
-    await delay(100)
-  }
-}
+const polling = { timeoutMs: 90_000, intervalMs: 100 }
 
 /** Old processes that are replaced one by one, all of which write without a pause. */
 class RollingMigration {
@@ -53,9 +47,10 @@ class RollingMigration {
     const written = this.#written.get(name) ?? 0
     for (const member of this.members) {
       if (member.name === name) continue
-      await until(
+      await untilValue(
         () => member.call('peerValue', name, 'count'),
         (count) => Number(count) >= written,
+        polling,
       )
     }
   }
@@ -67,10 +62,11 @@ class RollingMigration {
   }
 
   /** Resolves when each process shows a value of each other. */
-  untilComplete(key: string): Promise<void> {
-    return until(
+  async untilComplete(key: string): Promise<void> {
+    await untilValue(
       () => this.views(key),
       (views) => views.flat().every((value) => value !== null),
+      polling,
     )
   }
 
@@ -112,9 +108,10 @@ test('old processes are replaced one by one: no value is lost, and no process is
     }
 
     for (const member of cluster.members) {
-      await until(
+      await untilValue(
         () => member.call('legacyPeers'),
         (peers) => (peers as string[]).length === 0,
+        polling,
       )
     }
     await Promise.all(cluster.members.map((member) => member.call('stopLegacy')))

@@ -1,7 +1,6 @@
 // Real servers and clients of graphql-ws. The faults happen in a simulated cluster behind them, so that they take no real time.
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
-import { setTimeout as delay } from 'node:timers/promises'
 import { createGossip, type Gossip } from 'grapevine-rx'
 import { createPubSub, type PubSubOptions } from 'grapevine-rx/graphql'
 import { SimulatedCluster } from 'grapevine-rx/testing'
@@ -9,6 +8,7 @@ import { buildSchema } from 'graphql'
 import { createClient } from 'graphql-ws'
 import { useServer } from 'graphql-ws/use/ws'
 import { WebSocket, WebSocketServer } from 'ws'
+import { until } from '../../support/polling.js'
 
 const schema = buildSchema(`
   type Query { unused: Int }
@@ -20,11 +20,6 @@ const cleanups: (() => unknown)[] = []
 afterEach(async () => {
   for (const cleanup of cleanups.splice(0).reverse()) await cleanup()
 })
-
-/** The test's time limit ends the wait. */
-const until = async (holds: () => boolean): Promise<void> => {
-  while (!holds()) await delay(5)
-}
 
 /** A server on a node, and a client that has subscribed there. `seen` has its events and errors. */
 const serve = async (gossip: Gossip, options?: PubSubOptions) => {

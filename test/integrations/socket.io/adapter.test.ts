@@ -1,7 +1,8 @@
 // Real connections. The other files of this folder run in virtual time.
 import { filter, firstValueFrom } from 'rxjs'
 import { io as connect } from 'socket.io-client'
-import { clients, connected, ioOf, nodes, once, sockets, startServers, stopServers, until } from './servers.js'
+import { until } from '../../support/polling.js'
+import { clients, connected, ioOf, nodes, once, sockets, startServers, stopServers } from './servers.js'
 
 beforeEach(startServers)
 afterEach(stopServers)

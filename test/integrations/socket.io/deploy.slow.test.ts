@@ -1,5 +1,6 @@
 import { io as connect } from 'socket.io-client'
-import { connected, type Node, startServer, until } from './servers.js'
+import { until } from '../../support/polling.js'
+import { connected, type Node, startServer } from './servers.js'
 
 /** A node reports a gap after a pause of 25 rounds. With short rounds, a stall of a busy machine would end all sessions. */
 const defaultIntervals = {}

@@ -4,6 +4,7 @@ import { createGossip, type Gossip } from 'grapevine-rx'
 import { createAdapter } from 'grapevine-rx/socket.io'
 import { Server, type ServerOptions, type Socket as ServerSocket } from 'socket.io'
 import { io as connect, type Socket } from 'socket.io-client'
+import { until } from '../../support/polling.js'
 
 /** Short intervals keep the tests fast. */
 const shortIntervals = { roundIntervalMs: 50, heartbeatIntervalMs: 50 }
@@ -60,10 +61,6 @@ export const once = <T = unknown>(client: Pick<Socket, 'once'>, event: string): 
 /** Resolves when the client is connected. */
 export const connected = async (client: Socket): Promise<void> => {
   if (!client.connected) await once(client, 'connect')
-}
-
-export const until = async (condition: () => boolean | Promise<boolean>): Promise<void> => {
-  while (!(await condition())) await new Promise((resolve) => setTimeout(resolve, 5))
 }
 
 export const ioOf = (node: number): Server => nodes[node]!.io

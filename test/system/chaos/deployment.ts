@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { createInterface } from 'node:readline'
-import { setTimeout as delay } from 'node:timers/promises'
+import { within } from '../../support/polling.js'
 import { reservePorts } from '../../support/ports.js'
 import { PostgresServer } from '../../support/postgres-server.js'
 import { type RunningProcess, startNode, startProcess, succeeds } from '../../support/processes.js'
@@ -33,16 +33,6 @@ export interface Line {
 const slots = 7
 
 const newKey = (): string => randomBytes(32).toString('base64')
-
-/** Asks until the answer is yes. Resolves to `false` after the timeout. */
-export const within = async (timeoutMs: number, holds: () => boolean | Promise<boolean>): Promise<boolean> => {
-  const endMs = Date.now() + timeoutMs
-  while (Date.now() < endMs) {
-    if (await holds()) return true
-    await delay(100)
-  }
-  return false
-}
 
 export const until = async (what: string, holds: () => boolean | Promise<boolean>): Promise<void> => {
   if (!(await within(90_000, holds))) throw new Error(`the chaos test has waited 90 s until ${what}`)

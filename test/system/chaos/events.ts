@@ -1,6 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
+import { within } from '../../support/polling.js'
 import type { Fault } from './damage.js'
-import { type DeployedExample, isReady, type Pod, type Role, until, within } from './deployment.js'
+import { type DeployedExample, isReady, type Pod, type Role, until } from './deployment.js'
 import type { Users } from './users.js'
 
 /** Something that happens to the running application. */

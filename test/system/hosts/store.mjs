@@ -4,8 +4,8 @@
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
-import { setTimeout as delay } from 'node:timers/promises'
 import { buildSync } from 'esbuild'
+import { within } from '../../support/polling.js'
 import { PostgresServer } from '../../support/postgres-server.js'
 import { killProcesses, startProcess } from '../../support/processes.js'
 import { checkRequirements, Network } from './network.mjs'
@@ -40,8 +40,7 @@ const clients = new ShopClients()
 const allShops = []
 
 const until = async (description, holds) => {
-  for (const endMs = Date.now() + stepTimeoutMs; !(await holds()); await delay(100))
-    assert.ok(Date.now() < endMs, `timed out before ${description}`)
+  assert.ok(await within(stepTimeoutMs, holds), `timed out before ${description}`)
   console.log(`${process.uptime().toFixed(1).padStart(6)} s  ${description}`)
 }
 

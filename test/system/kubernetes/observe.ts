@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { setTimeout as delay } from 'node:timers/promises'
 import { from } from 'rxjs'
+import { within } from '../../support/polling.js'
 import { seconds } from '../../../bench/lib/report.js'
-import { within } from '../chaos/deployment.js'
 import { storedMap } from '../chaos/stored-map.js'
 import {
   type Copies,

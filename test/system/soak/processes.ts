@@ -1,6 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
+import { within } from '../../support/polling.js'
 import { mean, progress, sum } from '../../../bench/lib/report.js'
-import { DeployedExample, type Pod, until, within } from '../chaos/deployment.js'
+import { DeployedExample, type Pod, until } from '../chaos/deployment.js'
 import { damageOf, observe, type Outcome, settleMs } from '../chaos/observe.js'
 import { Users } from '../chaos/users.js'
 import { describeSample, replacementMs, type Result, type Sample } from './result.js'

@@ -1,5 +1,6 @@
 // Observes the behaviours that `contract.slow.test.ts` names, on a real transport. The argument is the port of a NATS server.
-import { logged, moduleOf, nodeBeside, outcomeOf, quiet, startSeed, until } from '../scenarios/support.js'
+import { until } from '../../../support/polling.js'
+import { logged, moduleOf, nodeBeside, outcomeOf, quiet, startSeed } from '../scenarios/support.js'
 import type { ModuleMetadata } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
 import { type ClientProxy, ClientProxyFactory, type MicroserviceOptions, Transport } from '@nestjs/microservices'

@@ -17,7 +17,8 @@ import { createSharedMap, type SharedMap } from 'grapevine-rx/shared-map'
 import { createThrottlerStorage } from 'grapevine-rx/rate-limit'
 import { PubSubEngine } from 'graphql-subscriptions'
 import { setTimeout as delay } from 'node:timers/promises'
-import { gate, moduleOf, nodeBeside, quiet, startSeed, until } from './support.js'
+import { until } from '../../../support/polling.js'
+import { gate, moduleOf, nodeBeside, quiet, startSeed } from './support.js'
 
 const listen = async (seed: Gossip, name: string, { imports = [], ...metadata }: ModuleMetadata) => {
   const app = await NestFactory.create(moduleOf({ ...metadata, imports: [nodeBeside(seed, name), ...imports] }), quiet)

@@ -1,6 +1,5 @@
 import 'reflect-metadata'
 import { type LoggerService, Module, type ModuleMetadata, type Type } from '@nestjs/common'
-import { setTimeout as delay } from 'node:timers/promises'
 import { createGossip, type Gossip } from 'grapevine-rx'
 import { GossipModule, type GossipModuleOptions } from 'grapevine-rx/nestjs'
 import { catchError, lastValueFrom, type Observable, of, toArray } from 'rxjs'
@@ -25,11 +24,6 @@ export const startSeed = async (): Promise<Gossip> => {
 
 export const nodeBeside = (seed: Gossip, name: string, options: Partial<GossipModuleOptions> = {}) =>
   GossipModule.forRoot({ cluster: 'nest', name, seeds: [`127.0.0.1:${seed.address.port}`], ...options })
-
-/** The test's time limit ends the wait. */
-export const until = async (holds: () => boolean | Promise<boolean>): Promise<void> => {
-  while (!(await holds())) await delay(10)
-}
 
 /** A promise that the scenario resolves. */
 export const gate = (): { readonly passed: Promise<void>; readonly open: () => void } => {

@@ -1,4 +1,5 @@
-import { gate, logged, moduleOf, nodeBeside, outcomeOf, quiet, startSeed, until } from './support.js'
+import { until } from '../../../support/polling.js'
+import { gate, logged, moduleOf, nodeBeside, outcomeOf, quiet, startSeed } from './support.js'
 import {
   type CallHandler,
   Controller,
