@@ -30,7 +30,7 @@ loads$
     scan((counts, { peer }) => counts.set(peer, (counts.get(peer) ?? 0) + 1), new Map<string, number>()),
     map((counts) => [...counts].map(([peer, count]) => `${peer} ${count}`).sort()),
   )
-  .subscribe((counts) => console.log(`loads heard so far: ${counts.join(', ')}`))
+  .subscribe((counts) => console.log(`load updates so far: ${counts.join(', ')}`))
 
 roles$.subscribe(({ peer, value, previous }) => console.log(`role of ${peer}: ${previous ?? 'none'} -> ${value}`))
 

@@ -43,7 +43,7 @@ const seen = Promise.all(
 )
 await Promise.all(peers.map((peer) => peer.start()))
 await known
-console.log('All 20 know each other and the seed.')
+console.log('All 20 peers have discovered each other and the seed.')
 
 // Add another peer, which updates its state.
 await using updater = create('updater', seeds)

@@ -55,7 +55,7 @@ const ship = (order: t.TypeOf<typeof OrderId>): TE.TaskEither<Error, Date> =>
 for (const input of ['order-7', 'seven']) {
   const task = pipe(
     TE.fromEither(OrderId.decode(input)),
-    TE.mapLeft(() => new Error(`"${input}" is not the id of an order`)),
+    TE.mapLeft(() => new Error(`"${input}" is not a valid order id`)),
     TE.flatMap(ship),
     TE.match(
       (error) => `left: ${error.message}`,
@@ -69,6 +69,6 @@ const parcels$ = shop.updates$.pipe(filter((update) => update.kind === 'set'))
 await parcels$.pipe(take(1)).forEach(({ peer, value }) => console.log(`${peer}: ${describe(value)}`))
 
 const refusals$ = shop.diagnostics$.pipe(filter(({ kind }) => kind === 'value-refused'))
-const refused = refusals$.pipe(take(1)).forEach(({ message }) => console.log(`refused: ${message}`))
+const refused = refusals$.pipe(take(1)).forEach(({ message }) => console.log(`rejected: ${message}`))
 depot.set('parcel', { state: 'lost' })
 await refused

@@ -20,7 +20,7 @@ const goodbye = bob.membership$
   .pipe(takeWhile(({ kind }) => kind !== 'left', true))
   .forEach(({ kind, peer }) => console.log(`bob: ${peer} ${kind}`))
 const loads$ = bob.updates$.pipe(ofKey('load'))
-const learnt = loads$.pipe(take(1)).forEach(({ peer, value }) => console.log(`bob: the load of ${peer} is ${value}`))
+const learnt = loads$.pipe(take(1)).forEach(({ peer, value }) => console.log(`bob: ${peer}'s load is ${value}`))
 await bob.start()
 
 await learnt

@@ -18,7 +18,7 @@ await reader.start()
 await using writer = createGossip({ ...options, name: 'writer', seeds: [`127.0.0.1:${reader.address.port}`] })
 writer.diagnostics$
   .pipe(filter(({ kind }) => kind === 'handler-failed'))
-  .subscribe(({ message }) => console.log(`writer: refused: ${message}`))
+  .subscribe(({ message }) => console.log(`writer: rejected: ${message}`))
 await writer.start()
 
 // An invalid reading, 20 rising ones, then two back to back. Round them and skip duplicates to avoid needless writes.
@@ -29,4 +29,4 @@ const load$ = concat(of(NaN), interval(80).pipe(take(20)), of(22, 24)).pipe(
 load$.subscribe(writer.sink('load'))
 
 await arrived
-console.log(`reader: the stream is over, the value stays: ${reader.value('writer', 'load')}`)
+console.log(`reader: the stream has completed, but its last value remains: ${reader.value('writer', 'load')}`)

@@ -24,9 +24,9 @@ const stage: Stage = { fleet, journal, timeline, results: new Results() }
 
 async function play(): Promise<void> {
   console.log(
-    `${colors.bold('grapevine-rx')}: five processes, default settings (a round each ${defaults.tuning.roundIntervalMs} ms)`,
+    `${colors.bold('grapevine-rx')}: five processes, default settings (a gossip round every ${defaults.tuning.roundIntervalMs} ms)`,
   )
-  console.log(colors.dim('Times are measured by the parent process, from its order to the report.'))
+  console.log(colors.dim('The parent process measures each time, from sending a command to receiving the report.'))
   await findEachOther(stage)
   await write(stage)
   await expire(stage)
@@ -53,7 +53,7 @@ async function main(): Promise<number> {
   stage.results.print()
   const ok = failed === undefined && stage.results.ok
   const summary = ok ? colors.green('All checks passed') : colors.red('Some checks failed')
-  console.log(`\n${summary}, in ${(performance.now() / 1000).toFixed(0)} s.`)
+  console.log(`\n${summary} (${(performance.now() / 1000).toFixed(0)} s).`)
   return ok ? 0 : 1
 }
 

@@ -5,12 +5,12 @@ const claims = {
   found: 'five processes found each other through one seed',
   write: 'a write reached every process',
   came: 'an expiring key reached every process',
-  went: 'and it expired on every process',
-  failure: 'every survivor reported the failure of the killed process',
-  restart: 'it came back as the same peer, restarted',
-  values: 'with its new values and none of the old, and it learnt what the others publish',
-  left: 'everybody saw that one left, and its process ended by itself',
-  polite: 'nobody called that a failure',
+  went: 'the key expired on every process',
+  failure: 'every survivor reported the killed process as failed',
+  restart: 'its peers recognized it when it restarted',
+  values: 'its new values replaced the old ones, and it caught up with its peers',
+  left: 'every peer saw the seed leave, and it exited cleanly',
+  polite: 'nobody reported the seed as failed',
   calm: 'no live process was declared failed',
 } as const
 
@@ -46,7 +46,7 @@ export class Results {
   }
 
   print(): void {
-    console.log(`\n${colors.bold('Measured')}`)
+    console.log(`\n${colors.bold('Timings')}`)
     console.log(colors.dim(cells('', ['first', 'median', 'last'], '')))
     for (const { label, timesMs, note } of this.#rows) {
       console.log(cells(label, [Math.min(...timesMs), median(timesMs), Math.max(...timesMs)].map(inMs), note))

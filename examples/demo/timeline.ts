@@ -66,17 +66,17 @@ function describe(report: Report): string | undefined {
     case 'membership': {
       const { event } = report
       const peer = called(event.peer)
-      if (event.kind === 'joined') return `meets ${peer}`
+      if (event.kind === 'joined') return `discovers ${peer}`
       if (event.kind !== 'failed') return `sees that ${peer} has ${event.kind}`
-      return `${colors.red('calls')} ${peer} ${colors.red('failed')}: phi ${event.phi.toFixed(1)}, ${evidenceOf(event)}`
+      return `${colors.red('marks')} ${peer} ${colors.red('failed')}: phi ${event.phi.toFixed(1)}, ${evidenceOf(event)}`
     }
     case 'update': {
       const { change, peer, key, value } = report
-      if (change === 'set') return `learns ${called(peer)}'s ${key}: ${colors.bold(JSON.stringify(value))}`
+      if (change === 'set') return `receives ${called(peer)}'s ${key}: ${colors.bold(JSON.stringify(value))}`
       return `sees ${called(peer)}'s ${key} ${change === 'expired' ? 'expire' : 'deleted'}`
     }
     case 'diagnostic':
-      return colors.dim(`notes: ${shorten(report.message)}`)
+      return colors.dim(`logs: ${shorten(report.message)}`)
     case 'gone':
       return 'has left'
     case 'ready':

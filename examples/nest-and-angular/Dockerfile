@@ -1,5 +1,5 @@
 FROM node:22-slim AS build
-# The example uses the library of this repository. Your application installs it with npm instead.
+# This example uses the library from this repository. In your own application, install it with npm.
 WORKDIR /repository
 COPY . .
 RUN npm ci && npm run build

@@ -6,22 +6,22 @@ const root = join(__dirname, '../..')
 
 /** What each example must have said; the machine may be slow, so nothing here is about time. */
 const said: Record<string, readonly RegExp[]> = {
-  quickstart: [/^ada: bob joined$/m, /^bob: the load of ada is 0\.3$/m, /^bob: ada left$/m],
+  quickstart: [/^ada: bob joined$/m, /^bob: ada's load is 0\.3$/m, /^bob: ada left$/m],
   'io-ts-and-fp-ts': [
     /^right: (\S+Z)$[^]*^depot: order-7 was shipped at \1$/m,
-    /^left: "seven" is not the id of an order$/m,
-    /^refused: .*depot.*"parcel"/m,
+    /^left: "seven" is not a valid order id$/m,
+    /^rejected: .*depot.*"parcel"/m,
   ],
   'filtering-updates': [
     /^role of web: none -> api$/m,
     /^role of mill: batch -> done$/m,
     /^alarm: \w+ is at \d+ %$/m,
-    /^loads heard so far: mill \d, web \d$/m,
+    /^load updates so far: mill \d, web \d$/m,
   ],
   'stream-as-writer': [
-    /^writer: refused: .*load/m,
+    /^writer: rejected: .*load/m,
     /^reader: load 1$/m,
-    /^reader: the stream is over, .*: 1$/m,
+    /^reader: the stream has completed, .*: 1$/m,
     /^(?![^]*load 0\.9)/, // overwritten before it could leave
   ],
   grapevine1: [

@@ -3,8 +3,8 @@ import { type Stage, each, isMembership, msAfter, others, range, victim } from '
 
 export async function fail({ fleet, journal, timeline, results }: Stage): Promise<number> {
   timeline.chapter(
-    `4. One is killed`,
-    `${victim} gets SIGKILL and sends no goodbye. The others have to detect the failure.`,
+    `4. A process crashes`,
+    `${victim} is killed without warning, so the others have to detect the failure.`,
   )
   timeline.line(victim, `${colors.red('✗')} killed (SIGKILL to pid ${fleet.pid(victim) ?? '?'})`)
   const killMs = await fleet.kill(victim)

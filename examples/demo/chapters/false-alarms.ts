@@ -9,7 +9,7 @@ export async function falseAlarms({ journal, results }: Stage, killedMs: number,
   results.check(
     'calm',
     alarms.flatMap(({ by, report }) =>
-      report.kind === 'membership' ? [`${by} called ${report.event.peer} failed`] : [],
+      report.kind === 'membership' ? [`${by} marked ${report.event.peer} failed`] : [],
     ),
   )
 }

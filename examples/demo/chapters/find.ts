@@ -4,7 +4,7 @@ import { type Stage, addressOf, each, isKind, isMembership, msAfter, need, other
 export async function findEachOther({ fleet, journal, timeline, results }: Stage): Promise<void> {
   timeline.chapter(
     '1. Five processes find each other',
-    'Each knows one address, that of ada. The rest they learn by gossip.',
+    'They start with just one seed address, and discover the rest through gossip.',
   )
   for (const name of names) fleet.launch(name)
   need(await journal.expect(each(names, 'come up', isKind('ready')), 0))
@@ -12,13 +12,13 @@ export async function findEachOther({ fleet, journal, timeline, results }: Stage
   const orderedMs = fleet.order(seed, { kind: 'start', port: 0, seeds: [], values: {} })
   const seeds = [await addressOf(journal, seed, orderedMs)]
   const startMs = performance.now()
-  timeline.mark(startMs, 'the start')
+  timeline.mark(startMs, 'startup')
   for (const name of others(seed)) {
     const values = name === victim ? { mood: 'cheerful', draft: 'page one' } : {}
     fleet.order(name, { kind: 'start', port: 0, seeds, values })
   }
   const meetings = names.flatMap((by) =>
-    others(by).map((peer) => ({ by, what: `meet ${peer}`, matches: isMembership('joined', peer) })),
+    others(by).map((peer) => ({ by, what: `discover ${peer}`, matches: isMembership('joined', peer) })),
   )
   const { seen, missing } = await journal.expect(meetings, startMs)
   const metAll = names.map((name) =>
@@ -30,5 +30,5 @@ export async function findEachOther({ fleet, journal, timeline, results }: Stage
     ),
   )
   results.check('found', missing)
-  results.measured('knew all the others', metAll.filter(Number.isFinite), 'after the start of four, through one seed')
+  results.measured('discovered all peers', metAll.filter(Number.isFinite), 'after startup')
 }

@@ -17,8 +17,8 @@ import {
 
 export async function restart({ fleet, journal, timeline, results }: Stage): Promise<number> {
   timeline.chapter(
-    '5. It is started again',
-    `Same name, same port, a new process with nothing in memory. It publishes a mood, and no draft any more.`,
+    '5. The crashed process restarts',
+    `${victim} comes back with the same name and port, but no state. This time it sets a mood and no draft.`,
   )
   const port = Number((await addressOf(journal, victim, 0)).split(':').at(-1))
   const seeds = [await addressOf(journal, seed, 0)]
@@ -27,7 +27,7 @@ export async function restart({ fleet, journal, timeline, results }: Stage): Pro
   need(await journal.expect(each([victim], 'come up again', isKind('ready')), launchMs))
 
   const startMs = fleet.order(victim, { kind: 'start', port, seeds, values: { mood: 'rested' } })
-  timeline.mark(startMs, 'its start')
+  timeline.mark(startMs, 'the restart')
   await addressOf(journal, victim, startMs)
   const returned = journal.expect(
     each(others(victim), `see that ${victim} has restarted`, isMembership('restarted', victim)),
@@ -35,31 +35,37 @@ export async function restart({ fleet, journal, timeline, results }: Stage): Pro
   )
   const told = journal.expect(
     [
-      ...each(others(victim), `learn ${victim}'s new mood`, isUpdate('set', victim, 'mood', 'rested')),
-      ...others(victim).map((peer) => ({ by: victim, what: `meet ${peer}`, matches: isMembership('joined', peer) })),
-      ...each([victim], "learn bob's mood", isUpdate('set', 'bob', 'mood', 'curious')),
+      ...each(others(victim), `receive ${victim}'s new mood`, isUpdate('set', victim, 'mood', 'rested')),
+      ...others(victim).map((peer) => ({
+        by: victim,
+        what: `discover ${peer}`,
+        matches: isMembership('joined', peer),
+      })),
+      ...each([victim], "receive bob's mood", isUpdate('set', 'bob', 'mood', 'curious')),
     ],
     startMs,
   )
   const { seen, missing } = await returned
-  results.measured('saw it restarted', msAfter(startMs, seen), 'after its start')
+  results.measured('saw it restart', msAfter(startMs, seen), 'after the restart')
   const news = await told
   const views = await look({ fleet, journal }, names)
   const outdated = others(victim).filter((name) => Object.keys(views.get(name) ?? {}).length !== names.length - 1)
   results.check('restart', [
     ...missing,
-    ...outdated.map((name) => `${name} does not hold exactly ${names.length - 1} peers`),
+    ...outdated.map((name) => `${name} does not have exactly ${names.length - 1} peers`),
   ])
   const wrong = others(victim).flatMap((name) => {
     const held = JSON.stringify(views.get(name)?.[victim])
-    return held === '{"status":"alive","values":{"mood":"rested"}}' ? [] : [`${name} holds of ${victim}: ${held}`]
+    return held === '{"status":"alive","values":{"mood":"rested"}}'
+      ? []
+      : [`${name} has the wrong state for ${victim}: ${held}`]
   })
-  const unread = views.get(victim)?.['bob']?.values['mood'] === 'curious' ? [] : [`${victim} does not hold bob's mood`]
+  const unread = views.get(victim)?.['bob']?.values['mood'] === 'curious' ? [] : [`${victim} does not have bob's mood`]
   results.check('values', [...news.missing, ...wrong, ...unread])
   if (wrong.length === 0) {
     timeline.line(
       victim,
-      `${colors.green('✓')} to ${list(others(victim))}: mood ${colors.bold('"rested"')}, and no draft`,
+      `${colors.green('✓')} ${list(others(victim))} see mood ${colors.bold('"rested"')} and no draft`,
     )
   }
   return startMs

@@ -53,7 +53,7 @@ export const need = ({ seen, missing }: Outcome): readonly Observation[] => {
 
 /** Waits for a process to report its address, ignoring reports from before `sinceMs`. */
 export async function addressOf(journal: Journal, name: Name, sinceMs: number): Promise<string> {
-  const [observation] = need(await journal.expect(each([name], 'start to listen', isKind('started')), sinceMs))
+  const [observation] = need(await journal.expect(each([name], 'start listening', isKind('started')), sinceMs))
   if (observation?.report.kind !== 'started') throw new Error(`${name} has no address`)
   return `${observation.report.host}:${observation.report.port}`
 }

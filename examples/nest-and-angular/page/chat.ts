@@ -130,7 +130,7 @@ export class Chat {
   private async send(method: string, url: string, body: object) {
     const headers = { authorization, 'content-type': 'application/json' }
     const response = await fetch(url, { method, headers, body: JSON.stringify(body) }).catch(() => undefined)
-    this.problem.set(response?.ok ? '' : 'That has failed. Please try again.')
+    this.problem.set(response?.ok ? '' : 'Something went wrong. Please try again.')
     return response?.ok
   }
 }
