@@ -4,7 +4,7 @@ import { within } from '../../support/polling.js'
 import { progress, seconds } from '../../../bench/lib/report.js'
 import { copyInStore, copyOn } from './copies.js'
 import { type Count, type Fault, failedRequests, wrongDeliveries, wrongLikes, wrongRuns, wrongState } from './damage.js'
-import { type DeployedExample } from './deployment.js'
+import type { DeployedExample } from './deployment.js'
 import type { ChaosEvent } from './events.js'
 import type { Users } from './users.js'
 
