@@ -3,9 +3,9 @@ import { DiscoveryV1Api, KubeConfig, Observable, type ObservableMiddleware } fro
 import type { SeedFunction } from 'grapevine-rx'
 
 /**
- * The pods of a service in the namespace of this pod, ready or not. The service must have a port named "gossip".
+ * Lists a service's pods in this namespace, ready or not. The service must have a port named "gossip".
  *
- * A pod on a lost machine stays terminating, so it is left out after `graceMs`, its `terminationGracePeriodSeconds`.
+ * A pod on a lost machine stays terminating, so we skip it after `graceMs` (its `terminationGracePeriodSeconds`).
  */
 export const podsOf = (service: string, graceMs = 30_000): SeedFunction => {
   const config = new KubeConfig()

@@ -69,7 +69,7 @@ test('a crash is reported within two seconds', () => {
   })
 })
 
-/** Emits `false` as soon as the phi of a peer exceeds 3, and `true` when it has stayed below that for two seconds. */
+/** Emits `false` as soon as a peer's phi exceeds 3, and `true` once it has stayed below that for two seconds. */
 const isUsable$ = (gossip: Gossip, peer: string) =>
   phiOf$(gossip, peer).pipe(
     map((phi) => phi > 3),
