@@ -3,11 +3,11 @@ import type { Pod } from './kubectl.js'
 import type { Line, Logs } from './logs.js'
 import type { Request } from './users.js'
 
-/** Pods that start at the same moment can log this: see "The warning without a fault" in the guide to rate limits. */
+/** An ordinary join or leave can cause this `rate-limit-local` warning. */
 export const rateLimitWarning = /the rate limit .* without the rest of the cluster/
 
 /** Five or more pods that start at once overload a computer with two cores, and say so. */
-export const overloadWarnings = [rateLimitWarning, /starts .* late/]
+export const overloadWarnings = [rateLimitWarning, /is starting .* late/]
 
 /** What is known about an event after it has ended. */
 export interface Course {

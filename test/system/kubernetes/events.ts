@@ -152,7 +152,7 @@ const deployEvents: readonly KubernetesEvent[] = [
   seedsFromApiServer,
 ]
 
-/** Each group has a table of this name in the guide. */
+/** Each group has a table of this name in docs/internals/kubernetes-results.md. */
 export const groups = { deploys: deployEvents, machines: machineEvents }
 
 /** In the order in which they run. */
