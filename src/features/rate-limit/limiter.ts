@@ -180,7 +180,7 @@ export class Limiter<R> {
 
     if (outcome === 'later') for (const group of groups) this.#enqueue(usage, group)
     if (outcome === 'unknown') this.#giveUpOnOwner(usage)
-    if (outcome === 'full') cluster.warn('the cluster has no room for the counter of another key')
+    if (outcome === 'full') cluster.warn('the cluster has no room for more counters')
     if (typeof outcome === 'string') return outcome
 
     const nowMs = cluster.nowMs()
@@ -194,7 +194,7 @@ export class Limiter<R> {
 
   #giveUpOnOwner({ key }: Usage): void {
     this.router.openCircuit(key)
-    this.cluster.warn(`the owner of a counter has not answered within ${this.cluster.timeoutMs} ms`)
+    this.cluster.warn(`a counter's owner did not respond within ${this.cluster.timeoutMs} ms`)
   }
 
   #countLocally(usage: Usage, command: Command, { sendsLater }: { readonly sendsLater: boolean }): R {
@@ -208,7 +208,7 @@ export class Limiter<R> {
   #enqueueReset(usage: Usage): void {
     if (this.#resets.size >= maxDirtyKeys) {
       const facts = { code: 'OVERLOADED', peer: undefined, topic: 'update', isRetrySafe: true } as const
-      throw new RequestError(`${maxDirtyKeys} resets of the rate limit wait for their owners; try again later`, facts)
+      throw new RequestError(`${maxDirtyKeys} rate limit resets are already pending; try again later`, facts)
     }
     this.#resets.set(usage.key, { usage, isInFlight: false })
     this.#becameDirty.next()
@@ -218,7 +218,7 @@ export class Limiter<R> {
     usage.unsent = withGroup(usage.unsent, group, usage.command.windowMs)
     // Evicted keys stay in this set until their hits are sent, so it needs its own limit.
     if (this.#dirty.size < maxDirtyKeys) this.#dirty.add(usage)
-    else this.cluster.warn('too many hits wait for their owners')
+    else this.cluster.warn('too many hits are waiting to be sent to their owners')
     this.#becameDirty.next()
   }
 

@@ -117,7 +117,7 @@ const handOver$ = (cluster: Cluster, limiter: Limiter<unknown>, replication: Rep
   const overdue$ = replication.acknowledged$.pipe(
     startWith(undefined),
     switchMap(() => cluster.timer$(Math.max(minHandoverMs, cluster.timeoutMs))),
-    tap(() => cluster.warn('this process ends before its peers have received all its hits')),
+    tap(() => cluster.warn('this process is shutting down before its peers have received all its hits')),
   )
   return timer(0, handoverPollMs, cluster.node.scheduler).pipe(
     tap(() => limiter.flush()),

@@ -169,7 +169,7 @@ export class IdentityCheck {
 const refusalOrFailure$ = (error: unknown): Observable<IdentityVerdict> => {
   if (error instanceof ConfigError) return of({ kind: 'refused', error })
   if (!(error instanceof RowRefusedError)) return throwError(() => error as Error)
-  const message = `the database refuses the identity row of the store: ${error.message}; keep the primary key of the table, and remove your own constraints from it`
+  const message = `the database rejected the store's identity row: ${error.message}; keep the table's primary key, and remove any constraints you added`
   return of({ kind: 'refused', error: new ConfigError(message, { cause: error }) })
 }
 
@@ -183,7 +183,7 @@ const decodeIdentity = (state: string): Identity => {
 
 const otherClusterError = (owner: string, cluster: string): ConfigError =>
   new ConfigError(
-    `the store belongs to the cluster ${show(owner)}, so the cluster ${show(cluster)} does not use it; ` +
+    `the store belongs to the cluster ${show(owner)}, so the cluster ${show(cluster)} cannot use it; ` +
       'use another database or another "schema", or give the store one of these options: ' +
       `adoptFrom: ${show(owner)} for a renamed cluster or a copied database, or shareWith: ${show(owner)} to share all rows`,
   )

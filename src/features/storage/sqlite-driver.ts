@@ -34,6 +34,6 @@ const loadBetterSqlite = (): Driver => {
     return load(load.resolve('better-sqlite3', { paths })) as Driver
   } catch (cause) {
     const advice = 'use Node 22.13 or later, or run "npm install better-sqlite3@12"'
-    throw new ConfigError(`sqliteStore finds neither node:sqlite nor better-sqlite3; ${advice}`, { cause })
+    throw new ConfigError(`sqliteStore cannot load node:sqlite or better-sqlite3; ${advice}`, { cause })
   }
 }

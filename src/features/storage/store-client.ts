@@ -103,7 +103,7 @@ export class StoreClient {
 
   /** Builds the diagnostic for a peer that publishes a different `storeId` for this feature. */
   otherStoreReport(peer: PeerName): Omit<Diagnostic, 'severity'> {
-    const message = `${this.subject}: ${peer} uses another store than this node, so they exchange no work; give all processes of a cluster the same database and schema, or give these two different cluster names`
+    const message = `${this.subject}: ${peer} uses a different store from this node, so they cannot share work; give all processes in a cluster the same database and schema, or give these two different cluster names`
     return { kind: 'store-mismatch', peer, message }
   }
 
@@ -117,7 +117,7 @@ export class StoreClient {
 
   #fail(operation: Operation, error: unknown): FailedCall {
     const isPermanent = error instanceof RowRefusedError
-    const reason = `"${operation}" of the store has failed: ${reasonOf(isPermanent ? error.cause : error)}`
+    const reason = `the store's "${operation}" call failed: ${reasonOf(isPermanent ? error.cause : error)}`
     if (this.#reports.tryAcquire(operation, this.#node.scheduler.now()))
       this.#node.report({ kind: 'store-failed', message: `${this.subject}: ${reason}` })
     return { kind: 'store-failed', reason, isPermanent }

@@ -15,10 +15,10 @@ export interface ClusterFlags {
 export const clusterCommand = (program: Command, nameAndArguments: string): Command =>
   program
     .command(nameAndArguments)
-    .requiredOption('-c, --cluster <name>', 'name of the cluster (required)')
+    .requiredOption('-c, --cluster <name>', 'cluster name (required)')
     .option(
       '-s, --seed <host:port>',
-      'a node of the cluster; repeat it for several, give a range of ports such as host:7820-7835, or use srv:NAME',
+      'node to connect to (repeatable); also accepts a port range such as host:7820-7835, or srv:NAME',
       collect,
     )
     .option('-k, --key <file>', "file with the cluster's keys, one per line (default: $GOSSIP_KEY)")
@@ -54,7 +54,8 @@ export const observe = async (
   project: (observer: Observer) => string | Observable<string>,
 ): Promise<void> => {
   const { seeds, ...options } = nodeOptions(flags)
-  if (seeds.length === 0) throw new UsageError('--seed <host:port> is missing: a node of the cluster')
+  if (seeds.length === 0)
+    throw new UsageError('--seed <host:port> is missing; pass the address of any node in the cluster')
   const observer = new Observer({ ...options, seeds }, flags.why)
   const { gossip } = observer
   gossip.diagnostics$.subscribe() // silence warnings, which garble the output and cite options the CLI lacks
@@ -73,7 +74,7 @@ export const observe = async (
     await firstValueFrom(merge(joined, allSeedsFailed$, silence$, whenAborted(signal)), { defaultValue: undefined })
     if (signal.aborted) return
     if (gossip.status !== 'ready') {
-      throw new Error(`found no node of cluster "${options.cluster}" at ${seeds.join(', ')}: ${reasonOf(problems)}`)
+      throw new Error(`cannot reach cluster "${options.cluster}" at ${seeds.join(', ')}: ${reasonOf(problems)}`)
     }
     const output$ = project(observer)
     const lines$ = typeof output$ === 'string' ? of(output$) : output$.pipe(takeUntil(whenAborted(signal)))
@@ -88,15 +89,15 @@ export const warnOfSilence = ({ gossip, replies$ }: Observer, { stderr }: CliEnv
   const stopped$ = gossip.status$.pipe(filter((status) => status === 'stopped'))
   silencesOf$(replies$)
     .pipe(takeUntil(stopped$))
-    .subscribe(() => void stderr.write('no node answers; still trying\n'))
+    .subscribe(() => void stderr.write('no response from the cluster; still trying\n'))
 }
 
 /** The advice for each kind of problem. The most specific kind comes first. */
 const advice = {
-  seeds: 'check that this is a full DNS name, and that the name server knows it',
+  seeds: 'check that the DNS name is fully qualified and resolves',
   'refused-by-peer': 'check --cluster and --key',
   'other-key': 'check --key',
-  'refused-message': 'another program listens there',
+  'refused-message': 'another program is listening on that port',
   unreachable: 'check the address',
 } satisfies Partial<Record<Diagnostic['kind'], string>>
 
@@ -106,5 +107,5 @@ const reasonOf = (problems: readonly Diagnostic[]): string => {
     // Replace the diagnostic's advice, which refers to options the CLI doesn't have.
     if (problem !== undefined) return `${problem.message.replace(/; [^;]*$/, '')}; ${check}`
   }
-  return 'nobody answers; check that this is the gossip port, and check --key'
+  return 'no response; check that this is the gossip port and that --key is correct'
 }

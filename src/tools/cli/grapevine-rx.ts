@@ -7,7 +7,7 @@ const interruption = new AbortController()
 // Treat a closed stdout as an interrupt, so an agent still leaves gracefully.
 process.stdout.on('error', ({ code, message }: NodeJS.ErrnoException) => {
   if (interruption.signal.aborted) return
-  process.stderr.write(`grapevine-rx: ${code === 'EPIPE' ? 'the reader closed the output' : message}\n`)
+  process.stderr.write(`grapevine-rx: ${code === 'EPIPE' ? 'the output pipe was closed' : message}\n`)
   process.exitCode = 1
   interruption.abort()
 })

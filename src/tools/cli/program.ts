@@ -16,15 +16,15 @@ const key: AddCommand = (program, { stdout }) =>
     .command('key')
     .summary('print a new encryption key')
     .description(
-      'Prints a new key for the option "encryptionKeys" of createGossip: 32 random bytes in base64. Give the same key ' +
-        'to all nodes of a cluster, as a secret of your platform. docs/guides/security.md shows how to rotate keys.',
+      'Prints a new key for the "encryptionKeys" option of createGossip: 32 random bytes in base64. Give the same key ' +
+        'to every node in the cluster, and store it as a secret. docs/guides/security.md shows how to rotate keys.',
     )
     .addHelpText('after', '\nExample:\n  GOSSIP_KEY=$(npx grapevine-rx key)')
     .action(() => void stdout.write(`${generateKey()}\n`))
 
 const readingCommands = [members, watch, get, sharedMap, owner, why, top]
 const commandGroups = {
-  'Look into a running cluster, from any machine that reaches a node:': readingCommands,
+  'Inspect a running cluster from any machine that can reach a node:': readingCommands,
   'Turn an incident into a test:': [recordCluster, marbles],
   'Change a cluster:': [set, remove, leave, agent],
   'Prepare a cluster:': [key, simulate],
@@ -36,7 +36,7 @@ export const createProgram = (environment: CliEnvironment): Command => {
   const program = new Command('grapevine-rx')
     .description('Gossip between Node processes, as RxJS streams.')
     .version(version)
-    .addHelpText('afterAll', '\nExit status: 0 success, 1 error, 2 wrong usage, 130 interrupted simulation.')
+    .addHelpText('afterAll', '\nExit status: 0 success, 1 error, 2 usage error, 130 interrupted simulation.')
     .exitOverride()
     .configureHelp({ subcommandTerm: (command) => command.name() })
     .configureOutput({
@@ -47,7 +47,7 @@ export const createProgram = (environment: CliEnvironment): Command => {
   for (const [heading, commands] of Object.entries(commandGroups)) {
     for (const add of commands) add(program, environment).helpGroup(heading)
   }
-  return program.commandsGroup('Get help:').helpCommand('help [command]', 'print the flags of a command')
+  return program.commandsGroup('Get help:').helpCommand('help [command]', 'show help for a command')
 }
 
 /** Runs the command line `grapevine-rx ...`, and returns the exit status. */

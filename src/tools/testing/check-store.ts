@@ -97,7 +97,7 @@ const saveTogether = async (table: Table, expectedVersion: number): Promise<void
 }
 
 const rules: Record<string, (table: Table, other: Table) => Promise<void>> = {
-  'load leaves out an id without a row': async (table) => {
+  'load omits ids that have no row': async (table) => {
     await table.save(write('a'))
     assert.deepEqual(await table.load('unknown', 'a'), [fieldsOf(write('a'))])
   },
@@ -146,7 +146,7 @@ const rules: Record<string, (table: Table, other: Table) => Promise<void>> = {
     assert.equal((await table.load('a'))[0]?.version, 1)
   },
 
-  'save writes only the rows that have the expected version, and gives their ids': async (table) => {
+  'save writes only the rows that have the expected version, and returns their ids': async (table) => {
     const before = ['current', 'exists', 'newer', 'older'].map((id) => write(id, { version: 5 }))
     const current = write('current', { expectedVersion: 5, version: 9, state: '1', meta: '2' })
     const refused = [
@@ -167,17 +167,17 @@ const rules: Record<string, (table: Table, other: Table) => Promise<void>> = {
     assert.deepEqual(await table.load('a'), [fieldsOf(lower)])
   },
 
-  'save creates no row that is expected to exist': async (table) => {
+  'save does not create a row that is expected to exist': async (table) => {
     assert.deepEqual(await table.save(write('a', { expectedVersion: 1, version: 2 })), [])
     assert.deepEqual(await table.load('a'), [])
   },
 
-  'of several saves at once that expect the same version, exactly one succeeds': async (table) => {
+  'when concurrent saves expect the same version, exactly one succeeds': async (table) => {
     for (let version = 0; version < 5; version++) await saveTogether(table, version)
   },
 
   // A shared map has this many rows.
-  'a call takes 1,024 rows': async (table) => {
+  'a single call can handle 1,024 rows': async (table) => {
     const ids = Array.from({ length: 1024 }, (_, i) => String(i)).sort()
     assert.deepEqual(await table.save(...ids.map((id) => write(id))), ids)
     assert.deepEqual(await table.save(...ids.map((id) => write(id, { expectedVersion: 1, version: 2 }))), ids)

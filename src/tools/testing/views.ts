@@ -25,11 +25,11 @@ export const differences = <S extends object>(cluster: SimulatedCluster<S>, most
       if (name === self.name) continue
       const replica = peers.get(name)
       if (replica?.status !== 'alive') found.push(`${observer}: ${name} is ${replica?.status ?? 'unknown'}`)
-      else if (replica.generation !== generation) found.push(`${observer}: ${name} in another generation`)
+      else if (replica.generation !== generation) found.push(`${observer}: ${name} has the wrong generation`)
       else found.push(...mapDifferences(cluster, observer, owner))
       if (found.length >= most) return found
     }
-    for (const ghost of shown) found.push(`${observer}: ${ghost} is shown alive and does not run`)
+    for (const ghost of shown) found.push(`${observer}: ${ghost} is shown as alive but is not running`)
   }
   return found
 }
@@ -48,6 +48,6 @@ export const mapDifferences = <S extends object>(
       found.push(`${observer}: ${own.name}.${key} is ${held.get(key) ?? 'absent'}, not ${value}`)
     held.delete(key)
   }
-  for (const key of held.keys()) found.push(`${observer}: ${own.name}.${key} is held and should be gone`)
+  for (const key of held.keys()) found.push(`${observer}: ${own.name}.${key} is still present but should be gone`)
   return found
 }

@@ -477,10 +477,10 @@ describe('a store is refused', () => {
     expect([fleet.calls, gossip.status]).toEqual([[], 'draining'])
   })
 
-  test.each(['belongs to the cluster', 'uses another store'])('with the error "%s"', async (message) => {
+  test.each(['belongs to the cluster', 'uses a different store'])('with the error "%s"', async (message) => {
     const { fleet, cluster } = withDatabase()
     await cluster.settle(fleet.start('a').jobs.once('known', nothing))
-    const isPeer = message === 'uses another store'
+    const isPeer = message === 'uses a different store'
     if (isPeer) fleet.storeFor = () => memoryStore()
     const { jobs, work } = fleet.start('b', isPeer ? {} : { ...alone, options: { cluster: 'staging' } })
     const results = [jobs.ready(), jobs.once('known', work()), jobs.once('new', work())]

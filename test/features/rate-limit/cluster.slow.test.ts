@@ -91,7 +91,7 @@ describe.each(Object.entries(limiters))('the store of %s', (_, limiterOn) => {
     expect(Math.max(...waitsMs)).toBeLessThanOrEqual(300)
     // The requests of a wait for c, and so does d when it claims the counters of b.
     expect(reports).toMatchObject(Array(2).fill({ key: 'api', severity: 'warning' }))
-    for (const { message } of reports) expect(message).toMatch(/too many: .* has not answered/)
+    for (const { message } of reports) expect(message).toMatch(/too many: .* did not (respond|hand over)/)
 
     cluster.crash('c')
     await ask('', 30_000)

@@ -46,7 +46,7 @@ describe('the owner of a slot', () => {
   test('warns and counts anyway if a peer does not answer the claim', async () => {
     const { p, own, hit, warnings } = await startWithPeers()
     p.release.mockImplementation(silence)
-    expect([await hit(own), warnings]).toEqual([1, [expect.stringContaining('has not answered the new owner')]])
+    expect([await hit(own), warnings]).toEqual([1, [expect.stringContaining('did not hand over its counters')]])
   })
 
   test('fetches the key of a waiting request ahead of a slow transfer', async () => {
@@ -64,7 +64,7 @@ describe('the owner of a slot', () => {
     await cluster.advanceByAsync(59_000)
     expect(warnings).toEqual([])
     await cluster.advanceByAsync(2000)
-    expect(warnings).toEqual([expect.stringContaining('has not answered the new owner')])
+    expect(warnings).toEqual([expect.stringContaining('did not hand over its counters')])
   })
 
   test('releases it to a claimant that fetches a key, and sends only that key', async () => {
@@ -169,6 +169,6 @@ describe('replication', () => {
     await cluster.advanceByAsync(4900)
     expect(await p.ask('replicate', [])).toEqual({ isLeaving: true })
     await cluster.settle(left)
-    expect(warnings).toEqual([expect.stringContaining('ends before its peers have received')])
+    expect(warnings).toEqual([expect.stringContaining('shutting down before its peers have received')])
   })
 })

@@ -64,7 +64,7 @@ describe('a new store', () => {
     const client = clientOf('production', { setUp })
     expect([await verdictOf(client), await verdictOf(client)]).toEqual(['wrong version', 'wrong version'])
     expect(reports).toEqual([
-      'store-failed: the notes: "setUp" of the store has failed: it has not answered within 5000 ms',
+      `store-failed: the notes: the store's "setUp" call failed: no response within 5000 ms`,
       'store-mismatch: wrong version',
     ])
   })
@@ -151,7 +151,7 @@ describe('the store of a cluster', () => {
   ])('is told that %s', async (problem, row) => {
     const client = clientOf('production', { load: () => [row as unknown as StoreRow] })
     expect(await resultOf(client.load$('notes', ['a']))).toMatchObject({
-      reason: `"load" of the store has failed: ${problem}`,
+      reason: `the store's "load" call failed: ${problem}`,
     })
   })
 })

@@ -24,7 +24,7 @@ class Money {
 
 describe('a value that cannot be published', () => {
   test.each<[string, unknown, RegExp]>([
-    ['NaN', NaN, /the value is NaN, which JSON has no form for/],
+    ['NaN', NaN, /the value is NaN, which JSON cannot represent/],
     ['an infinity', { x: [1, -Infinity] }, /the value\.x\[1\] is -Infinity/],
     ['undefined', undefined, /is of type undefined/],
     ['undefined in a list', { x: [undefined] }, /the value\.x\[0\] is of type undefined/],

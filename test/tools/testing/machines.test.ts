@@ -66,6 +66,6 @@ test('the nodes of an isolated machine reach only each other, also one that star
 
 test('a fault of an unknown machine throws, instead of doing nothing', () => {
   const cluster = twoOnEachMachine()
-  expect(() => cluster.switchOff('m4')).toThrow('no node runs on the machine m4')
-  expect(() => cluster.network.isolate('m1a')).toThrow('no node runs on the machine m1a')
+  expect(() => cluster.switchOff('m4')).toThrow('unknown machine m4')
+  expect(() => cluster.network.isolate('m1a')).toThrow('unknown machine m1a')
 })

@@ -16,19 +16,19 @@ const adminCommand = (program: Command, nameAndArguments: string): Command =>
   program
     .command(nameAndArguments)
     .requiredOption('--admin <url>', "address of the node's inspector (required)")
-    .option('--token <file>', 'file with its token (default: $INSPECTOR_TOKEN)')
+    .option('--token <file>', 'file containing the inspector token (default: $INSPECTOR_TOKEN)')
 
 const writeCommand = (program: Command, nameAndArguments: string): Command =>
   adminCommand(program, nameAndArguments).option(
     '--map <name>',
-    'change this shared map instead of the values of the node, and wait until its peers hold the write',
+    'write to this shared map instead, and wait for the change to replicate',
   )
 
 export const set: AddCommand = (program, environment) =>
   writeCommand(program, 'set <key=value>')
-    .summary('write a value of a node or of a shared map, through an inspector')
-    .description('Lets a node write a value, given as JSON or text. The node checks it against its schema.')
-    .option('--ttl-ms <ms>', 'let the value expire after this time', integerIn(1, Number.MAX_SAFE_INTEGER))
+    .summary('set a value on a node or in a shared map, via the inspector')
+    .description('Sets a value, given as JSON or text. The node validates it against its schema.')
+    .option('--ttl-ms <ms>', 'expire the value after this many milliseconds', integerIn(1, Number.MAX_SAFE_INTEGER))
     .addHelpText('after', '\nExample:\n  grapevine-rx set beta=false --map flags --admin http://10.0.0.1:7840')
     .action((assignment: string, flags: AdminFlags) => {
       const { key, value } = parseAssignment(assignment)
@@ -37,8 +37,8 @@ export const set: AddCommand = (program, environment) =>
 
 export const remove: AddCommand = (program, environment) =>
   writeCommand(program, 'delete <key>')
-    .summary('delete a value of a node or of a shared map, through an inspector')
-    .description('Lets a node delete a value. It is no error if there is none.')
+    .summary('delete a value from a node or shared map, via the inspector')
+    .description('Deletes a value. Succeeds even if the key does not exist.')
     .action((key: string, flags: AdminFlags) => write(flags, environment, key))
 
 const pathOf = ({ map, ttlMs }: AdminFlags, key: string): string => {
@@ -49,14 +49,14 @@ const pathOf = ({ map, ttlMs }: AdminFlags, key: string): string => {
 /** Sets a key, or deletes it if no value is given. */
 const write = async (flags: AdminFlags, { stdout, stderr }: CliEnvironment, key: string, value?: Json) => {
   const peers = await call(flags, value === undefined ? 'DELETE' : 'PUT', pathOf(flags, key), value)
-  if (peers === 0) stderr.write('warning: only this node holds the write, because no live peer has the map\n')
-  else if (peers !== undefined) stdout.write(`the node and ${peers} peer${peers === 1 ? '' : 's'} hold the write\n`)
+  if (peers === 0) stderr.write('warning: the write was not replicated, because no live peer has the map\n')
+  else if (peers !== undefined) stdout.write(`replicated to ${peers} peer${peers === 1 ? '' : 's'}\n`)
 }
 
 export const leave: AddCommand = (program) =>
   adminCommand(program, 'leave')
-    .summary('let a node leave, through its inspector')
-    .description('Lets a node leave its cluster. To join again, its process must restart.')
+    .summary('tell a node to leave, via the inspector')
+    .description('Tells a node to leave its cluster. Restart its process to rejoin.')
     .action(async (flags: AdminFlags) => {
       await call(flags, 'POST', 'leave')
     })
@@ -87,12 +87,13 @@ const call = async ({ admin, token }: AdminFlags, method: string, path: string, 
     const { name, cause } = error as Error & { cause?: NodeJS.ErrnoException }
     const mayHaveArrived = name === 'TimeoutError' || cause?.code === 'UND_ERR_SOCKET' || cause?.code === 'ECONNRESET'
     const doubt = mayHaveArrived ? '; the node may have carried out the command' : ''
-    throw new Error(`no inspector answers at ${admin} (${cause?.code ?? name})${doubt}`)
+    throw new Error(`no response from the inspector at ${admin} (${cause?.code ?? name})${doubt}`)
   })
   if (response.status === 204) return undefined
   const answer = (await response.json().catch(() => null)) as { error?: unknown; peers?: unknown } | null
   if (response.ok && typeof answer?.peers === 'number') return answer.peers
-  if (response.status === 401) throw new Error(`${admin} does not accept the token`)
-  if (typeof answer?.error !== 'string') throw new Error(`${admin} is no inspector (HTTP status ${response.status})`)
-  throw new Error(`${admin} ${response.status < 500 ? 'refuses' : 'reports'}: ${answer.error}`)
+  if (response.status === 401) throw new Error(`${admin} rejected the token`)
+  if (typeof answer?.error !== 'string')
+    throw new Error(`${admin} is not an inspector (HTTP status ${response.status})`)
+  throw new Error(`${admin} ${response.status < 500 ? 'rejected the request' : 'reported an error'}: ${answer.error}`)
 }

@@ -22,15 +22,15 @@ export const agent: AddCommand = (program, { stdin, stdout, stderr, signal }) =>
   clusterCommand(program, 'agent')
     .summary('run a standalone node')
     .description(
-      'Runs a node until Ctrl-C or SIGTERM, then leaves the cluster. It prints updates and membership changes, and owns no key. ' +
-        'A program in another language starts it with --stdin and --json.',
+      'Runs a node until Ctrl-C or SIGTERM, then leaves the cluster. It prints updates and membership changes, and is never chosen as a key owner. ' +
+        'Use --stdin and --json to drive it from another language.',
     )
     .option('--name <name>', 'name of the node (default: its address)')
     .option('--host <address>', 'address to listen on (default: 127.0.0.1)')
     .option('--port <port>', 'port to listen on (default: a free one)', integerIn(0, 65_535))
-    .option('--advertise <host>', 'address under which other nodes reach this one')
-    .option('--set <key=value>', 'publish a value, as JSON or text; repeat it for several', collect)
-    .option('--stdin', 'publish each input line KEY=VALUE; leave when the input ends')
+    .option('--advertise <host>', 'address that peers use to reach this node')
+    .option('--set <key=value>', 'publish a value, as JSON or text (repeatable)', collect)
+    .option('--stdin', 'publish KEY=VALUE lines from stdin, and leave when it closes')
     .option('--json', 'print one JSON object per line')
     .action(async ({ name, host, advertise, port = 0, ...flags }: AgentFlags) => {
       const gossip = createGossip({ ...nodeOptions(flags), name, host, advertise, port, roles: [toolRole] })

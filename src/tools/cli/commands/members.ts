@@ -17,9 +17,9 @@ export const members: AddCommand = (program, environment) =>
   withFilters(clusterCommand(program, 'members'))
     .summary('print the members')
     .description(
-      'Prints the members of a running cluster as the seed sees them. The command does not join the cluster: no application sees it.',
+      'Prints the members of a running cluster as the seed sees them. The command does not join the cluster, so applications never see it.',
     )
-    .option('--values', 'print the values of each member, too')
+    .option('--values', "include each member's values")
     .option('--json', 'print JSON')
     .addHelpText(
       'after',
@@ -38,8 +38,8 @@ export const watch: AddCommand = (program, environment) =>
   withIdentityFilters(clusterCommand(program, 'watch [keys...]'))
     .summary('print updates and membership changes as they happen')
     .description(
-      'Prints updates and membership changes of a running cluster until Ctrl-C. It asks once a second. With keys, it prints ' +
-        'only their updates; * stands for any string.',
+      'Prints updates and membership changes until Ctrl-C, polling once per second. Pass keys to see ' +
+        'only their updates; * is a wildcard.',
     )
     .option('--json', 'print one JSON object per line')
     .addHelpText('after', `\nExample:\n  grapevine-rx watch load 'queue:*' --role worker -c orders -s 10.0.0.1:7820`)
@@ -87,13 +87,13 @@ export interface FilterFlags {
 
 const withIdentityFilters = (command: Command): Command =>
   command
-    .option('--name <pattern>', 'only members with this name; * stands for any string')
+    .option('--name <pattern>', 'only members with this name; * is a wildcard')
     .option('--role <role>', 'only members with this role')
 
 export const withFilters = (command: Command): Command =>
   withIdentityFilters(command)
     .addOption(new Option('--status <status>', 'only members with this status').choices(['alive', ...memberStates]))
-    .option('--where <key=value>', 'only members with this value, as JSON or text; repeat it for several', collect)
+    .option('--where <key=value>', 'only members with this value, as JSON or text (repeatable)', collect)
 
 /** Compiles a pattern with `*` wildcards into a predicate. */
 const matching = (pattern: string): ((text: string) => boolean) => {

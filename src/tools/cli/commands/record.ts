@@ -10,10 +10,10 @@ export const recordCluster: AddCommand = (program, environment) =>
   clusterCommand(program, 'record [keys...]')
     .summary('print a recording that a test can replay')
     .description(
-      'Records the membership of a running cluster until Ctrl-C, and the values of the keys that you name. A final * ' +
-        'stands for any string. It asks once a second.',
+      'Records membership changes and the values of the given keys until Ctrl-C, polling once per second. ' +
+        'A trailing * in a key is a wildcard.',
     )
-    .option('--max-bytes <bytes>', 'end at this size (default: 16 MiB)', integerIn(1, 2 ** 28))
+    .option('--max-bytes <bytes>', 'stop recording at this size (default: 16 MiB)', integerIn(1, 2 ** 28))
     .addHelpText('after', `\nExample:\n  grapevine-rx record 'lease:*' -c orders -s 10.0.0.1:7820 > incident.jsonl`)
     .action((keys: readonly string[], { maxBytes, ...flags }: ClusterFlags & { readonly maxBytes?: number }) =>
       observe(flags, environment, (observer) => {
@@ -21,7 +21,7 @@ export const recordCluster: AddCommand = (program, environment) =>
         warnOfSilence(observer, environment)
         return record(observer.gossip, { keys, maxBytes }).pipe(
           map((line) => printable(line.trimEnd())),
-          tap({ complete: () => environment.stderr.write('the recording ends here, at the limit --max-bytes\n') }),
+          tap({ complete: () => environment.stderr.write('recording stopped: reached the --max-bytes limit\n') }),
         )
       }),
     )
@@ -29,11 +29,11 @@ export const recordCluster: AddCommand = (program, environment) =>
 export const marbles: AddCommand = (program, { stdout }) =>
   program
     .command('marbles <file> [keys...]')
-    .summary('draw a recording')
+    .summary('draw a recording as marble diagrams')
     .description(
-      'Draws a row for each peer and for each key, or only for the keys that you name. A final * stands for any string. ' +
+      'Draws one row per peer and one per key. Pass keys to filter them; a trailing * is a wildcard. ' +
         'Values: s set, d deleted, e expired. Peers: j joined, f failed, c recovered, l left, r restarted, x forgotten. ' +
-        'An upper-case letter hides an earlier event of another kind.',
+        'Uppercase means the column also contains an earlier event of a different kind.',
     )
     .option('--column-ms <ms>', 'the duration of a column (default: 1000)', integerIn(1, 86_400_000))
     .action((file: string, keys: readonly string[], flags: { readonly columnMs?: number }) => {

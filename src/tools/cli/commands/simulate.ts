@@ -13,7 +13,7 @@ import {
 } from '../simulation.js'
 import { columns, jsonText } from '../text.js'
 
-const description = `Runs a cluster in virtual time, over a network with your delays and losses. The same flags give the same result. It measures:
+const description = `Runs a cluster in virtual time, with the latency and packet loss you specify. The same flags give the same result. It measures:
 - how long a write, a new node and a crash take to reach the other nodes;
 - how long both sides take to detect a split, and to recover from it;
 - how often a live node is reported as failed;
@@ -42,22 +42,22 @@ export const simulate: AddCommand = (program, { stdout, stderr, releaseSignals }
     .addHelpText('after', examples)
     .option(
       '-o, --option <name=value>',
-      'an option of every node, such as tuning.roundIntervalMs=500; repeat it for several (see docs/reference/api.md)',
+      'set an option on every node, such as tuning.roundIntervalMs=500 (repeatable; see docs/reference/api.md)',
       collect,
     )
     .option('--json', 'print one JSON document instead of the table')
     .optionsGroup('Simulation:')
     .option('--nodes <n>', 'nodes in the cluster', integerIn(2, maxNodes), nodes)
-    .option('--seed <n>', 'seed of the random numbers', integerIn(0, 2 ** 31), seed)
-    .option('--repeats <n>', 'whole runs, each with the next seed', integerIn(1, 10_000), repeats)
+    .option('--seed <n>', 'random seed', integerIn(0, 2 ** 31), seed)
+    .option('--repeats <n>', 'number of runs, using consecutive seeds', integerIn(1, 10_000), repeats)
     .option('--duration-s <s>', 'length of the idle phase', seconds, durationS)
     .option('--writes <n>', 'writes in each run', integerIn(0, 10_000), writes)
     .option('--newcomers <n>', 'nodes that join in each run', integerIn(0, 1000), newcomers)
-    .option('--crashes <n>', 'nodes that crash in each run, at most a fifth of all', integerIn(0, 1000), crashes)
-    .option('--split-s <s>', 'split the network in two for this time', numberIn(0, 1e6), 0)
-    .option('--split-share <p>', 'share of the nodes on one side of the split', share, splitShare)
-    .option('--input-cost-ms <ms>', 'CPU time of each message and timer, on one shared core', numberIn(0, 1000), 0)
-    .option('--within-s <s>', 'time limit of each measurement', seconds, withinS)
+    .option('--crashes <n>', 'nodes that crash in each run, up to a fifth of the cluster', integerIn(0, 1000), crashes)
+    .option('--split-s <s>', 'split the network in two for this long', numberIn(0, 1e6), 0)
+    .option('--split-share <p>', 'fraction of nodes on one side of the split', share, splitShare)
+    .option('--input-cost-ms <ms>', 'CPU time per message or timer, on one shared core', numberIn(0, 1000), 0)
+    .option('--within-s <s>', 'time limit per measurement', seconds, withinS)
     .optionsGroup('Network:')
     .option('--latency-ms <ms>', 'delay of each packet', delayMs, latencyMs)
     .option('--jitter-ms <ms>', 'maximum additional random delay', delayMs, jitterMs)
@@ -83,7 +83,8 @@ export const optionsOf = (assignments: readonly string[] = []): SimulationSetup[
   const checked = parseOptions({ cluster: 'simulation', ...options })
   if (isLeft(checked)) throw new UsageError(checked.left)
   const other = Object.keys(options).find((name) => !simulatedOptions.some((allowed) => allowed === name))
-  if (other !== undefined) throw new UsageError(`--option sets only ${simulatedOptions.join(', ')}; not "${other}"`)
+  if (other !== undefined)
+    throw new UsageError(`--option cannot set "${other}"; use one of ${simulatedOptions.join(', ')}`)
   return options
 }
 
@@ -140,7 +141,7 @@ export const describeSetup = (setup: SimulationSetup): string => {
   return parts.filter((part) => part !== false).join(', ')
 }
 
-const inSeconds = (ms: number): string => (ms === Infinity ? 'not in time' : `${(ms / 1000).toFixed(2)} s`)
+const inSeconds = (ms: number): string => (ms === Infinity ? 'timed out' : `${(ms / 1000).toFixed(2)} s`)
 
 /** Rounds to a whole number, or to three significant digits if that is more precise. */
 const brief = (value: number): string =>

@@ -164,7 +164,11 @@ const askIntervalMs = 2000
 const explainUnreadableRecord = (records: ReadonlyMap<string, Json>): string | undefined => {
   for (const [key, record] of records) {
     if (statusOf(key, record) !== undefined) continue
-    return jobsFormat.explain({ subject: keyText(key), version: versionOf(record), consequence: 'this list lacks it' })
+    return jobsFormat.explain({
+      subject: keyText(key),
+      version: versionOf(record),
+      consequence: 'it is not listed here',
+    })
   }
   return undefined
 }

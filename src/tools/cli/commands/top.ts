@@ -22,15 +22,15 @@ const leaveScreen = '\u001b[?7h\u001b[?25h\u001b[?1049l'
 const home = '\u001b[H'
 const clearLine = '\u001b[2K'
 
-const description = `Shows the members of a running cluster, the jobs and the latest events. Failed members come first. Filters apply to the members only. The arrow keys scroll, q quits.
+const description = `Shows a running cluster's members, jobs and recent events. Failed members come first, and filters only apply to members. Scroll with the arrow keys and press q to quit.
 
-A column appears when it has something to show. The command asks each member on the screen for the first five, so they stay empty for a member that it cannot reach.
-  LAG      its longest wait for the writes of a peer
-  MSG/S    the messages that it sends and receives, gossip included
-  REQ/S    the requests that its application makes
-  ERRORS   how many of them have failed since its start
-  RELAYED  the live peers that it cannot dial
-  OWNS     its share of the keys of gossip.owner; with --role, of that role`
+Empty columns are hidden. The first five below are fetched directly from each member, so they are blank if it is unreachable.
+  LAG      longest wait for a peer's writes
+  MSG/S    messages sent and received, including gossip
+  REQ/S    requests made by the application
+  ERRORS   failed requests since startup
+  RELAYED  live peers it cannot connect to directly
+  OWNS     share of keys assigned by gossip.owner (within --role, if given)`
 
 export const top: AddCommand = (program, environment) =>
   withFilters(clusterCommand(program, 'top'))
@@ -39,7 +39,7 @@ export const top: AddCommand = (program, environment) =>
     .action(async (flags: ClusterFlags & FilterFlags) => {
       const { stdin, stdout } = environment
       const isSelected = memberFilter(flags)
-      if (!stdout.isTTY) throw new Error('"top" needs a terminal; use "members" or "watch" for other outputs')
+      if (!stdout.isTTY) throw new Error('"top" needs a terminal; use "members" or "watch" when redirecting output')
       const size = () => ({ width: stdout.columns ?? 80, height: stdout.rows ?? 24 })
       if (size().width < minColumns || size().height < minRows) {
         throw new Error(`"top" needs a terminal of at least ${minColumns} columns and ${minRows} rows`)

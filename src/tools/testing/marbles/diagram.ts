@@ -29,7 +29,9 @@ export const readDiagram = (
   values: Readonly<Record<string, unknown>> = {},
 ): Diagram => {
   if (/[!^]/.test(marbles))
-    throw new SyntaxError(`"${marbles}": draw "^" and "!" in a diagram of their own: expectStream(stream$, '-^--!')`)
+    throw new SyntaxError(
+      `"${marbles}": draw "^" and "!" in a separate subscription diagram: expectStream(stream$, '-^--!')`,
+    )
   const parse = (text: string) => parserFor(columnMs).parseMarbles(text, undefined, undefined, undefined, true)
   const moments = parse(`${marbles} `).map(({ frame, notification }): Moment => {
     if (notification.kind === 'C') return { atMs: frame, kind: 'complete', value: undefined, symbol: '|' }

@@ -18,7 +18,7 @@ interface Row {
 const maxDashes = 80
 
 const crowdedAdvice =
-  'A group such as (ab) lasts one column for each of its characters, so no diagram can express events this close. ' +
+  'A group such as (ab) takes one column per character, so these events are too close together to draw. ' +
   'Choose a smaller columnMs, or filter the stream.'
 
 /** Draws the expected and received streams as aligned diagrams that can be pasted into a test. */

@@ -34,7 +34,7 @@ export function replay<S extends object>(
   checkOptions('replay', setup, { options: anObject })
   if (cluster.names.length > 0)
     throw new ConfigError(
-      'replay needs a new SimulatedCluster; for marbles, then pass that to withCluster({ cluster, columnMs })',
+      'replay needs a new SimulatedCluster; in a marble test, call replay before withCluster({ cluster, columnMs })',
     )
   const steps = readRecording(recording)
   const [{ at, self }] = steps
@@ -83,7 +83,8 @@ export function marblesOf(
   const steps = readRecording(recording)
   const durationMs = steps.at(-1)?.ms ?? 0
   const length = Math.floor(durationMs / columnMs) + 1
-  if (length > maxColumns) throw new ConfigError(`a row would have ${length} columns: choose longer columns`)
+  if (length > maxColumns)
+    throw new ConfigError(`a row would have ${length} columns; increase columnMs (--column-ms in the CLI)`)
 
   const cluster = new SimulatedCluster()
   const gossip = replay(cluster, recording)

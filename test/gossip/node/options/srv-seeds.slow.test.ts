@@ -136,6 +136,6 @@ test('--seed takes an SRV name, and a command explains one without records', asy
   }
   expect(await run(seeds)).toBe('0 node-0\n')
   expect(await run(seeds.replace('orders', 'typo'))).toMatch(
-    /^1 .* typo.test returned no addresses; check that this is a full/,
+    /^1 .* typo.test returned no addresses; check that the DNS name is fully qualified/,
   )
 })

@@ -107,8 +107,10 @@ test('get prints one value or all, and reports an unknown member or key', async 
   const { flags } = await twoNodes()
   expect(await run(['get', 'bob', 'role', ...flags])).toEqual({ status: 0, out: '"api"\n', err: '' })
   expect(JSON.parse((await run(['get', 'bob', ...flags])).out)).toEqual({ role: 'api' })
-  expect((await run(['get', 'eve', ...flags])).err).toBe('grapevine-rx: there is no member "eve"; there are ada, bob\n')
-  expect((await run(['get', 'bob', 'load', ...flags])).err).toBe('grapevine-rx: bob has published no "load"\n')
+  expect((await run(['get', 'eve', ...flags])).err).toBe(
+    'grapevine-rx: there is no member "eve"; known members: ada, bob\n',
+  )
+  expect((await run(['get', 'bob', 'load', ...flags])).err).toBe('grapevine-rx: bob has no value for "load"\n')
 })
 
 test('watch prints events until Ctrl-C', async () => {
@@ -139,7 +141,7 @@ test('record ends at --max-bytes, and says so', async () => {
   const onStdout = (): void => ada.set('text', 'x'.repeat(2000))
   const { out, err } = await run(['record', '*', '--max-bytes', '2000', ...flags], { onStdout })
   expect(out.length).toBeLessThan(2000)
-  expect(err).toBe('recording through ada\nthe recording ends here, at the limit --max-bytes\n')
+  expect(err).toBe('recording through ada\nrecording stopped: reached the --max-bytes limit\n')
 })
 
 /** ada has no role. web-1 serves, web-2 drains, and worker-1 has crashed. */
@@ -225,7 +227,7 @@ test('owner prints what the seed computes, and explains why nobody owns a key', 
     expect(answer).toEqual({ key, role: null, owner, successors, source: 'ada' })
   }
   expect(await run(['owner', 'job', '--role', 'web', ...flags])).toEqual({ status: 0, out: 'web-1\n', err: '' })
-  await expectSentence(['owner', 'job', '--role', 'worker', ...flags], 'drains, has failed or has left')
+  await expectSentence(['owner', 'job', '--role', 'worker', ...flags], 'is draining, has failed or has left')
   await expectSentence(['owner', 'job', '--role', 'wbe', ...flags], 'the roles are cache, web, worker')
 })
 
@@ -243,7 +245,7 @@ test('map prints the newest values of a shared map, also after their writer has 
   await Promise.all([firstValueFrom(ada.failures$), bob.stop()])
   expect(JSON.parse((await run(['map', 'flags', ...flags])).out)).toEqual({ banner: 'hello', beta: true })
   expect(await run(['map', 'flags', 'beta', ...flags])).toEqual({ status: 0, out: 'true\n', err: '' })
-  await expectSentence(['map', 'flags', 'old', ...flags], 'the shared map "flags" has no "old"')
+  await expectSentence(['map', 'flags', 'old', ...flags], 'the shared map "flags" has no key "old"')
   await expectSentence(['map', 'flag', ...flags], 'no live member has a shared map "flag"')
   expect([...ada.members.keys()]).toEqual(['ada', 'bob'])
 })
@@ -286,7 +288,7 @@ test('top fits the terminal and restores it', async () => {
   expect(out).toContain('shop: 2 ready, as seen by ada')
   expect(out.startsWith('\u001b[?1049h') && out.endsWith('\u001b[?1049l')).toBe(true)
   const { err } = await run(['top', ...flags])
-  expect(err).toBe('grapevine-rx: "top" needs a terminal; use "members" or "watch" for other outputs\n')
+  expect(err).toBe('grapevine-rx: "top" needs a terminal; use "members" or "watch" when redirecting output\n')
 })
 
 test('top shows the lag, traffic, requests and errors of each member, their shares of the keys, and the jobs', async () => {
@@ -341,10 +343,10 @@ test('agent --stdin publishes its input, and leaves when the input ends', async 
 
 test('why explains the last failure, also after a restart', async () => {
   const { ada, bob, flags } = await twoNodes()
-  expect((await run(['why', 'bob', ...flags])).out).toBe('bob is alive, says ada.\nada has seen no failure of it.\n')
+  expect((await run(['why', 'bob', ...flags])).out).toBe('bob is alive, according to ada.\nada has not seen it fail.\n')
   await Promise.all([firstValueFrom(ada.failures$), bob.stop()])
   expect((await run(['why', 'bob', ...flags])).out.replace(/\d[\d.]*/g, 'N')).toMatch(
-    /^bob has failed, says ada.\nIt failed N s ago.\nIt was silent for N s \(phi N\).\n(.*\n)?ada could not connect to it.\n$/,
+    /^bob has failed, according to ada.\nIt failed N s ago.\nIt was silent for N s \(phi N\).\n(.*\n)?ada could not connect to it.\n$/,
   )
   await Promise.all([firstValueFrom(ada.membership$), startNode('bob', { seeds: flags.slice(-1) })])
   const answer: unknown = JSON.parse((await run(['why', 'bob', '--json', ...flags])).out)
@@ -354,7 +356,7 @@ test('why explains the last failure, also after a restart', async () => {
 test('why names the reasons for which a seed may not know a peer that is gone', async () => {
   const { flags } = await twoNodes()
   expect((await run(['why', 'eve', ...flags])).err).toMatch(
-    /no member "eve"; there are ada, bob\. .*left.*name an older --seed\n$/,
+    /no member "eve"; known members: ada, bob\. .*left.*try a --seed that has been running longer\n$/,
   )
 })
 
@@ -394,12 +396,12 @@ test('set and leave change a node through its inspector', async () => {
   const flags = ['--admin', url, '--token', fileWith('token', `${token}\n`)]
   expect(await run(['set', 'a/b=draining', '--ttl-ms', '60000', ...flags])).toEqual({ status: 0, out: '', err: '' })
   expect(ada.get('a/b')).toBe('draining')
-  await expectSentence(['set', `${'k'.repeat(600)}=1`, ...flags], 'refuses')
+  await expectSentence(['set', `${'k'.repeat(600)}=1`, ...flags], 'rejected the request')
   expect((await run(['set', 'commit=12e4567', ...flags])).status).toBe(0)
   expect(ada.get('commit')).toBe('12e4567')
   expect(await run(['delete', 'commit', ...flags])).toEqual({ status: 0, out: '', err: '' })
   expect(ada.get('commit')).toBeUndefined()
-  await expectSentence(['leave', '--admin', url, '--token', fileWith('wrong', 'no')], 'does not accept the token')
+  await expectSentence(['leave', '--admin', url, '--token', fileWith('wrong', 'no')], 'rejected the token')
   expect((await run(['leave', ...flags])).status).toBe(0)
   expect(ada.status).toBe('stopped')
 })
@@ -427,7 +429,7 @@ describe('set and delete with --map', () => {
 
   test('end when the peers hold the write, and no member sees the command', async () => {
     const { ada, ofBob, flags } = await twoHolders()
-    const done = { status: 0, out: 'the node and 1 peer hold the write\n', err: '' }
+    const done = { status: 0, out: 'replicated to 1 peer\n', err: '' }
     expect(await run(['set', 'a/b=hello', ...flags])).toEqual(done)
     expect(ofBob.get('a/b')).toBe('hello')
     expect(await run(['delete', 'a/b', ...flags])).toEqual(done)
@@ -455,7 +457,7 @@ describe('set and delete with --map', () => {
 
   test('warn if no peer has the map', async () => {
     const { flags } = await inspectFlags(await startNode('ada'))
-    const warning = expect.stringContaining('only this node holds the write') as string
+    const warning = expect.stringContaining('the write was not replicated') as string
     expect(await run(['set', 'beta=true', ...flags])).toEqual({ status: 0, out: '', err: warning })
   })
 
@@ -530,10 +532,10 @@ describe('a command explains a problem', () => {
     const address = `127.0.0.1:${(server.address() as AddressInfo).port}`
     const members = ['members', '-c', 'shop', '-s', address]
     const leave = ['leave', '--admin', `http://${address}`, '--token', fileWith('token', 'any')]
-    await expectSentence(members, 'another program listens there')
-    await expectSentence(leave, 'is no inspector')
+    await expectSentence(members, 'another program is listening on that port')
+    await expectSentence(leave, 'is not an inspector')
     server.close().closeAllConnections()
     await expectSentence(members, `cannot connect to ${address}`)
-    await expectSentence(leave, 'no inspector answers')
+    await expectSentence(leave, 'no response from the inspector')
   })
 })

@@ -95,7 +95,7 @@ test.each([
   ['simulate --loss 5%', 'a number from 0 to 1'],
   ['simulate --loss=', 'a number from 0 to 1'],
   ['simulate -o fanout=2', 'tuning'],
-  ['simulate -o name=ada', 'not "name"'],
+  ['simulate -o name=ada', 'cannot set "name"'],
   ['simulate 100', 'too many arguments'],
   ['simulate -o fanout', 'expected KEY=VALUE'],
   ['simulate -o tuning.fanout=0', 'a whole number from 1 to 64, not 0'],

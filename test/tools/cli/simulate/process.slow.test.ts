@@ -19,7 +19,7 @@ test.each([
 test('a closed pipe ends the program with one sentence', async () => {
   const program = run('simulate', '--help')
   program.stdout.destroy()
-  await expect(program).rejects.toMatchObject({ exitCode: 1, stderr: 'grapevine-rx: the reader closed the output\n' })
+  await expect(program).rejects.toMatchObject({ exitCode: 1, stderr: 'grapevine-rx: the output pipe was closed\n' })
 })
 
 test.each(['SIGINT', 'SIGTERM'] as const)('%s ends a simulation, although it blocks the event loop', async (signal) => {

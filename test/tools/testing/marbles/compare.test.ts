@@ -24,7 +24,7 @@ describe('the failure message', () => {
     ]
     expect(compare({ ...inSeconds, expected, received, withinMs: 999 })).toBe(
       `
-failures of b: at 8.35s came { peer: 'x:7000', phi: 9 } where "g" was expected
+failures of b: expected "g" but received { peer: 'x:7000', phi: 9 } at 8.35s
 
   expected  -----f------g--|
   received  -----f--A---g---
@@ -44,7 +44,7 @@ failures of b: at 8.35s came { peer: 'x:7000', phi: 9 } where "g" was expected
     const received = [next(0, a), next(0, a), next(40, c)]
     expect(compare({ ...inSeconds, expected, received, withinMs: 0 })).toBe(
       `
-failures of b: at 0s came { peer: 'a:7000' } where "g" was expected
+failures of b: expected "g" but received { peer: 'a:7000' } at 0s
 
   expected  (fg)-
   received  (ffg)
@@ -89,9 +89,9 @@ failures of b: at 0s came { peer: 'a:7000' } where "g" was expected
 
   test.each([
     ['never came', '-f', [], '"f" at 1s never came'],
-    ['too early', '--f', [next(1999, a)], '"f" was expected at 2s and came at 1.999s, too early'],
-    ['too late', '--f', [next(3000, a)], '"f" was expected at 2s or up to 999ms later and came at 3s, too late'],
-    ['too many', '-f', [next(1000, a), next(1200, c)], "{ peer: 'c:7000' } came at 1.2s and nothing more was expected"],
+    ['too early', '--f', [next(1999, a)], '"f" was expected at 2s but came at 1.999s, too early'],
+    ['too late', '--f', [next(3000, a)], '"f" was expected at 2s or up to 999ms later but came at 3s, too late'],
+    ['too many', '-f', [next(1000, a), next(1200, c)], "{ peer: 'c:7000' } came at 1.2s but nothing more was expected"],
     [
       'an end',
       '-f',
@@ -103,7 +103,7 @@ failures of b: at 0s came { peer: 'a:7000' } where "g" was expected
       'an error',
       '-f',
       [{ atMs: 1000, kind: 'error', value: 'boom' } as const],
-      'at 1s came the error \'boom\' where "f"',
+      'expected "f" but received the error \'boom\' at 1s',
     ],
   ])('%s', (_, marbles, received, message) => {
     expect(compare({ ...inSeconds, expected: drawn(marbles, { f: a }), received, withinMs: 999 })).toContain(message)
