@@ -1,7 +1,7 @@
 /*
- * `package.json` accepts every version of an optional peer dependency, because npm refuses to install beside a version outside the
- * range, even if the application never imports that entry point. So the entry points check as they load: `scripts/build-plugins.mjs`
- * routes each import of such a package through this module.
+ * `package.json` accepts every version of an optional peer dependency, because npm refuses to install alongside a
+ * version outside the range, even if the application never imports that entry point. So the entry points check as they
+ * load: `scripts/build-plugins.mjs` routes each import of such a package through this module.
  */
 import { ConfigError } from '../lib/errors.js'
 import { messageOf } from '../lib/show.js'
@@ -17,7 +17,7 @@ interface PeerDependency {
 const nestjs = { entryPoint: 'nestjs', version: '11 or later', install: '@nestjs/common@latest @nestjs/core@latest' }
 
 const peerDependencies = {
-  // The other packages of NestJS require the same major version of this one.
+  // The other NestJS packages require a matching major version of this one.
   '@nestjs/common': { ...nestjs, marker: 'IntrinsicException' },
   '@nestjs/core': nestjs,
   '@nestjs/microservices': {
@@ -54,7 +54,7 @@ const peerDependencies = {
 
 type Name = keyof typeof peerDependencies
 
-/** Returns the exports of a package. Throws a `ConfigError` that says what to install if they are those of an older version. */
+/** Returns a package's exports. If the installed version is too old, throws a `ConfigError` saying what to install. */
 export const checkVersion = (name: Name, exports: object): object => {
   const { marker }: PeerDependency = peerDependencies[name]
   if (marker === undefined || marker in exports) return exports

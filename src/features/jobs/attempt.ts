@@ -67,8 +67,8 @@ const run$ = (job: Job, started: RunRecord, lease: Lease, controller: AbortContr
     attempt,
   }
 
-  // We abort to make way for the next attempt. The final attempt has none, so it keeps running without its lease unless
-  // another node has claimed the same run.
+  // We abort to make way for the next attempt. Nothing follows the final attempt, so it keeps running without its lease
+  // unless another node has claimed the same run.
   const isLast = !job.hasAttemptAfter(interrupted(started, { isGraceful: false }))
   const mayBeReopened = job.schedule === undefined && job.hasAttemptAfter(reopened(started))
   const expired$ = lease.expired$.pipe(filter(() => !isLast || mayBeReopened))

@@ -139,7 +139,7 @@ export const byProgress = (one: MapEntry, other: MapEntry): number => {
   return compareRecords(a, b) || Number(a.isStored ?? false) - Number(b.isStored ?? false)
 }
 
-/** The public view of a record, or `undefined` if this release cannot read it. */
+/** Converts a record to its public status, or returns `undefined` if this release can't read it. */
 export const statusOf = (key: string, record: unknown): JobStatus | undefined => {
   if (!runRecord.is(record)) return undefined
   const { atMs, attempt, node, state, error, retryAtMs } = record

@@ -15,7 +15,7 @@ export class FeedReader {
 
   constructor(private readonly decode?: Decode) {}
 
-  /** Freezes the message, because all components of the page share its values, members and events. */
+  /** Applies a message, freezing it because all components share its values, members and events. */
   receive(message: ClusterFeedMessage, nowMs: number): void {
     deepFreeze(message as unknown as Json)
     const unfinished = message.kind === 'all' ? undefined : this.#unfinished

@@ -108,7 +108,7 @@ export class EventIterator implements AsyncIterableIterator<unknown> {
 
 /**
  * Returns an object that throws when read, but can be awaited. Calls `onResult` when GraphQL puts the error in a
- * result, which we detect by its reading `extensions`.
+ * result, which we detect when it reads `extensions`.
  */
 const failingEvent = (error: GraphQLError, onResult: () => void): object => {
   const { extensions } = error

@@ -44,7 +44,7 @@ export type PresenceService<M = Json, W = M> = Presence<M, W>
 export const PresenceService: abstract new () => Presence = tokenFor('PresenceService')
 
 /**
- * Jobs that run on one node: the object that `createJobs` returns. `@ScheduledJob` is a shorter way to call its `schedule`.
+ * The node's jobs API, as returned by `createJobs`. `@ScheduledJob` is shorthand for its `schedule` method.
  *
  * @example constructor(private readonly jobs: JobsService) {}
  * @experimental

@@ -4,5 +4,5 @@
  * @module
  */
 
-/** Returns the handler as it is. */
+/** Returns the handler unchanged. */
 export const shareTags = <H>(handler: H): Promise<H> => Promise.resolve(handler)

@@ -1,5 +1,6 @@
 /**
- * Metrics and traces through OpenTelemetry: `grapevine-rx/opentelemetry`. The metrics are those of `grapevine-rx/inspector`.
+ * Metrics and traces through OpenTelemetry: `grapevine-rx/opentelemetry`. The metrics are the same as in
+ * `grapevine-rx/inspector`.
  *
  * @see docs/guides/operations.md
  * @experimental

@@ -30,7 +30,7 @@ export type SocketCommand =
 export type CountCallback = (clients: number) => void
 export type AckCallback = (answer: unknown) => void
 
-/** The acknowledgements that the local clients owe for one event. */
+/** The acknowledgements we're expecting from local clients for one event. */
 export interface PendingAcks {
   /** How many clients were sent the event. */
   readonly clients: number
@@ -38,7 +38,7 @@ export interface PendingAcks {
   readonly cancel: () => void
 }
 
-/** The sockets of one namespace that are connected to this server. */
+/** A namespace's sockets on this server. */
 export interface LocalSockets {
   readonly nsp: IoNamespace
   /** Sends an event to local clients. If `offset` is given, they can use it as a recovery point. */

@@ -48,12 +48,12 @@ export class Positions {
     this.#bySender.set(sender, { number: Math.max(known?.number ?? 0, numberOf(id)), heardMs: this.nowMs() })
   }
 
-  /** The id of the last event that this server has received from another one. */
+  /** Returns the id of the last event we received from a sender. */
   lastIdOf(sender: string): string {
     return sender + (this.#bySender.get(sender)?.number ?? 0).toString(36)
   }
 
-  /** Whether this server has received the events of another one up to this id. */
+  /** Whether we've received the sender's events up to this id. */
   hasReached(id: string): boolean {
     return numberOf(this.lastIdOf(senderOf(id))) >= numberOf(id)
   }

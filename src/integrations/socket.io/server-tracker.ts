@@ -43,7 +43,7 @@ interface DepartureRecord {
   readonly leavingSinceMs: number
 }
 
-/** Within this time a missing server returns, or `messages` reports a gap for it. */
+/** By this time, a missing server has either returned or been reported as a gap by `messages`. */
 const missingTtlMs = 45_000
 /**
  * How long departures are remembered. Covers a slow leave, plus the time other servers may then consider the server

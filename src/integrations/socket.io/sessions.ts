@@ -49,7 +49,7 @@ const everyRoom = Symbol('every room')
 /**
  * The sessions on this server. Each one collects the events for its rooms, whether its client is connected or not.
  *
- * A session that lacks an event must end, because its client would otherwise recover with something missing.
+ * If a session misses an event, we must drop it, or its client would recover without that event.
  */
 export class RecoverySessions {
   readonly #byPid = new Map<string, RecoverySession>()

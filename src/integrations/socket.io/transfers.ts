@@ -22,7 +22,7 @@ export const offerOf = ({ pid, sid, namespace, version, rooms }: RecoverySession
   return { pid, sid, namespace, version, rooms: [...rooms] }
 }
 
-/** The fields of a session that travel unchanged. */
+/** The session fields that are transferred unchanged. */
 type SessionFields = Pick<RecoverySession, 'pid' | 'data' | 'offset' | 'lifetimeMs'>
 
 /** A chunk streamed in step 2 (see `Transfers`). Each event is sent once, and sessions refer to it by index. */

@@ -46,7 +46,7 @@ export type SaveOutcome =
 export class BucketRows {
   /** Buckets that need saving, because their row may be missing an entry or contains expired values. */
   readonly dirty = new Set<number>()
-  /** The buckets whose rows this release cannot decode. They must not be saved. */
+  /** Buckets whose rows this release can't decode. They must not be saved. */
   readonly unreadable = new Set<number>()
   /** The last version of each row that we merged, by row ID. */
   readonly #versions = new Map<string, number>()

@@ -30,7 +30,7 @@ const request = t.type({
   type: t.literal(types.request),
   digest: t.record(t.string, t.type({ maxVersionSeen: version })),
 })
-/** The versions from which the responder wants updates, and the updates that the initiator lacks. */
+/** The responder's reply: the versions it needs updates from, plus the updates the initiator is missing. */
 const answer = t.type({ type: t.literal(types.answer), request_digest: t.record(t.string, version), updates })
 /** Ends the exchange, with the updates that the responder requested. */
 const completion = t.type({ type: t.literal(types.completion), updates })

@@ -58,7 +58,7 @@ export class LegacyNode {
     for (const seed of seeds) this.#others.set(seed, new LegacyPeer(seed))
   }
 
-  /** The other nodes that are thought to be alive, or those that are not. */
+  /** Returns the names of the live or dead peers. */
   names(which: 'alive' | 'dead'): string[] {
     const isAlive = ({ silentFor = 0 }: LegacyPeer): boolean => silentFor < silentTicks
     return [...this.#others.values()].filter((peer) => isAlive(peer) === (which === 'alive')).map(({ name }) => name)
@@ -182,7 +182,7 @@ const isExpired = ({ expiresAt }: Entry, nowMs: number): boolean => expiresAt !=
 
 /** One node's state in the old protocol, either ours or a peer's. */
 class LegacyPeer {
-  /** The latest entry of each key, in the order of their versions. */
+  /** Each key's latest entry, in version order. */
   readonly entries = new Map<string, Entry>()
   /** Ticks since its last heartbeat, or `undefined` for a seed we've never heard from. */
   silentFor: number | undefined

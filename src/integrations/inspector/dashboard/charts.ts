@@ -7,7 +7,7 @@ import { Nodes, notableLagMs } from './nodes.js'
 import { failuresOf } from './results.js'
 import { View } from './view.js'
 
-/** The style sheet has this many colors for peers. */
+/** The number of peer colors in the stylesheet. */
 const maxNamedPeers = 4
 
 const members: ChartOptions = {

@@ -13,7 +13,7 @@ const domain = /(?<=^[^.:]+)\.[\w.-]*[a-z](?=:\d+$|$)/i
 const restOfId = /(?<=\b[\da-f]{8})[\da-f-]{16,}/i
 
 /**
- * Short labels for the names of nodes, which keep the parts that tell them apart. Names that would get the same label stay whole.
+ * Shortens node names, keeping the parts that tell them apart. Names whose labels would collide aren't shortened.
  *
  * @example labelsOf(['orders-7d9f8c6b5-x2k4p', 'web-0', 'ip-10-0-3-17.ec2.internal']) // orders…x2k4p, web-0, ip-10-0-3-17
  */

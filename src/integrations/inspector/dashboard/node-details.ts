@@ -6,7 +6,7 @@ import { formatTime } from './format.js'
 import { History } from './history.js'
 import { Nodes } from './nodes.js'
 
-/** The facts at the top of a member's page. */
+/** The details at the top of a member's page. */
 @Component({
   selector: 'node-details',
   template: `

@@ -8,7 +8,7 @@ export const sumOf = (results: Counts): number => Object.values(results).reduce(
 
 export const failuresOf = (results: Counts): number => sumOf(onlyFailures(results))
 
-/** The count of each code, the highest first. Empty without failures. */
+/** Formats the count per error code, highest first. Empty if nothing failed. */
 export const failureText = (results: Counts): string =>
   Object.entries(onlyFailures(results))
     .sort(([, a], [, b]) => b - a)
