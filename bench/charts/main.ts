@@ -30,8 +30,8 @@ export const run: Run = async ({ quick, runs, write }) => {
   if (write) writeFileSync(`docs/${figure}`, svg)
   return paragraphs(
     `![${title}](../${figure})`,
-    `Each row has ${setup.writes * runs} writes, ${setup.newcomers * runs} new nodes and up to ${setup.crashes * runs} crashes. ` +
-      `The latency is ${setup.latencyMs} ms, with ${setup.jitterMs} ms of jitter. Times are medians, with the longest in brackets. ` +
+    `Each row covers ${setup.writes * runs} writes, ${setup.newcomers * runs} new nodes and up to ${setup.crashes * runs} crashes. ` +
+      `The latency is ${setup.latencyMs} ms, with ${setup.jitterMs} ms of jitter. Times are medians, with the maximum in parentheses. ` +
       `Traffic is per node. Idle traffic covers the first ${setup.durationS} s after all nodes know each other.`,
     markdown(
       ['nodes', 'loss', 'all have a write', 'all know a new node', 'traffic per write', 'idle traffic per second'],

@@ -41,10 +41,10 @@ const planOf = ({ quick, runs }: RunOptions, size: number, slowdown: number): Pl
     : { size, slowdown, settleS: 10, restS: 15 * runs, writingS: 30 * runs, kills: size / 10, replacements: 5 * runs }
 
 const describe = ({ size, settleS, restS, writingS, kills, replacements }: Plan): string =>
-  `${size} nodes encrypt, and have one seed. The seed has a process of its own, and **the other nodes share ${processes} processes**. ` +
-  `They start at once, settle for ${settleS} s, and rest for ${restS} s. For ${writingS} s, they then write in turn, ${writesPerSecond} times a second in all. ` +
-  `Then ${kills} nodes are killed at once, and ${replacements} are replaced one after the other. ` +
-  `CPU and traffic are for one node and one second. Times with brackets are medians, with the longest in brackets.`
+  `The cluster has ${size} nodes and uses encryption. Its only seed runs in a separate process, and **the other nodes share ${processes} processes**. ` +
+  `They start together, settle for ${settleS} s and idle for ${restS} s. For the next ${writingS} s, they take turns writing, at a total of ${writesPerSecond} writes per second. ` +
+  `Then ${kills} nodes are killed at once, and ${replacements} are replaced one by one. ` +
+  `CPU and traffic are per node per second. Where a cell has two times, they are the median and the maximum.`
 
 export const runBesideSerf: Run = async (options) => {
   requireSerf()
@@ -54,7 +54,7 @@ export const runBesideSerf: Run = async (options) => {
   const ours = await measure(await sharedProcesses(processes, 1), plan)
   const serf = await measure(serfAgents(), plan)
   return paragraphs(
-    `${describe(plan)} Serf runs afterwards, with one process for each agent, and its write is a tag.`,
+    `${describe(plan)} Serf runs afterwards, with one process per agent, and writes by setting a tag.`,
     sideBySide(['grapevine-rx', 'Serf'], [ours, serf]),
   )
 }
@@ -63,7 +63,7 @@ export const runWithSlowClocks: Run = async (options) => {
   const plan = planOf(options, 300, 5)
   const ours = await measure(await sharedProcesses(processes, plan.slowdown), plan)
   return paragraphs(
-    `${describe(plan)} **The clocks of the nodes run ${plan.slowdown} times slower,** and all figures are in their time.`,
+    `${describe(plan)} **The nodes' clocks run ${plan.slowdown} times slower than real time**, and all figures use those clocks.`,
     sideBySide(['grapevine-rx'], [ours]),
   )
 }

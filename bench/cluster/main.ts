@@ -37,8 +37,8 @@ export const run: Run = async ({ quick, runs }) => {
     results.push(await inChildProcess(import.meta.url, measure, { system, nodes, settleS, idleS, ...samples }))
   }
   return paragraphs(
-    `${nodes} nodes run in one process on loopback, with one seed. The idle phase begins ${settleS} s after the last write ` +
-      `and lasts ${idleS} s. Times are medians, with the longest in brackets.`,
+    `${nodes} nodes run in one process on loopback, with one seed. The idle phase starts ${settleS} s after the last write ` +
+      `and lasts ${idleS} s. Times are medians, with the maximum in parentheses.`,
     sideBySide(systems, results),
   )
 }

@@ -14,8 +14,8 @@ const forSeeds = async <T>(count: number, run: (seed: number) => T): Promise<T[]
 }
 
 const disturbances: readonly (readonly [title: string, disturb: (scenarios: Scenarios) => void])[] = [
-  ['a tenth of the processes pauses for 4 s', (scenarios) => scenarios.pause(4000)],
-  ['a fifth of all links is cut for 30 s', (scenarios) => scenarios.cutLinks(0.2, 30_000)],
+  ['a tenth of the processes pause for 4 s', (scenarios) => scenarios.pause(4000)],
+  ['a fifth of all links are cut for 30 s', (scenarios) => scenarios.cutLinks(0.2, 30_000)],
 ]
 
 const falseFailures = async (sizes: readonly number[], runs: number): Promise<string> => {
@@ -35,7 +35,7 @@ const falseFailures = async (sizes: readonly number[], runs: number): Promise<st
     rows.push(row)
   }
   return paragraphs(
-    `**False failures.** The number of reports that a live peer has failed. Each cell is the sum of ${seeds} runs.`,
+    `**False failures.** Each cell shows how often a live peer was reported as failed, summed over ${seeds} runs.`,
     markdown(['', ...sizes.map((size) => `${size} nodes`)], rows),
   )
 }

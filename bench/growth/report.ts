@@ -47,12 +47,12 @@ const columnOf = (result: Result): Record<string, string> => ({
   'lost machine: its processes': whole(result.lostProcesses),
   'lost machine: time until all report it': seconds(result.lostMachine.durationMs),
   'lost machine: traffic (messages)': trafficOf(result.lostMachine),
-  'most sockets of one process': whole(result.maxSockets),
+  'peak sockets per process': whole(result.maxSockets),
   ...(result.requests > 0 && { 'completed requests': whole(result.requests) }),
   warnings: result.warningKinds.map((kind) => `\`${kind}\``).join(', ') || 'none',
 })
 
-export const chartTitle = 'The costs for one process by cluster size'
+export const chartTitle = 'Cost per process by cluster size'
 
 export const chartOf = (results: Results): Svg =>
   chartsBySize(

@@ -60,8 +60,8 @@ export const run: Run = async ({ quick, runs, baseline }) => {
     return [...cells, show(samplesOf(figure, 1)), ratio(median(ours) / median(samplesOf(figure, 1)))]
   })
   return paragraphs(
-    `Each state has ${entries.toLocaleString('en')} entries. The processes run on loopback and encrypt. ` +
-      `Each figure is the median of ${samples} runs, with the range in brackets.`,
+    `Each data set has ${entries.toLocaleString('en')} entries. The processes communicate over loopback, with encryption. ` +
+      `Each figure is the median of ${samples} runs, with the range in parentheses.`,
     markdown(['', 'with grapevine-rx', 'beside', ...(baseline === undefined ? [] : [baseline, 'ratio'])], table),
   )
 }

@@ -46,8 +46,8 @@ export const measureIdle = async (groups: readonly Group[], { quick, runs }: Run
   for (const { check, children } of running) for (const child of children) await check?.(child)
   await killProcesses()
   const method =
-    `${size} idle processes of each kind run at the same time, on loopback. ` +
-    `The measurement begins after ${settleS} s and lasts ${idleS} s. The figures are for one process.`
+    `We run ${size} idle processes of each kind side by side on loopback. ` +
+    `After a ${settleS} s warm-up, we measure them for ${idleS} s. Figures are per process.`
   return { costs, method }
 }
 

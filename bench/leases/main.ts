@@ -48,7 +48,7 @@ export const run: Run = async ({ quick, runs }) => {
       rows.push([`${load.size}×${load.leases}`, system, `${settleSOf(system, load)} s`, ...cellsOf(ofSystem)])
   }
   return markdown(
-    ['processes×leases', '', 'age', 'CPU a second', 'busiest process', 'median delay', 'false expiries'],
+    ['processes×leases', '', 'age', 'CPU per second', 'busiest process', 'median delay', 'false expiries'],
     rows,
   )
 }

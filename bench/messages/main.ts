@@ -44,8 +44,8 @@ export const run: Run = async ({ runs, quick }) => {
   ]
   await killProcesses()
   return paragraphs(
-    'Three processes on loopback. Only grapevine-rx encrypts. One asks the other two in turn. Each value is an object with two fields. ' +
-      `The figures are medians of ${turns} samples, and CPU is that of all processes, the broker included.`,
+    'One process alternates requests between two others over loopback. Only grapevine-rx uses encryption. Each value is an object with two fields. ' +
+      `The figures are medians of ${turns} samples, and CPU time covers all processes, including the broker.`,
     requestTable,
     streamTable,
     markdown([`for ${(ticks * tickMs) / 1000} s`, 'broadcasts lost'], lost),

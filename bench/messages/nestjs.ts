@@ -20,8 +20,8 @@ export const run: Run = async ({ runs, quick }) => {
   })
   await killProcesses()
   return paragraphs(
-    'Two NestJS processes on loopback. Only grapevine-rx encrypts. Each request and response is an object with two fields. ' +
-      `The figures are medians of ${turns} samples, and CPU is that of all processes, the broker included.`,
+    'The two NestJS processes communicate over loopback, and only grapevine-rx uses encryption. Each request and response is an object with two fields. ' +
+      `The figures are medians of ${turns} samples, and CPU time covers all processes, including the broker.`,
     table,
   )
 }

@@ -33,7 +33,7 @@ export const run: Run = async ({ runs, quick }) => {
   }
   await killProcesses()
   return paragraphs(
-    `One of ${serverCount} servers on loopback emits messages of 200 bytes to a room with one client. The figures are the µs of CPU time that one emit adds in all servers and Redis together, with the write to the client. Those in brackets also include what the idle processes use in the same time, which is mostly gossip.`,
+    `One of ${serverCount} servers on loopback emits 200-byte messages to a room with one client. The table shows the CPU time per emit in µs, summed over all servers and Redis, including delivery to the client. Figures in parentheses add the idle CPU usage over the same period, which is mostly gossip.`,
     markdown(['', '`routeByRoom`', 'without it', 'Redis sharded', 'no adapter', '`routeByRoom` / Redis sharded'], rows),
   )
 }

@@ -39,7 +39,7 @@ export const run: Run = async ({ runs, quick }) => {
     ...growths.map((megabytes) => medianAndRange(megabytes, 'MB')),
   ]
   return paragraphs(
-    `One of three servers on loopback emits messages of ${flood.bytes} bytes to a room with one client on each server. Our adapter encrypts. The figures are medians of ${turns} turns, with their range.`,
+    `One of three servers on loopback emits ${flood.bytes}-byte messages to a room with one client on each server. Our adapter uses encryption. The figures are medians of ${turns} runs, with the range in parentheses.`,
     ...tables,
     markdown(['failures', 'ours', 'Redis'], [fetched, memory]),
   )

@@ -88,7 +88,7 @@ export const run: Run = async ({ quick, runs }) => {
   }
   return paragraphs(
     markdown(['nodes', 'event', 'keys that move', 'a key has no live owner', 'a key has two owners'], rows),
-    `Simulated, with default options, ${keys.length} keys and a latency of 1 ms. The times are medians of ${seeds} runs, ` +
-      `sampled every ${stepMs} ms, with the longest in brackets.`,
+    `The simulation uses default options, ${keys.length} keys and 1 ms of latency. The times are medians of ${seeds} runs, ` +
+      `sampled every ${stepMs} ms, with the maximum in parentheses.`,
   )
 }

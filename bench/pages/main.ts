@@ -46,7 +46,10 @@ export const run: Run = async ({ quick, runs, baseline }) => {
     for (const [{ title, system }, ofVariant] of results)
       rows.push([`${scene}, ${load.pageCount}`, title, ...cellsOf(system, ofVariant)])
   }
-  return markdown(['scene, pages', '', 'CPU a second', 'longest stall', 'heap a page', 'age', 'time to open'], rows)
+  return markdown(
+    ['scenario, clients', '', 'CPU per second', 'longest stall', 'heap per client', 'age', 'time to open'],
+    rows,
+  )
 }
 
 const cellsOf = (system: System, results: readonly Result[]): string[] => {

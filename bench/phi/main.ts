@@ -53,7 +53,7 @@ export const run: Run = ({ write }) => {
   if (write) writeFileSync(`docs/${figure}`, svg)
   return Promise.resolve(
     `![Three charts of phi over time. ${recordings.map(summaryOf).join(' ')}](../${figure})\n\n` +
-      `One run of each fault, with ${names.length} simulated nodes, default options and a latency of 1 ms.`,
+      `Each chart shows one run with ${names.length} simulated nodes, default options and a latency of 1 ms.`,
   )
 }
 

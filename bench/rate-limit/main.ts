@@ -55,7 +55,7 @@ export const run: Run = async ({ runs, quick }) => {
 
   return paragraphs(
     `Three Express processes on loopback serve ${userCount.toLocaleString('en')} users, each with a limit of 100. Only grapevine-rx ` +
-      `encrypts, and Redis has no replica. The figures are medians of ${rounds} rounds, and CPU is that of the servers and Redis.`,
+      `uses encryption, and Redis has no replica. The figures are medians of ${rounds} rounds, and CPU time covers both the servers and Redis.`,
     tableOf(contenders, rounds),
   )
 }

@@ -44,8 +44,8 @@ export const run: Run = async ({ quick, runs }) => {
     await postgres.remove()
   }
   return paragraphs(
-    'One process has a job and a shared map. The end lasts from the save of a file until the old process is gone. ' +
-      `The start lasts until the new process listens and has confirmed a write. Each time is the median of ${count} restarts.`,
+    'The application is a single process with a job and a shared map. "End" is the time from saving a file until the old process exits. ' +
+      `"Start" is how long the new process takes to start listening and confirm a write. Each time is the median of ${count} restarts.`,
     markdown(['watcher', 'application', 'end', 'added', 'start', 'added', 'warnings'], rows),
   )
 }

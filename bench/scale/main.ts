@@ -37,9 +37,9 @@ export const run: Run = async ({
     )
   }
   return paragraphs(
-    `The latency is 1 to 2 ms, and the nodes ${keys ? 'encrypt with a key' : 'do not encrypt'}. Each figure is the median of all seeds, with the longest ` +
-      `time in brackets. The messages of rounds do not count for a write. False failures are reports that a live peer has failed, ` +
-      `summed over ${lossS} s of each seed.`,
+    `The latency is 1 to 2 ms, and the nodes ${keys ? 'encrypt with a key' : 'do not encrypt'}. Each figure is the median across random seeds, with the longest ` +
+      `time in parentheses. Messages per write exclude regular gossip rounds. False failures are reports that a live peer has failed, ` +
+      `summed over ${lossS} s per run.`,
     await table('.'),
     ...(baseline === undefined ? [] : [`The same for ${baseline}:`, await table(baseline)]),
   )
@@ -60,9 +60,9 @@ export const measure = ({ checkout, size, runs, keys }: Plan): Promise<Record<st
   }))
   const falseFailures = (loss: number): string => whole(sum(each((scenarios) => falseFailuresAt(loss, scenarios))))
   return Promise.resolve({
-    'idle bytes per second and node': whole(median(calm.map(({ idleBytes }) => idleBytes))),
-    'messages per small write and receiver': median(calm.map(({ messages }) => messages)).toFixed(1),
-    'all know all after a cold start': medianAndMax(seeds.map((seed) => coldStartMs(clusterOf(seed, setup), size))),
+    'idle bytes per second per node': whole(median(calm.map(({ idleBytes }) => idleBytes))),
+    'messages per small write per receiver': median(calm.map(({ messages }) => messages)).toFixed(1),
+    'full discovery after a cold start': medianAndMax(seeds.map((seed) => coldStartMs(clusterOf(seed, setup), size))),
     'all report a killed process': medianAndMax(each((scenarios) => scenarios.kill().allMs)),
     'all report a hung process': medianAndMax(each((scenarios) => scenarios.hang().allMs)),
     'all report a vanished machine': medianAndMax(each((scenarios) => scenarios.vanish().allMs)),

@@ -8,7 +8,7 @@ import { costOf, nodeGroup } from '../idle/processes.js'
 import { markdown, mean, milliseconds, paragraphs, progress, ratio, type Run, whole } from '../lib/report.js'
 import { requireSerf, serfGroup, setTag, viewOfAgent } from './agents.js'
 
-const title = 'The CPU of one process by cluster size, beside Serf'
+const title = 'CPU per process by cluster size, compared with Serf'
 const figure = 'images/serf.svg'
 const writesPerSecond = 5
 /** The last write must reach the seed within this time. */
@@ -35,9 +35,9 @@ export const run: Run = async ({ quick, runs, write, nodes = quick ? [3] : [5, 1
   const cellsOf = ({ node, serf }: CpuMs): string[] => [milliseconds(node), milliseconds(serf), ratio(node / serf)]
   return paragraphs(
     `![${title}](../${figure})`,
-    `Each node of the core and each Serf agent is a real process. Both clusters run at the same time on loopback, without encryption. ` +
-      `After ${durationS} s, they are measured for ${durationS} s at rest, and then for ${durationS} s with ${writesPerSecond} writes a second ` +
-      `in each cluster. The processes write in turn, and an agent writes a tag. The figures are the CPU time of one process per second.`,
+    `Every node and Serf agent runs in its own process, and the nodes use no optional features. Both clusters run at the same time on loopback, without encryption. ` +
+      `After a ${durationS} s warm-up, we measure them for ${durationS} s while idle, and then for ${durationS} s with ${writesPerSecond} writes per second ` +
+      `in each cluster. The processes take turns writing, which for Serf means setting a tag. The figures are CPU time per process per second.`,
     markdown(
       ['processes', 'at rest', 'Serf', 'ratio', 'with writes', 'Serf', 'ratio'],
       results.map(({ size, idle, writing }) => [whole(size), ...cellsOf(idle), ...cellsOf(writing)]),

@@ -45,7 +45,7 @@ export const run: Run = async ({ quick, runs, baseline }) => {
     }
   }
   return paragraphs(
-    `The large map has ${entries.toLocaleString('en')} entries, each an object with three properties. The first three rows are simulated, and the others use two processes. All nodes encrypt.`,
+    `The large map has ${entries.toLocaleString('en')} entries, each an object with three properties. The first three rows are simulated, and the others use two processes. All nodes use encryption.`,
     mediansByCheckout(rows, results),
   )
 }

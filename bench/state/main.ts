@@ -61,13 +61,13 @@ export const run: Run = async ({ runs, quick }) => {
   }
   const entries = 30_000 * scale
   return paragraphs(
-    'Three nodes run in processes of their own on loopback, and a value has about 100 bytes. CPU is that of all processes, the Redis ' +
-      `server included. Each cell has the median of ${turns} runs in turn, and their range.`,
+    'Three nodes run in separate processes on loopback, with values of about 100 bytes. CPU time covers all processes, including the Redis ' +
+      `server. Each cell shows the median and range of ${turns} interleaved runs.`,
     markdown(
       ['', ...names, 'grapevine-rx / Redis', 'bare sockets / Redis'],
       rows.map((row) => [row.title, ...cells(row)]),
     ),
-    `Over round trips of 80 ms, catching up with ${count(entries)} entries takes ${seconds(catchUpMs({ entries, roundTripMs: 80 }))} in virtual time.`,
+    `With an 80 ms round-trip time, catching up with ${count(entries)} entries takes ${seconds(catchUpMs({ entries, roundTripMs: 80 }))} in virtual time.`,
   )
 }
 
@@ -161,7 +161,7 @@ const steady =
     await call(writer, 'writeSteadily', Math.round(25 * scale), 7, 1)
     return [
       { title: `latency at ${writesPerSecond} writes a second`, value: steadyMs, unit: 'ms' },
-      { title: 'CPU for each of these writes', value: (1000 * usedMs) / writes, unit: 'µs' },
+      { title: 'CPU per write at that rate', value: (1000 * usedMs) / writes, unit: 'µs' },
       { title: 'latency of a single write', value: await takeLatencyMs(), unit: 'ms' },
     ]
   }

@@ -8,7 +8,7 @@ import type { Run } from '../lib/report.js'
 const figure = 'images/streams.svg'
 const title = 'What the streams of a node emit while its peers write, join, crash and leave'
 const description =
-  'A marble diagram of three streams of ada. Each write of a peer appears on updates$. ' +
+  'A marble diagram of three streams on the node ada. Each write by a peer appears on updates$. ' +
   'A start, a crash and a leave change peers$. Only the crash appears on failures$.'
 const durationMs = 9500
 const top = 52
@@ -39,7 +39,7 @@ export const run: Run = ({ write }) => {
   const svg = draw(simulate())
   if (write) writeFileSync(`docs/${figure}`, svg)
   return Promise.resolve(
-    `![${description}](../${figure})\n\nThree simulated nodes, with default options and a latency of 1 ms.`,
+    `![${description}](../${figure})\n\nRecorded from three simulated nodes with default options and 1 ms of latency.`,
   )
 }
 

@@ -16,7 +16,7 @@ export const run: Run = async ({ quick, runs }) => {
   const result = await inChildProcess(import.meta.url, measure, { writingS })
   return paragraphs(
     `${nodes} nodes run in one process. One of them sets ${writesPerSecond} values per second over ${keys.length} keys ` +
-      `for ${writingS} s. CPU and heap are those of the whole process.`,
+      `for ${writingS} s. CPU and heap figures cover the whole process.`,
     sideBySide(['result'], [result]),
   )
 }
