@@ -29,7 +29,7 @@ export interface HitGroup {
 export interface Writer {
   readonly id: number
   version: number
-  /** The Unix time at which an owner took over its keys. */
+  /** When the owner took over its keys, in Unix milliseconds. */
   readonly claimedAtMs?: number
 }
 

@@ -31,8 +31,8 @@ import { Table } from './table.js'
 /** Options for `createRateLimitStore` and `createThrottlerStorage`. */
 export interface RateLimitOptions {
   /**
-   * How long a request waits for its counter's owner. On timeout, this node reports `rate-limit-local` and counts
-   * locally until the owner responds again. Default `1000`.
+   * How long a request waits for its counter's owner, in milliseconds. On timeout, this node reports `rate-limit-local`
+   * and counts locally until the owner responds again. Default `1000`.
    */
   readonly timeoutMs?: number | undefined
   /**
@@ -59,7 +59,10 @@ interface StoreKind<R> {
   readonly present: Present<R>
 }
 
-/** Larger clusters skip the catch-up, because connecting every pair of processes would make startup too expensive. */
+/**
+ * Clusters larger than this skip the catch-up, because connecting every pair of processes would make startup too
+ * expensive.
+ */
 const maxCatchUpMembers = 16
 const catchUpTimeoutMs = 5000
 const handoverPollMs = 20

@@ -70,7 +70,8 @@ const maxColumns = 10_000
  *
  * @param options `columnMs` is the duration of a column (default 1000). `keys` selects keys or key families (default
  * all).
- * @throws `ConfigError` in the same cases as `replay`, or if a row would exceed 10,000 columns.
+ * @throws `ConfigError` if the recording is corrupt or comes from a newer release, or if a row would exceed 10,000
+ * columns.
  * @example console.log(marblesOf(readFileSync('incident.jsonl', 'utf8'), { columnMs: 500 }))
  */
 export function marblesOf(
