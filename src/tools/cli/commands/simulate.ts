@@ -53,7 +53,12 @@ export const simulate: AddCommand = (program, { stdout, stderr, releaseSignals }
     .option('--duration-s <s>', 'length of the idle phase', seconds, durationS)
     .option('--writes <n>', 'writes in each run', integerIn(0, 10_000), writes)
     .option('--newcomers <n>', 'nodes that join in each run', integerIn(0, 1000), newcomers)
-    .option('--crashes <n>', 'nodes that crash in each run, up to a fifth of the cluster', integerIn(0, 1000), crashes)
+    .option(
+      '--crashes <n>',
+      'nodes that crash in each run, capped at a fifth of --nodes, rounded up',
+      integerIn(0, 1000),
+      crashes,
+    )
     .option('--split-s <s>', 'split the network in two for this long', numberIn(0, 1e6), 0)
     .option('--split-share <p>', 'fraction of nodes on one side of the split', share, splitShare)
     .option('--input-cost-ms <ms>', 'CPU time per message or timer, on one shared core', numberIn(0, 1000), 0)

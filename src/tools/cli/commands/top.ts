@@ -28,7 +28,7 @@ Empty columns are hidden. The first five below are fetched directly from each me
   LAG      longest wait for a peer's writes
   MSG/S    messages sent and received, including gossip
   REQ/S    requests made by the application
-  ERRORS   failed requests since startup
+  ERRORS   how many of those requests have failed since startup
   RELAYED  live peers it cannot connect to directly
   OWNS     share of keys assigned by gossip.owner (within --role, if given)`
 
