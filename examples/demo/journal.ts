@@ -36,7 +36,8 @@ export interface Outcome {
 }
 
 /**
- * How long to wait without any reports before assuming that the demo has hung. Generous, to allow for busy machines.
+ * How long to wait without a report (other than diagnostics) before assuming that the demo has hung. Generous, to allow
+ * for busy machines.
  */
 const maxSilenceMs = 120_000
 

@@ -11,8 +11,9 @@ const liveEntries = (node: Pick<PeerState, 'entries'> | undefined, nowMs: number
 }
 
 /**
- * Lists the reasons a cluster hasn't converged, or returns an empty array if it has. A cluster has converged when every
- * node sees exactly the running nodes as alive, with their current generations and values.
+ * Lists the reasons a cluster hasn't converged, or returns an empty array if it has. Stops after about `most` reasons.
+ * A cluster has converged when every node sees exactly the running nodes as alive, with their current generations and
+ * values.
  */
 export const differences = <S extends object>(cluster: SimulatedCluster<S>, most = 10): string[] => {
   const found: string[] = []

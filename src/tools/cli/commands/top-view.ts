@@ -18,7 +18,7 @@ export type TopMember = Member & { readonly share: string | undefined }
 type MemberRow = TopMember & { readonly latest?: NodeFigures; readonly earlier?: NodeFigures | undefined }
 
 const maxEvents = 5
-/** Narrower terminals hide addresses to make room for stats and values. */
+/** In terminals narrower than this, we hide addresses to make room for stats and values. */
 const columnsForAddress = 140
 
 const styles = { plain: 0, title: 1, quiet: 2, heading: 7, bad: 31 }
