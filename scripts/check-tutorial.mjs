@@ -1,5 +1,6 @@
 // Follows the tutorial from an empty folder with the packed package: generates the NestJS and Angular projects, saves each code
 // block unchanged, runs each command, and uses the app in Chromium. Only the commands' ports and IP addresses are replaced.
+// The last step needs 127.0.0.2 and 127.0.0.3, which Linux provides by default.
 import assert from 'node:assert/strict'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
@@ -14,7 +15,8 @@ import { root, run, step, temp } from './package/steps.mjs'
 
 const folder = join(temp, 'job-board')
 const gossipPort = await reservePorts()
-const [httpPort, devServerPort] = [gossipPort + 10, gossipPort + 11]
+const httpPort = gossipPort + 10
+const devServerPort = gossipPort + 11
 const commonEnv = {
   PATH: dirname(nodeOf(26)) + delimiter + process.env.PATH,
   PORT: `${httpPort}`,
@@ -139,7 +141,8 @@ async function followAngular(restartGateway) {
     readTo('injectPresence')
     await restartGateway()
     await browse(async () => {
-      const [eve, max] = [await open(`${devUrl}/?user=eve`), await open(`${devUrl}/?user=max`)]
+      const eve = await open(`${devUrl}/?user=eve`)
+      const max = await open(`${devUrl}/?user=max`)
       await Promise.all([shows(eve, 'max is watching'), shows(max, 'eve is watching')])
       await addJob(eve)
     })
@@ -166,9 +169,9 @@ async function followDeploy() {
   const [gateway, ada, bob] = linesWith('--env-file').map((command) => start(command, commonEnv))
   await gateway.prints('gateway listening')
   const url = `http://127.0.0.1:${httpPort}`
-  const ready$ = defer(async () => assert.equal((await fetch(`${url}/ready`)).status, 200))
+  const ready$ = defer(async () => assert.equal((await globalThis.fetch(`${url}/ready`)).status, 200))
   await firstValueFrom(ready$.pipe(retry({ count: 120, delay: 500 })))
-  assert.equal((await fetch(`${url}/feed`)).status, 403)
+  assert.equal((await globalThis.fetch(`${url}/feed`)).status, 403)
 
   const page = await open(`${url}/?user=eve`)
   await shows(page, 'eve is watching')
@@ -185,7 +188,9 @@ try {
   await step('nest new', () => shell(readTo('@nestjs/cli'), temp))
   await step('streams and leases', followStreams)
   let restartGateway
-  await step('the NestJS gateway and its test', async () => void (restartGateway = await followNest()))
+  await step('the NestJS gateway and its test', async () => {
+    restartGateway = await followNest()
+  })
   await followAngular(restartGateway)
   await step('the marble tests of the guide and the README', followMarbles)
   await step('three hosts and a crash', followDeploy)
