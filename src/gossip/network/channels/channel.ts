@@ -17,8 +17,8 @@ export interface Channel {
    */
   readonly write: (frame: Buffer) => boolean
   /**
-   * Sends the queued frames, then closes. If the peer sent invalid input, describe it in `fault`, and both nodes report
-   * a diagnostic.
+   * Sends the queued frames, then closes. If the peer sent invalid input, describe it in `fault`. Both nodes will then
+   * report a diagnostic.
    */
   readonly end: (fault?: string) => void
   /** Closes the channel or cancels the connection attempt immediately. Undelivered frames are dropped. */
@@ -31,8 +31,8 @@ export interface Channel {
  */
 export interface ChannelEvents {
   /**
-   * Called with each frame, which is safe to keep. If this throws, the channel reports the error as a fault and calls
-   * `closed`.
+   * Called with each frame. It's safe to keep a reference to the frame. If this callback throws, the channel reports
+   * the error as a fault and calls `closed`.
    */
   readonly received: (frame: Buffer) => void
   /** Called when part of a frame arrives, which shows that the link is slow rather than dead. */
@@ -57,11 +57,14 @@ export interface ChannelOptions {
 }
 
 export interface Channels {
-  /** Rejects with a `BindError` if the node uses a custom transport and the TCP port with the same number is taken. */
+  /**
+   * Rejects with a `BindError` if the node uses a custom transport and the TCP port with the same number as its gossip
+   * port is already in use.
+   */
   readonly listening: Promise<void>
   /**
    * Makes one attempt to connect to a peer's gossip address, falling back to a tunnel. Calls `opened` or `closed`
-   * within 5 s, though slow links and load extend this.
+   * within 5 s, though slow links and load can extend that deadline.
    */
   readonly connect: (peer: PeerName, at: Address, events: DialledChannelEvents) => Channel
   /** Stops accepting channels and closes this service's existing ones, without firing any more events. */
@@ -71,7 +74,10 @@ export interface Channels {
 /** Anything that delivers complete frames in order: a connection, or a channel on top of one. */
 export interface Link {
   readonly remote: string
-  /** The names in the other end's certificate and, if it's currently invalid, the reason. Only set with TLS. */
+  /**
+   * The names in the other end's certificate and, if the certificate is currently invalid, the reason why. Only set
+   * with TLS.
+   */
   readonly certificate?: { readonly names: readonly string[]; readonly fault: string | undefined } | undefined
   /** Whoever receives the link must set these callbacks in the same turn. */
   events: ChannelEvents
@@ -87,7 +93,9 @@ export interface Link {
 
 /** A channel's underlying connection. It knows nothing about peers or keys. */
 export interface FrameConnection extends Link {
-  /** For tunnels only: the relay, or the peer itself if it called us back. */
+  /**
+   * The node that the tunnel goes through: the relay, or the peer itself if it called us back. Only set for tunnels.
+   */
   readonly via?: PeerName
   /** Sends the parts as one frame. */
   readonly write: (...parts: Buffer[]) => boolean
@@ -125,7 +133,8 @@ export const ignored: ChannelEvents = { received: () => undefined, drained: () =
  * Creates a cold, cancellable operation that emits one value or errors. The subscriber takes ownership of the value. We
  * can't use a promise, because promises don't run in virtual time.
  *
- * @param start Starts the attempt and returns a function to cancel it, which isn't called if the attempt succeeds.
+ * @param start Starts the attempt and returns a function to cancel it. That function isn't called if the attempt
+ * succeeds.
  */
 export const attempt$ = <T>(
   start: (succeed: (value: T) => void, fail: (detail: string) => void) => () => void,
@@ -150,7 +159,8 @@ export interface Answered<L extends Link = FrameConnection> {
 }
 
 /**
- * An `attempt$` that sends the optional greeting and waits for a frame. Destroys the link if it fails or is cancelled.
+ * An `attempt$` that sends the optional greeting and waits for a frame. Destroys the link if the attempt fails or is
+ * cancelled.
  */
 export const answer$ = <L extends Link>(link: L, greeting?: Buffer): Observable<Answered<L>> =>
   attempt$((succeed, fail) => {

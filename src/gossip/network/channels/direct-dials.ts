@@ -10,13 +10,13 @@ const overdueMs = 2000
 /** How long we let a connection wait in the peer's accept queue. Matches the default for gossip connections. */
 const maxQueuedMs = 120_000
 /**
- * Backs off based on how many connections are already waiting. Opening another only helps if a proxy has swallowed
- * them.
+ * The delay before redialling grows with the number of connections that are already waiting. Opening another connection
+ * only helps if a proxy accepted the earlier ones but never forwarded them.
  */
 const redialBackoff = { firstMs: 10_000, maxMs: 40_000 }
 /**
- * How long we keep an answered connection for a future attempt. Longer than a service's backoff, but shorter than the
- * peer's handshake timeout.
+ * How long we keep an answered connection for a future attempt. This is longer than a service's backoff, but shorter
+ * than the peer's handshake timeout.
  */
 const spareMs = 2000
 
@@ -50,9 +50,9 @@ const isOverdue = ({ isAccepted, elapsedMs }: Dial): boolean => isAccepted && el
 /**
  * Manages outgoing channel connections to one peer, until the peer replies to our salt.
  *
- * A busy process accepts one connection per event loop turn. If every timed-out attempt abandoned a connection in its
- * accept queue, the queue would keep growing and block gossip too. Instead, connections outlive the attempts that
- * opened them, and each answered connection goes to the longest-waiting attempt.
+ * A busy process accepts one connection per event loop turn. If every timed-out attempt abandoned a connection in that
+ * process's accept queue, the queue would keep growing and block gossip too. Instead, connections outlive the attempts
+ * that opened them, and each answered connection goes to the longest-waiting attempt.
  */
 export class DirectDials {
   /** Attempts, dials and spares are all ordered oldest first. */
@@ -99,8 +99,8 @@ export class DirectDials {
   }
 
   /**
-   * Opens one connection per attempt, unless it would just queue behind an overdue one. Once no attempts remain,
-   * cancels connections that haven't reached the peer's accept queue.
+   * Opens one connection per attempt, unless the new connection would just queue behind an overdue connection. Once no
+   * attempts remain, cancels connections that haven't reached the peer's accept queue.
    */
   #adjust(): void {
     const lacking = (): number => this.#attempts.size - this.#dials.size - this.#spares.size
@@ -132,7 +132,7 @@ export class DirectDials {
     )
   }
 
-  /** Handles an answer. Connections are accepted in order, so any older one that's overdue must be stuck. */
+  /** Handles an answer. Connections are accepted in order, so any older connection that's overdue must be stuck. */
   #answered(dial: Dial, greeted: Greeted): void {
     const dials = [...this.#dials]
     for (const stuck of dials.slice(0, dials.indexOf(dial)).filter(isOverdue)) this.#cancel(stuck)

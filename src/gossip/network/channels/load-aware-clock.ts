@@ -3,7 +3,7 @@ import { defer, filter, type Observable, repeat, type SchedulerLike, take, timer
 /** Channel and message timeouts are tuned for round trips of up to this long. */
 const usualRoundTripMs = 250
 const maxSlowdown = 6
-/** If less than this remains of a timeout, it isn't worth setting another timer. */
+/** If a timeout has less than this much time left, it isn't worth setting another timer. */
 const precisionMs = 100
 
 /** Load measurements from the failure detector. */

@@ -11,9 +11,9 @@ import {
 } from './channel.js'
 
 /**
- * The maximum bytes in flight on a multiplexed channel. This bounds head-of-line blocking without flow control: a
- * service with more to send opens its own connection. That costs a handshake, so the limit must fit the RPCs sent
- * during a deploy, even on slow links.
+ * The maximum number of bytes in flight on a multiplexed channel. This bounds head-of-line blocking without flow
+ * control: a service with more to send opens its own connection. Opening a connection costs a handshake, so the limit
+ * must be large enough for the RPCs sent during a deploy, even on slow links.
  */
 export const maxMultiplexedBytes = 128 * 1024
 
@@ -30,7 +30,7 @@ const headerBytes = 5
  * handshakes. Each service has at most one channel to a peer at a time.
  *
  * - `end` and `destroy` never close another service's channel. `destroy` also marks the connection as possibly broken,
- *   so later channels get a new one.
+ *   so later channels get a new connection.
  * - The dialler resets a connection when its last channel closes, which drops any undelivered frames.
  * - `end` doesn't report faults. To reject invalid input, throw from `received`, which closes the whole connection.
  */
@@ -39,7 +39,7 @@ export class Multiplexer {
   readonly #connections = new Set<SharedConnection>()
   /** The connection to use for new channels, keyed by address and peer. */
   readonly #dialled = new Map<string, SharedConnection>()
-  /** The underlying channels. Open while at least one service is registered. */
+  /** The underlying channels. They stay open while at least one service is registered. */
   #carriers: Channels | undefined
 
   constructor(

@@ -6,7 +6,10 @@ const keyBytes = 32
 /** Identifies a key without revealing it, using 8 hex digits of its hash. */
 export type KeyId = string
 
-/** We derive separate secrets for each use, so data encrypted for one use fails authentication in any other. */
+/**
+ * What a derived secret is used for. Each purpose has its own secret, so data encrypted for one purpose fails
+ * authentication if it's used for another.
+ */
 export type SecretUse = `${'gossip' | 'channel'} ${'dialler' | 'acceptor'}`
 
 /** A key that all nodes of a cluster share. Printing or serializing this object does not reveal it. */
@@ -23,8 +26,8 @@ export class ClusterKey {
   }
 
   /**
-   * Derives a secret for one use (HKDF, RFC 5869). No two connections share a secret, so a counter is a safe nonce.
-   * With a single key, random nonces would collide within days in a large cluster.
+   * Derives a secret for a specific purpose (HKDF, RFC 5869). No two connections share a secret, so a counter is a safe
+   * nonce. With a single key, random nonces would collide within days in a large cluster.
    *
    * @param salt Hex-encoded.
    */
@@ -52,7 +55,7 @@ export const plain = 'plain'
 
 type ListedKey = ClusterKey | typeof plain
 
-/** A node encrypts with the first key and accepts messages encrypted with any of them. */
+/** A node encrypts with the first key and accepts messages encrypted with any key in the list. */
 export type KeyList = readonly [ListedKey, ...ListedKey[]]
 
 export const idOf = (key: ListedKey): KeyId => (key === plain ? plain : key.id)

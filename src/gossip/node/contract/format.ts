@@ -45,8 +45,8 @@ export class Format {
   }
 
   /**
-   * Builds a diagnostic for `report`. The node emits identical ones at most once a minute, so callers don't need to
-   * deduplicate.
+   * Builds a diagnostic for `report`. The node emits identical diagnostics at most once a minute, so callers don't need
+   * to deduplicate.
    */
   diagnose({ subject, version, consequence, ...about }: Unreadable): CoreDiagnostic<'unknown-format'> {
     return { kind: 'unknown-format', message: this.explain({ subject, version, consequence }), ...about }

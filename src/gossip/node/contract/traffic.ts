@@ -27,8 +27,8 @@ export interface Traffic {
   /** Includes messages that the node rejected. */
   readonly received: MessageCount
   /**
-   * The application's finished requests and streams on this node, counted by result. Includes those made through the
-   * NestJS transport, but not those cancelled by the caller before the first response.
+   * The application's finished requests and streams on this node, counted by result. Includes requests made through the
+   * NestJS transport. Excludes requests that the caller cancelled before the first response.
    */
   readonly requests: Readonly<Record<RequestResult, number>>
   /**

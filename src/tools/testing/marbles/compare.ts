@@ -58,8 +58,8 @@ const drawBoth = (comparison: Comparison): string => {
 }
 
 /**
- * Labels each received value with the letter of a matching expected value, or else a new one. A value that is itself an
- * unused letter becomes its own label.
+ * Labels each received value with the letter of a matching expected value, or with a new letter if nothing matches. A
+ * value that is itself an unused letter becomes its own label.
  */
 const withLetters = ({ expected, received, mode }: Comparison): Moment[] => {
   const taken = new Set(expected.map(({ symbol }) => symbol))

@@ -62,11 +62,11 @@ const letters = {
 const maxColumns = 10_000
 
 /**
- * Draws a recording as marble diagrams, with one row per peer and one for each of a member's keys.
+ * Draws a recording as marble diagrams, with one row per peer and one row for each of a member's keys.
  *
  * Key rows use `s` (set), `d` (deleted) and `e` (expired). Peer rows use `j` (joined), `f` (failed), `c` (recovered),
- * `l` (left), `r` (restarted) and `x` (forgotten). Each column shows its last event, in uppercase if it hides an event
- * of a different kind.
+ * `l` (left), `r` (restarted) and `x` (forgotten). Each column shows its last event. The letter is uppercase if it
+ * hides an event of a different kind.
  *
  * @param options `columnMs` is the duration of a column (default 1000). `keys` selects keys or key families (default
  * all).

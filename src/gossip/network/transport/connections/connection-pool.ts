@@ -71,17 +71,17 @@ export class ConnectionPool<Connection extends Pooled> {
   }
 
   /**
-   * Refunds the rate limit once a reply proves that the address belongs to a member. Nothing less will do: any host can
-   * accept a connection, and any cluster can send a refusal.
+   * Refunds the rate limit token once a reply proves that the address belongs to a member. Only a proper reply counts,
+   * because any host can accept a connection and any cluster can send a refusal.
    */
   received(address: string, content: Received['content']): void {
     if (isRight(content) && content.right.type === 'reply') this.#unknown.refund(address)
   }
 
   /**
-   * Whether to keep a connection open after its idle timeout. If it isn't awaiting an answer, we keep a shared
-   * connection until the peer closes it. Otherwise it may be stuck, so we only keep it to hold its place in a busy
-   * peer's accept queue.
+   * Whether to keep a connection open after its idle timeout. A shared connection that isn't awaiting an answer stays
+   * open until the peer closes it. A connection that is awaiting an answer may be stuck, so we only keep it if it's
+   * holding a place in a busy peer's accept queue.
    */
   isKept(connection: Connection, awaitsAnswer: boolean, nowMs: number): boolean {
     if (!awaitsAnswer) return connection.route === 'any'
@@ -89,8 +89,9 @@ export class ConnectionPool<Connection extends Pooled> {
   }
 
   /**
-   * Whether to report it when the other side closes this connection. The report triggers a probe, which reconnects.
-   * Peers and proxies close idle connections, so watching them all would mean constantly reopening them.
+   * Whether to report a disconnect when the other side closes this connection. The report triggers a probe, which
+   * reconnects. Peers and proxies close idle connections, so watching every connection would mean constantly
+   * reconnecting.
    */
   isWatched(connection: Connection, nowMs: number): boolean {
     const isInUse = nowMs - (this.#usedMs.get(connection) ?? -Infinity) < this.limits.idleTimeoutMs
@@ -118,8 +119,8 @@ export class ConnectionPool<Connection extends Pooled> {
 
   /**
    * Evicts a connection if the pool is full. We destroy it, because a graceful close wouldn't free the socket in time.
-   * Idle connections go before new routes, which may be carrying a probe. As a last resort, we evict an overdue queued
-   * connection, or hung peers could fill the pool for minutes.
+   * Idle connections are evicted before one-off connections (`new` routes), which may be carrying a probe. As a last
+   * resort, we evict an overdue queued connection. Otherwise, hung peers could fill the pool for minutes.
    */
   #makeRoom(nowMs: number): boolean {
     const { maxOutboundConnections, idleTimeoutMs } = this.limits

@@ -87,8 +87,8 @@ class Outbound<Frame> implements Pooled {
   }
 
   /**
-   * Times the TLS handshake. Each timeout drops all queued messages but the last digest, while keeping our place in a
-   * busy peer's accept queue.
+   * Applies a timeout to the TLS handshake. Each time the timeout expires, we drop all queued messages except the last
+   * digest. The connection stays open to keep its place in a busy peer's accept queue.
    */
   #awaitTls(): void {
     const { port, pool } = this.context
@@ -120,12 +120,12 @@ class Outbound<Frame> implements Pooled {
       isKept: (awaitsAnswer) => pool.isKept(this, awaitsAnswer, port.time.now()),
       ended: (lost) => {
         const isReported = lost !== undefined && pool.isWatched(this, port.time.now())
-        pool.retire(this) // first, because the report may cause a probe, which needs a new connection
+        pool.retire(this) // retire it first: the report may trigger a probe that needs a new connection
         if (isReported) connection.report('disconnected', lost)
       },
       closed: () => pool.remove(this),
     })
-    // Close the connection if there's nothing to send, or the peer would report it as stalled.
+    // Close the connection if there's nothing to send. Otherwise, the peer would report it as stalled.
     if (this.#waiting.length === 0) connection.end('listening')
     for (const message of this.#waiting.splice(0)) gossip.send(message)
   }
@@ -133,7 +133,8 @@ class Outbound<Frame> implements Pooled {
   #received(received: Received, connection: Connection<Frame>): void {
     this.context.pool.received(this.address, received.content)
     this.context.emit(received)
-    // Close a new route after one exchange. Otherwise, a seed would hold a connection for every newly started node.
+    // Close a one-off connection (a `new` route) after one exchange. Otherwise, a seed would hold a connection for
+    // every newly started node.
     if (this.route === 'new') this.context.port.time.later(0, () => connection.end('listening'))
   }
 

@@ -16,7 +16,10 @@ const maxUnprovenBytes = 8 * 1024 * 1024
  */
 const maxProvenBytes = 256 * 1024 * 1024
 
-/** A handshake takes several round trips, so we allow it at least this many event loop turns, however slow they are. */
+/**
+ * A handshake takes several round trips, so we allow it at least this many event loop turns, no matter how long those
+ * turns take.
+ */
 const handshakeTurns = 20
 
 type InboundLimitOptions = Pick<PortLimits, 'maxInboundConnections' | 'maxUnprovenConnections' | 'stallTimeoutMs'>
@@ -52,8 +55,8 @@ export const remoteOf = ({ remoteAddress, remotePort }: Socket): string =>
  *
  * A connection is unproven until its protocol authenticates the sender. Unproven connections share a small budget of
  * sockets, bytes and time. We never refuse a new connection, since it may be from a member; we close an older one
- * instead. Proven connections have their own limit, which isn't per address, because all members appear to have the
- * same address behind a sidecar.
+ * instead. Proven connections have their own limit. That limit doesn't apply per address, because all members appear to
+ * have the same address behind a sidecar.
  */
 export class InboundLimits {
   readonly #unproven: Group = { sockets: new Map(), bytes: 0 }

@@ -1,9 +1,9 @@
 import type { Route } from '../transport.js'
 
 /**
- * The minimum gap before opening another new route to an address, depending on how many are already queued (one, two,
- * three, or more). Another route only helps if the address points to several nodes or a proxy has swallowed the others.
- * Otherwise, it just lengthens the queue.
+ * The minimum delay before opening another one-off connection (a `new` route) to an address, depending on how many are
+ * already queued (one, two, three, or more). Another connection only helps if the address points to several nodes, or
+ * if a proxy never forwarded the earlier connections. Otherwise, it just lengthens the queue.
  */
 const newRouteGapsMs = [0, 1000, 4000, 10_000]
 
@@ -28,7 +28,7 @@ export class QueuedConnections<Connection extends { readonly address: string; re
 
   /**
    * Removes an answered connection, along with older ones to the same address. Connections are accepted in order, so
-   * those must be stuck or connected to another node.
+   * the older connections must be stuck or connected to another node.
    */
   answered(connection: Connection): void {
     if (!this.#sinceMs.has(connection)) return
@@ -47,7 +47,10 @@ export class QueuedConnections<Connection extends { readonly address: string; re
     return [...this.#sinceMs.keys()].findLast((connection) => !this.isQueuedAfter(connection, timeMs))
   }
 
-  /** Returns the oldest queued new route to the address, or `undefined` if it's time to open another. */
+  /**
+   * Returns the oldest one-off connection (`new` route) that's queued for the address, or `undefined` if it's time to
+   * open another connection.
+   */
   sharedRoute(address: string, nowMs: number): Connection | undefined {
     const routes = [...this.#sinceMs.keys()].filter((other) => other.address === address && other.route === 'new')
     const gapMs = newRouteGapsMs[Math.min(routes.length, newRouteGapsMs.length) - 1] ?? 0

@@ -56,8 +56,8 @@ export const isSettledIn = (ms: number, work: Promise<unknown>, signal?: AbortSi
   })
 
 /**
- * A single timer for all connections' deadlines. It's only reset for a new earliest deadline, so postponing a deadline
- * on every message is free. The timer doesn't keep the process alive.
+ * A single timer for all connections' deadlines. It's only reset when a new deadline is earlier than all the others.
+ * Postponing a deadline on every message therefore costs nothing. The timer doesn't keep the process alive.
  */
 export class Watchdog {
   #cancelTimeout: (() => void) | undefined

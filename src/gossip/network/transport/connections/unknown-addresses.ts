@@ -1,11 +1,14 @@
 import { BoundedMap } from '../../../../lib/pure/bounded-map.js'
 
-/** A node without features contacts about 20 unknown addresses when it joins a large cluster. */
+/**
+ * The minimum burst size. A node that doesn't use any optional features contacts about 20 unknown addresses when it
+ * joins a large cluster.
+ */
 export const minBurst = 64
 /** How many unknown addresses a node may contact per second once the burst is used up. */
 export const perSecond = 16
 
-/** Repeat contacts with an unknown address within this period only count once. */
+/** Contacting the same unknown address several times within this period only counts once. */
 const allowedForMs = 5000
 
 const maxRemembered = 4096
@@ -39,8 +42,8 @@ export class UnknownAddresses {
   }
 
   /**
-   * Refunds the token for an address that turned out to be a member, so a new node's features can contact any number of
-   * members.
+   * Refunds the token for an address that turned out to be a member. This lets the features on a new node contact any
+   * number of members.
    */
   refund(address: string): void {
     if (this.#charged.delete(address)) this.#tokens += 1

@@ -3,15 +3,15 @@ import { isLoopback } from '../../../../lib/hosts.js'
 import { connectTo } from './dial.js'
 
 /**
- * Local connections are accepted immediately, but a closed port may never respond, as in WSL's mirrored networking
- * mode.
+ * How long to wait for the probe to connect. Local connections are accepted immediately, but a closed port may never
+ * respond, as in WSL's mirrored networking mode.
  */
 const probeTimeoutMs = 100
 
 /**
  * Rejects with `EADDRINUSE` if another program is accepting connections on this loopback address.
  *
- * macOS and Windows let us bind `127.0.0.1` on a port that another server has bound on all interfaces, which would
+ * macOS and Windows let us bind `127.0.0.1` on a port that another server has bound on all interfaces. Doing so would
  * steal that server's local traffic. We don't probe other addresses, because a sidecar accepts connections on every
  * port.
  */
