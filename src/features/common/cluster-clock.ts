@@ -3,7 +3,7 @@ import type { Namespace } from '../../gossip/index.js'
 
 /** How far a clock may differ from cluster time before we consider it wrong. */
 export const clockToleranceMs = 5000
-/** How often to poll our peers' clocks while they overrule ours, in case NTP has corrected them. */
+/** How often to poll our peers' clocks while we're using their time instead of ours, in case NTP has corrected them. */
 export const clockRefreshMs = 10_000
 
 interface PeerTimes {
@@ -19,7 +19,7 @@ interface PeerTimes {
  * started a few milliseconds early.
  */
 export class ClusterClock {
-  /** Whether the local clock was overruled in the latest reading. */
+  /** Whether the latest reading found the local clock to be wrong and used cluster time instead. */
   isOwnWrong = false
   /** The latest reading minus the monotonic clock. */
   #offsetMs: number | undefined
@@ -36,8 +36,8 @@ export class ClusterClock {
     // After a pause, the peers' times are stale because their responses have been sitting in a buffer.
     if (!this.peers.isCurrent()) return expectedMs ?? Math.floor(wallMs)
     const { lowMs, highMs } = this.#medians(monotonicMs, wallMs)
-    // An even number of clocks has two medians. Stay as close to our previous time as they allow, or follow the peers
-    // if this is our first reading.
+    // An even number of clocks has two medians. Between those two, pick the time that best matches our previous
+    // reading. If this is our first reading, follow the peers.
     const agreedMs = Math.min(Math.max(expectedMs ?? (lowMs === wallMs ? highMs : lowMs), lowMs), highMs)
     const errorMs = Math.abs(wallMs - agreedMs)
     const wasWrong = this.isOwnWrong

@@ -42,7 +42,7 @@ export const slices$ = <T>(items: Iterable<T>, scheduler: SchedulerLike, perTurn
 
 /**
  * Staggers subscribers across event loop turns. Emits once to each subscriber, in subscription order, serving at most
- * `perTurn` per turn. If each had its own timer, they would all run in the same turn.
+ * `perTurn` subscribers per turn. If each subscriber had its own timer, they would all run in the same turn.
  */
 export const nextTurn$ = (perTurn: number, scheduler: SchedulerLike): Observable<unknown> =>
   interval(0, scheduler).pipe(

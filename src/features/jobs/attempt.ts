@@ -46,8 +46,9 @@ export const attempt$ = (job: Job, claim: RunRecord, controller: AbortController
   const started: RunRecord = { ...claim, state: 'started' }
   return backend.claim$(job, claim).pipe(
     switchMap((lease) => {
-      // Recheck, because while claiming we may have started draining or had our clock corrected by peers. We can't
-      // release the claim any sooner, since that write could overwrite another node's winning claim.
+      // Check again that we may run the job. While the claim was in progress, we may have started draining or had our
+      // clock corrected by peers. We have to win the claim before releasing it, or the release could overwrite another
+      // node's winning claim.
       if (job.mayRunHere && claim.atMs <= clock.nowMs() + clockToleranceMs) return run$(job, started, lease, controller)
       return job.write$(started, { ...claim, state: 'pending', attempt: claim.attempt - 1 })
     }),
@@ -67,8 +68,8 @@ const run$ = (job: Job, started: RunRecord, lease: Lease, controller: AbortContr
     attempt,
   }
 
-  // We abort to make way for the next attempt. Nothing follows the final attempt, so it keeps running without its lease
-  // unless another node has claimed the same run.
+  // The point of aborting an attempt is to make way for the next attempt. The final attempt has no successor, so it
+  // keeps running after losing its lease, unless another node has claimed the same run.
   const isLast = !job.hasAttemptAfter(interrupted(started, { isGraceful: false }))
   const mayBeReopened = job.schedule === undefined && job.hasAttemptAfter(reopened(started))
   const expired$ = lease.expired$.pipe(filter(() => !isLast || mayBeReopened))
@@ -112,7 +113,10 @@ const run$ = (job: Job, started: RunRecord, lease: Lease, controller: AbortContr
   )
 }
 
-/** Reports a late or repeated start. Attempts scheduled by the `retry` option are expected, so they don't count. */
+/**
+ * Reports an attempt that starts late or repeats an earlier attempt. Attempts scheduled by the `retry` option are
+ * expected, so they aren't reported.
+ */
 const reportStart = (job: Job, { atMs, attempt, failures }: RunRecord): void => {
   const id = job.idOf(atMs)
   const lateMs = job.schedule === undefined || failures > 0 ? 0 : job.context.clock.nowMs() - atMs
@@ -160,8 +164,8 @@ const refuseStall$ = ({ name }: JobRun, scheduler: SchedulerLike): Observable<ne
   })
 
 /**
- * Completes or errors along with the job's result. Aborting unsubscribes from an Observable, but we have to wait for a
- * promise to settle.
+ * Completes or errors when the job's result does. If the job is aborted and its result is an Observable, we
+ * unsubscribe. If the result is a promise, we have to wait for it to settle.
  */
 const endOf$ = (result: unknown, signal: AbortSignal): Observable<never> => {
   if (isObservable(result)) {

@@ -1,6 +1,9 @@
 import { Observable, type SchedulerLike } from 'rxjs'
 
-/** A default `pg` pool has ten connections, so leave some for running attempts, other features and the application. */
+/**
+ * How many queued store calls may run at a time. A default `pg` pool has ten connections, and we need to leave some for
+ * job attempts, other features and the application.
+ */
 const maxConcurrentCalls = 4
 
 /**

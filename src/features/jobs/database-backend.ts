@@ -52,14 +52,22 @@ const leaseMs = 20_000
 /** The lease age at which another process may take over, well after the runner has noticed the expiry. */
 const takeoverAgeMs = 1.5 * leaseMs
 /**
- * The uptime a process needs to take over a lease, unless the lease had already expired at its first poll. Without
- * this, a process in a restart loop could start every attempt just before being killed. We don't know how long such a
- * process lives, so the threshold doubles with each interruption.
+ * How long a process must have been up before it may take over a lease. This doesn't apply if the lease had already
+ * expired when the process first polled it.
+ *
+ * Without a minimum, a process in a restart loop could start every attempt just before being killed. We don't know how
+ * long such a process lives, so the minimum doubles with each interruption.
  */
 const minUptime = { firstMs: 15_000, maxMs: 960_000 }
-/** Renewals are replicated to the runner's peers, so they only poll the row after this long without one. */
+/**
+ * How long the runner's peers wait for a lease renewal before they start polling the row. They don't normally need to
+ * poll, because renewals are replicated to them.
+ */
 const overdueMs = 1.5 * renewalIntervalMs
-/** A little under `maxAgeStepMs`, so a slightly late poll still counts fully toward the lease's age. */
+/**
+ * How often to poll another process's lease. This is a little under `maxAgeStepMs`, so the whole interval counts toward
+ * the lease's age even if a poll is slightly late.
+ */
 const pollIntervalMs = maxAgeStepMs - 400
 const retryBackoff = { firstMs: 100, maxMs: 3000 }
 /** Limits retries while closing, so a store outage can't block `close`. */
@@ -109,7 +117,8 @@ export class DatabaseJobBackend implements JobBackend {
     return this.#queue.enqueue$('high', claim$).pipe(
       this.#retrying(),
       map((sentMs) => ({ expired$: this.#leaseExpired$(sentMs, renewal$) })),
-      // Only claims give up when a row is rejected. Outcomes keep retrying, or the job would run again.
+      // Give up on the claim if the database rejects the row. By contrast, we keep retrying when we save an outcome,
+      // because otherwise the job would run again.
       takeUntil(this.failOnRefusal$(job)),
     )
   }

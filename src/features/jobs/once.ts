@@ -8,8 +8,8 @@ import { hasEnded, jobsFormat, reopened, type RunRecord } from './record.js'
 import type { JobRegistry } from './registry.js'
 
 /**
- * A `once` job failed, or this node can't read or save its record. On the node that ran the job, `cause` is the error
- * it threw.
+ * Indicates that a `once` job failed, or that this node can't read or save the job's record. On the node that ran the
+ * job, `cause` is the error that the job threw.
  *
  * @experimental
  */
@@ -21,7 +21,8 @@ export class JobError extends GossipError {
 export const completion$ = (job: Job, registry: JobRegistry): Observable<unknown> => {
   const { namespace, replica, records, backend } = job.context
   /**
-   * Whether we saw the run in progress. If so, we pass on its failure instead of rerunning it, regardless of clocks.
+   * Whether we saw the run in progress. If we did and the run fails, we pass the failure to the caller instead of
+   * running the job again, whatever the timestamps say.
    */
   let hasWaited = false
 

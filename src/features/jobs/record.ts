@@ -43,7 +43,10 @@ export const runRecord = t.intersection([
   t.partial({
     /** The time of the next run, according to the writer's cron expression. */
     nextMs: unixMs,
-    /** The period before this run when the writer had nothing scheduled. Other nodes' expressions may differ. */
+    /**
+     * The period before this run in which the writer had no runs scheduled. A node with a different cron expression may
+     * have had runs scheduled in it.
+     */
     gap: t.type({ fromMs: unixMs, untilMs: unixMs }),
     /** The writer's `role` option. Used to detect two services sharing a job name. */
     role: t.string,
@@ -85,7 +88,7 @@ export const predecessorsAfter = ({ round, processId, atMs, predecessors }: RunR
   return [{ processId, atMs }, ...others].slice(0, maxPredecessors)
 }
 
-/** Whether the writer of `next` knew about the most recent run that `last` shows as started. */
+/** Whether the node that wrote `next` knew about the most recently started run recorded in `last`. */
 export const followsFrom = (next: RunRecord, last: RunRecord): boolean => {
   const hasBegun = last.state !== 'claimed' && last.attempt > 0
   const [run] = hasBegun ? predecessorsAfter(last) : last.predecessors
@@ -96,7 +99,10 @@ export const followsFrom = (next: RunRecord, last: RunRecord): boolean => {
   )
 }
 
-/** Sort keys for records, most significant first. A success outranks later attempts, but a failure doesn't. */
+/**
+ * The criteria for ordering records, most significant first. A successful attempt outranks later attempts at the same
+ * run, but a failed attempt doesn't.
+ */
 const criteria: readonly ((record: RunRecord) => number | string | boolean)[] = [
   ({ epoch }) => epoch,
   ({ round }) => round > 0,

@@ -102,7 +102,10 @@ export class Records {
     }
   }
 
-  /** Detects a record written on the other side of a partition, without knowledge of the run it replaces. */
+  /**
+   * Detects a record that was written on the other side of a partition, by a node that didn't know about the run in our
+   * previous record.
+   */
   #detectConflict(entry: MapEntry, previous: MapEntry | undefined): void {
     const { key } = entry
     const next = recordOf(entry)

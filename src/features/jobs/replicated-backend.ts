@@ -46,7 +46,7 @@ export const replicatedBackend: JobBackend = {
     )
   },
 
-  // Do this even if we aren't accepting work, because newer nodes may never have heard of the runner.
+  // Watch the runner even if we aren't accepting work, because nodes that joined later may never have heard of it.
   failover$: (job, running) =>
     lostRunner$(job, running).pipe(
       take(1),

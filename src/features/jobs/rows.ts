@@ -11,7 +11,9 @@ export interface StoredRecord {
   readonly record: RunRecord
   /** In Unix ms, or `Infinity`. */
   readonly expiresAt: number
-  /** The row version that last renewed a running attempt's lease. Omit it when saving to renew the lease. */
+  /**
+   * The row version at which the running attempt's lease was last renewed. To renew the lease, save without this field.
+   */
   readonly renewal?: number | undefined
 }
 
@@ -45,7 +47,8 @@ export class JobRows {
   }
 
   /**
-   * Replaces the row using compare-and-set. Emits the monotonic time the save was sent, which is when a lease starts.
+   * Replaces the row using compare-and-set. Emits the monotonic time at which the write was sent, because leases are
+   * measured from that moment.
    */
   save$({ key, version: expectedVersion }: JobRow, { record, expiresAt, renewal }: StoredRecord): Observable<number> {
     return defer(() => {

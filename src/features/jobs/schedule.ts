@@ -24,9 +24,9 @@ const nextMatch = (expression: string, timezone: string, afterMs: number): numbe
 /**
  * Computes when a scheduled job is due, in Unix ms.
  *
- * If the expression has no wildcards in its time of day, each time fires exactly once across daylight saving changes. A
- * repeated time fires at its first occurrence, and skipped times fire at the transition, 1 ms apart. Other expressions
- * simply follow local time.
+ * If the expression has no wildcards in its time fields, the job is due exactly once per scheduled time, even across
+ * daylight saving changes. When a time occurs twice, the job is due at the first occurrence. When times are skipped,
+ * their runs are due at the moment the clocks change, 1 ms apart. Other expressions simply follow local time.
  */
 export class Schedule {
   readonly #hasFixedTimes: boolean

@@ -184,9 +184,10 @@ export interface JobOptions {
    * How long an attempt may take before it fails and its `signal` aborts. In milliseconds, from 1 to 2 ** 31 - 1. The
    * attempt fails even if it's blocking its event loop. If it ignores the signal, the next run won't wait for it.
    *
-   * @defaultValue No limit, but if an attempt blocks its process for a minute, another node repeats it. That wait
-   * doubles each time. It also applies to crashes that look like a blocked process: those behind a proxy, or from
-   * before any current node joined. With a `store`, an attempt that blocks for 15 s may lose its lease instead.
+   * @defaultValue No limit, but if an attempt blocks its process for a minute, another node repeats the run. That wait
+   * doubles each time. The same wait applies when a crash looks like a blocked process, either because the process was
+   * behind a proxy or because it crashed before any current node joined. With a `store`, an attempt that blocks for 15
+   * s may lose its lease instead.
    */
   readonly timeoutMs?: number | undefined
 }
@@ -196,9 +197,9 @@ export interface ScheduleOptions extends JobOptions {
   /**
    * The IANA time zone for the cron expression, such as `'Europe/Berlin'`.
    *
-   * Across daylight saving changes, a job with fixed times (such as `0 2,14 * * *`) still runs once for each time. A
-   * skipped time runs at the transition, and a repeated time runs at its first occurrence. Expressions with a `*` in
-   * their time of day simply follow local time.
+   * Across daylight saving changes, a job with fixed times (such as `0 2,14 * * *`) still runs once per scheduled time.
+   * If that time is skipped, the job runs when the clocks change. If it occurs twice, the job runs at the first
+   * occurrence. Expressions with a `*` in their time fields simply follow local time.
    *
    * @defaultValue `'UTC'`, so that machines with different settings agree.
    */

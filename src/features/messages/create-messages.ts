@@ -61,8 +61,9 @@ export function createMessages(gossip: Gossip, options: MessagesOptions = {}): o
 }
 
 /**
- * Creates messages for a built-in feature that always addresses a specific peer. Topics aren't advertised, since they
- * would make up most of the node's gossip state, so `requestAny` and `streamAny` won't find any nodes.
+ * Creates a `Messages` instance for a built-in feature that always addresses a specific peer. Its topics aren't
+ * advertised, because they would make up most of the node's gossip state. As a result, `requestAny` and `streamAny`
+ * won't find any nodes.
  */
 export const createFeatureMessages = ((gossip: Gossip, options: MessagesOptions = {}): object =>
   openMessages(gossip, options)) as typeof createMessages
@@ -132,7 +133,7 @@ const messagesOf = (node: MessageNode): Messages => {
 /** Returns the topic, or throws if it's reserved. */
 const own = (topic: string): string => unreserved(topic, 'topic')
 
-/** Rejects unknown options, so typos aren't silently ignored. Only `headers` and `other` are allowed. */
+/** Rejects unknown options, so typos aren't silently ignored. Allows only `headers` and the option named by `other`. */
 const checked = <O extends object>(options: O | undefined, other?: keyof O & string): Partial<O> => {
   if (options === undefined) return {}
   if (Object(options) === options && Object.keys(options).every((key) => key === 'headers' || key === other))

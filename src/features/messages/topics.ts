@@ -25,7 +25,10 @@ const isTopicSchema = (entry: Partial<CallTypes> | undefined): boolean =>
 export const isMessageSchema = (schema: unknown): boolean =>
   typeof schema === 'object' && schema !== null && !isCodec(schema) && Object.values(schema).every(isTopicSchema)
 
-/** Infers each topic's type from a schema. Gives the types you receive, or with `'input'`, the types you send. */
+/**
+ * Infers each topic's type from a schema. By default, these are the types you receive. Pass `'input'` to get the types
+ * you send.
+ */
 export type TopicsOf<S extends MessageSchema, Side extends 'input' | 'output' = 'output'> = {
   readonly [K in keyof S]: S[K] extends CallTypes<infer Q, infer R>
     ? CallTypes<TypeOf<Q, Side>, TypeOf<R, Side>>
@@ -62,8 +65,9 @@ export interface TypedMessages<T, W = T> extends AsyncDisposable, Pick<Plain.Mes
 }
 
 /**
- * A reserved topic, exempt from the schema, on which a draining node calls its peers. Each peer replies once it knows
- * the node is draining, so the reply arrives after the last request it routed there.
+ * A reserved topic that a node uses to announce that it's draining. It isn't checked against the schema. Each peer
+ * waits to reply until it sees that the node is draining. The reply therefore arrives after the last request that the
+ * peer routed to that node.
  */
 export const drainTopic = '\0drain'
 

@@ -18,7 +18,10 @@ export class Cluster {
   readonly messages: TypedMessages<TopicsOf<typeof schema>>
   /** Unsubscribed when the store closes or the node stops. */
   readonly subscriptions = new Subscription()
-  /** Why we suspect that non-members are counting the same keys, or `undefined` if we don't. */
+  /**
+   * Our reason for suspecting that processes outside `members` are counting the same keys, or `undefined` if there is
+   * no such reason.
+   */
   splitReason: string | undefined
   readonly #id: number
   readonly #warnings = new RateLimiter({ intervalMs: 10_000 })

@@ -9,9 +9,12 @@ export type Counter = Share[]
 
 export interface Share {
   readonly writerId: number
-  /** The writer uses even versions. `clear` moves to the next odd one, so it cannot overwrite hits that it has not seen. */
+  /**
+   * The share's version. The writer only uses even numbers, and `clear` advances to the next odd number. That way, a
+   * cleared share can't overwrite newer hits that `clear` didn't see.
+   */
   version: number
-  /** When the share expires. Even an empty share is kept until then, as a tombstone for older copies. */
+  /** When the share expires. Even an empty share is kept until then, as a tombstone that overrides older copies. */
   expiresMs: number
   /** When the current period began. Each algorithm defines its periods. */
   sinceMs: number
@@ -25,7 +28,10 @@ export interface HitGroup {
   readonly hits: number
 }
 
-/** A process gets a new id whenever it takes over keys, because it may have lost the shares that it wrote earlier. */
+/**
+ * The identity under which a process writes shares. A process gets a new writer ID whenever it takes over keys, because
+ * it may have lost the shares that it wrote earlier.
+ */
 export interface Writer {
   readonly id: number
   version: number
@@ -43,7 +49,7 @@ export interface Command {
 
 /** A rate-limiting algorithm. A key's owner applies it to the counter; other processes apply it to their estimates. */
 export interface Algorithm {
-  /** Adds hits that a process has already admitted, so they count even beyond the limit. */
+  /** Adds hits that a process has already admitted. They're counted even if they exceed the limit. */
   add(counter: Counter, writer: Writer, group: HitGroup, command: Command): void
   /** Applies a command and returns the number of hits admitted, which is negative for a decrement. */
   apply(counter: Counter, writer: Writer, command: Command, nowMs: number): number
@@ -106,8 +112,9 @@ const lastResetOf = (counter: Counter): Pick<Share, 'version' | 'expiresMs'> =>
   counter.find(({ writerId }) => writerId === resetWriterId) ?? { version: 0, expiresMs: -Infinity }
 
 /**
- * Resets a counter. The version is based on the claim time, so it also supersedes earlier resets that a new owner
- * missed because their holders were unresponsive.
+ * Resets a counter. The reset's version is based on the time at which the owner claimed its keys. This lets it
+ * supersede earlier resets that a new owner never heard about, because the processes that knew of them were
+ * unresponsive.
  */
 export const reset = (counter: Counter, { claimedAtMs = 0 }: Writer, nowMs: number): void => {
   const version = Math.max(lastResetOf(counter).version, 2 * Math.floor(claimedAtMs))

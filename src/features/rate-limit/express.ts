@@ -51,7 +51,7 @@ export const fixedWindow: Algorithm = {
     if (atMs < sinceMs || (open.length === 0 && hits <= 0)) return
     if (open.length === 0)
       sinceMs = Math.max(sinceMs, latestOf(groupsAfter(counter, -Infinity)) + windowMs, atMs - windowMs)
-    // A hit reported late may predate the one that opened the window.
+    // A hit that is reported late may be older than the hit that opened the window.
     for (const group of open) group.atMs = Math.min(group.atMs, atMs)
     const startMs = open.length === 0 ? atMs : latestOf(open)
     const share = write(counter, writer, sinceMs)

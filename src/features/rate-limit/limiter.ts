@@ -67,7 +67,7 @@ export class Limiter<R> {
   /** The resets that no owner has confirmed, by key. */
   readonly #resets = new Map<string, PendingReset>()
   readonly #becameDirty = new Subject<void>()
-  /** Writes only to estimates, which never leave this process. */
+  /** The writer that we use to update our estimates. These writes never leave this process. */
   readonly #writer: Writer = { id: -1, version: 0 }
   #runningCalls = 0
 
@@ -120,8 +120,9 @@ export class Limiter<R> {
   }
 
   /**
-   * Whether we can admit a hit without asking the owner. Each member is allowed an equal share of `limit * tolerance`
-   * unacknowledged hits per key. Departed members count for one more window, since they may have used their share.
+   * Whether we can admit a hit without asking the owner. Each key may have `limit * tolerance` unacknowledged hits,
+   * divided equally among the members. A member that has left or failed is still included for one more window, since it
+   * may have used its share.
    */
   #isWithinAllowance({ estimate, unsent, inFlight, hasAnswer }: Usage, { kind, limit, windowMs }: Command): boolean {
     if (this.tolerance === 0 || kind !== 'increment') return false
@@ -185,7 +186,7 @@ export class Limiter<R> {
 
     const nowMs = cluster.nowMs()
     const counter = decode(outcome.counter, nowMs)
-    // Replies arrive in order, so only our unacknowledged hits are missing from this one.
+    // Replies arrive in order, so this reply includes all our hits except the unacknowledged ones. Add those back.
     for (const group of [...usage.inFlight, ...usage.unsent]) this.algorithm.add(counter, this.#writer, group, command)
     usage.estimate = counter
     usage.hasAnswer = true

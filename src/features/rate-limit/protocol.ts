@@ -66,12 +66,15 @@ const counter = t.refinement(t.string, (text) => counterPattern.test(text))
 const wholeNumber = t.refinement(t.number, Number.isSafeInteger)
 
 /**
- * Gossiped by each process. The `id` distinguishes it from an earlier process with the same name, whose counters are
- * gone.
+ * The registration that each process publishes through gossip. The `id` distinguishes the process from an earlier one
+ * with the same name, whose counters are gone.
  */
 export const registration = t.type({ format: t.literal(rateLimitFormat.version), id: t.number, isClosing: t.boolean })
 
-/** An update for a key's owner, which adds the hits the sender `admitted` locally and then applies the command. */
+/**
+ * An update sent to a key's owner. The owner first adds the hits that the sender `admitted` locally, then applies the
+ * command.
+ */
 const update = t.type({
   key: t.string,
   admitted: t.array(wholeNumber),
@@ -86,7 +89,10 @@ const update = t.type({
  * The owner's reply. `later` means retry, and `full` means there's no room for a new key. Neither changes the counter.
  */
 const answer = t.union([t.type({ addedHits: t.number, counter }), t.keyof({ later: null, full: null })])
-/** A replicated counter. Its times are relative to `ageMs` ago, so stored text can be sent without re-encoding. */
+/**
+ * A replicated counter. Its times are offsets from a moment `ageMs` in the past. This lets us send the stored text
+ * without re-encoding it.
+ */
 const copy = t.type({ key: t.string, counter, ageMs: wholeNumber })
 
 export type Update = t.TypeOf<typeof update>

@@ -36,9 +36,9 @@ export interface RateLimitOptions {
    */
   readonly timeoutMs?: number | undefined
   /**
-   * How far a client may exceed the limit, as a fraction from 0 to 1. In return, typical requests don't wait for
-   * another process. With N processes, each admits up to `floor(limit * tolerance / N)` hits per key that the owner
-   * hasn't acknowledged yet. Default `0`.
+   * How far a client may exceed the limit, as a fraction from 0 to 1. Allowing some excess means that typical requests
+   * don't have to wait for another process. With N processes, each process may admit up to
+   * `floor(limit * tolerance / N)` hits per key before the key's owner acknowledges them. Default `0`.
    */
   readonly tolerance?: number | undefined
 }
@@ -66,7 +66,7 @@ interface StoreKind<R> {
 const maxCatchUpMembers = 16
 const catchUpTimeoutMs = 5000
 const handoverPollMs = 20
-/** A handover waits for silent peers this long, or `timeoutMs` if that is longer. */
+/** How long a handover waits for unresponsive peers. If `timeoutMs` is longer, it's used instead. */
 const minHandoverMs = 5000
 
 export const openRateLimit = <R>(

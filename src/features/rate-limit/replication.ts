@@ -9,12 +9,15 @@ import { liveSharesOf, type Slot, type StoredCounter, type Table } from './table
 
 /** How often changes are replicated. Requests don't wait for the backup, so a crash loses the last interval's hits. */
 const intervalMs = 100
-/** Small enough to merge in a few milliseconds. Each page is acknowledged before the next is sent. */
+/**
+ * The size of a page of counters. A page is small enough to merge in a few milliseconds, and it must be acknowledged
+ * before the next page is sent.
+ */
 const pageBytes = 16 * 1024
 /** A replica gets at least this long to answer, because its connection may have to open first. */
 const minTimeoutMs = 2500
 
-/** A snapshot of a counter in a page. Its key is removed from `pending` once acknowledged. */
+/** A snapshot of one counter in a page. Once the peer acknowledges the page, the key is removed from `pending`. */
 interface PageEntry {
   readonly key: string
   readonly stored: StoredCounter
@@ -84,7 +87,10 @@ export class Replication {
     this.schedule()
   }
 
-  /** Sends a new owner its missing counters in `slots`, or just `keys`. Returns the last page, to save a round trip. */
+  /**
+   * Sends a new owner the counters that it's missing in `slots`, or only the counters for `keys` if given. To save a
+   * round trip, the last page is returned to the caller instead of being sent.
+   */
   async transfer(peer: PeerName, slots: readonly Slot[], keys?: readonly string[]): Promise<Copy[]> {
     return this.#copiesOf(await this.#sendFullPages(peer, slots, keys))
   }

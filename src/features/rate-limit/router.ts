@@ -7,7 +7,7 @@ import type { Answer, Update } from './protocol.js'
 import type { Replication } from './replication.js'
 import type { Table } from './table.js'
 
-/** After `unknown`, the owner may or may not have applied the update. */
+/** The result of sending an update. `unknown` means that the owner may or may not have applied it. */
 export type Outcome = Answer | 'unknown'
 
 interface Call {
@@ -79,7 +79,7 @@ export class Router {
     this.cluster.messages.request(owner, 'update', updates, { timeoutMs }).subscribe({
       next: (answers) => batch.forEach((call, i) => this.#settle(call, owner, answers[i] ?? 'unknown')),
       error: (error: unknown) => {
-        // Owners reply before replicating, so if one exits without replying, these hits are safe to resend.
+        // An owner replies before it replicates. If it exited without replying, we can safely resend these hits.
         const { isRetrySafe, code } = error as RequestError
         for (const { resolve } of batch) resolve(isRetrySafe || code === 'UNAVAILABLE' ? 'later' : 'unknown')
       },

@@ -25,7 +25,10 @@ export interface Slot {
 export interface Replica {
   readonly name: PeerName
   readonly id: number
-  /** Keys with changes the peer hasn't acknowledged. Unset before the first transfer, meaning all keys are pending. */
+  /**
+   * Keys with changes that the peer hasn't acknowledged. Until the first transfer, this is `undefined` and all keys
+   * count as pending.
+   */
   pending?: Set<string>
 }
 
@@ -85,8 +88,8 @@ export class Table {
   }
 
   /**
-   * Reassigns slots after a membership change. If a slot's holders are unchanged, only new or changed members can
-   * displace them.
+   * Reassigns slots after a membership change. If none of the members that store a slot have changed, we only need to
+   * compare them with the new or changed members.
    */
   #follow(members: readonly Member[]): void {
     const before = this.#members
@@ -99,7 +102,7 @@ export class Table {
     }
   }
 
-  /** Chooses the owner and the backup by rendezvous hashing. The backup is in another zone if there is one. */
+  /** Chooses a slot's owner and backup by rendezvous hashing. If possible, the two are in different zones. */
   #place(slot: Slot, members: readonly Member[]): void {
     const staying = members.filter(({ isLeaving }) => !isLeaving)
     const ready = staying.filter(({ isReady }) => isReady)

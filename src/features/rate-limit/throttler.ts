@@ -34,7 +34,8 @@ export interface GossipThrottlerStorage extends Closable {
 }
 
 /**
- * Returns when the client's latest block ends, if any. Ignores blocks triggered by a count that the limit now allows.
+ * Returns the time at which the client's latest block ends, if it has been blocked. A block is ignored if the hit count
+ * that triggered it is within the current limit.
  */
 const blockEndOf = (counter: Counter, { limit, blockMs }: Command): number | undefined => {
   const blocks = counter.map(({ block }) => block).filter(({ hits }) => hits > limit)

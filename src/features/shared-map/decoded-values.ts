@@ -7,7 +7,10 @@ import type { MapEntry } from './table/entries.js'
 
 /** Caches validated values, so the schema runs once per entry rather than on every read. */
 export class DecodedValues {
-  /** Only holds values that differ from their JSON: transformed values, and `undefined` for invalid ones. */
+  /**
+   * The decoded value for each entry, or `undefined` if it's invalid. An entry is left out if the schema returned its
+   * JSON unchanged.
+   */
   readonly #values = new WeakMap<MapEntry, Json | undefined>()
   readonly #unreported = new WeakMap<MapEntry, Parameters<Namespace['report']>[0]>()
 

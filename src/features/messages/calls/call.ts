@@ -45,7 +45,10 @@ export class Call {
   hasValues = false
   /** How long it's been since we heard from the peer about this stream. */
   quietMs = 0
-  /** What the attempt is waiting for: the join, an available node or the deferred delivery of its error. */
+  /**
+   * The attempt's current wait. It may be waiting for this node to join, for a node to become available, or for its
+   * error to be delivered in a later turn.
+   */
   waiting: Subscription | undefined
 
   /** @param routing Only for `anyNode`. */

@@ -57,7 +57,10 @@ export type CallEnvelope =
   /** The sender has ended all its calls to the receiver, as well as the receiver's calls up to `lastId`. */
   | { readonly kind: 'reset'; readonly lastId: number }
 
-/** Jumps to sequence number `number`, because the sender dropped envelopes or left the receiver out of broadcasts. */
+/**
+ * Tells the receiver to jump ahead to a later sequence number, because the sender dropped some envelopes or didn't
+ * include this receiver in some broadcasts.
+ */
 export interface Skip {
   readonly kind: 'skip'
   readonly number: number

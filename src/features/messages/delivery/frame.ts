@@ -19,7 +19,7 @@ import {
 
 /** A value's binary parts, in the order their placeholders appear in its JSON. */
 export interface Binaries {
-  /** Random, so it won't collide with a string in the value. */
+  /** The string that stands in for each binary part. It's random, so it won't collide with a string in the value. */
   readonly placeholder: string
   readonly parts: Buffer[]
 }

@@ -35,7 +35,10 @@ const advice: Readonly<Record<LossCause['reason'], string>> = {
 }
 const gapAdvice = 'it could not reach this node in time; subscribe to gaps$ to recover from missed messages'
 
-/** Reports lost messages individually on `lost$`, per gap on `gaps$` and in aggregate on the node's `diagnostics$`. */
+/**
+ * Reports lost messages. `lost$` emits once per message, `gaps$` emits once per gap, and the node's `diagnostics$`
+ * emits totals.
+ */
 export class Losses {
   readonly #lost = new Subject<LostMessage>()
   readonly #gaps = new Subject<Gap>()
@@ -72,7 +75,10 @@ export class Losses {
     inEmptyContext(() => this.#gaps.next({ peer, count }))
   }
 
-  /** Reports a message that failed validation. Counts it before notifying subscribers, which may call `close`. */
+  /**
+   * Reports a message that failed validation. The loss is counted first, because a subscriber may call `close` when
+   * it's notified.
+   */
   invalid(peer: PeerName, topic: string, detail: string): void {
     this.#count('messages-missed', peer, 1, `a value on topic ${show(topic)} is invalid (${detail}); ${advice.invalid}`)
     inEmptyContext(() => this.#lost.next({ peer, topic, reason: 'invalid', detail }))

@@ -22,7 +22,7 @@ export type DeliveryEvent =
 
 export interface SenderContext {
   readonly connector: Connector
-  /** Senders remove themselves when they end. */
+  /** The sender for each peer. A sender removes itself from this map when it ends. */
   readonly byPeer: Map<PeerName, PeerSender>
   /** The total size of all queues. */
   bytes: number
@@ -34,7 +34,7 @@ export interface SenderContext {
 /** How long to wait for a new peer's endpoint. Gossip normally delivers it much sooner. */
 const endpointTimeoutMs = 3000
 const warnAfterMs = 10_000
-/** Long enough to ride out a 30 s outage and reconnect afterwards. */
+/** How long we wait for an ack before discarding the queue. This is enough to ride out a 30 s outage and reconnect. */
 const giveUpAfterMs = 45_000
 const idleTimeoutMs = 10_000
 /**
@@ -71,7 +71,7 @@ export class PeerSender {
   /** The next five fields reset whenever an ack makes progress. */
   #failedDials = 0
   #waitedMs = 0
-  /** The part of `#waitedMs` not explained by load. Only this part suggests a broken link. */
+  /** How much of `#waitedMs` can't be explained by load. Only this time is evidence of a broken link. */
   #silentMs = 0
   #idleMs = 0
   #lastFailure: string | undefined
@@ -108,8 +108,8 @@ export class PeerSender {
     if (now.isAlive) this.isSuspended = false
     else if (this.queue.isFullyAcked) this.#stop()
     this.endpoint = now
-    // Reconnect when the route or status changes. A failed peer's old socket must not deliver requests that we've
-    // already failed, and a recovered peer should be dialled immediately.
+    // Reconnect when the peer's address or status changes. If the peer has failed, the old socket must not deliver
+    // requests that we've already reported as failed. If the peer has recovered, we want to dial it immediately.
     const isSameRoute = before?.isAlive === now.isAlive && isSameAddress(before.address, now.address)
     if (this.#ticks !== undefined && !isSameRoute) this.#dial()
     if (before?.isAlive !== false && !now.isAlive) this.#reportInterruption(causes.failed.detail)
@@ -201,7 +201,8 @@ export class PeerSender {
     return new Observable((subscriber) => {
       const closed = (detail: string): void => {
         this.#lastFailure = detail
-        // If the connection was working, reconnect even when idle, because going through a relay can take seconds.
+        // If the connection was working, reconnect even if there's nothing to send, because connecting through a relay
+        // can take seconds.
         if (this.queue.isFullyAcked && connection.state === 'handshake') this.#stop()
         subscriber.complete()
         this.#reportDisconnection()
@@ -290,7 +291,8 @@ export class PeerSender {
     if (this.#connection !== undefined) return this.#countSilenceOf(this.#connection, elapsedMs)
     if (!this.isStalled) return
     this.#reportDisconnection()
-    // Probe only once for a slow dial. The peer may be overloaded, and each failed dial triggers its own probe.
+    // If the connection is slow to open, probe the peer only once. The peer may be overloaded, and every failed
+    // connection attempt triggers a probe anyway.
     if (isProbeDue) context.gossip.suspect(peer)
   }
 

@@ -9,13 +9,17 @@ export interface ReceiveProgress {
   queueId: number
   nextNumber: number
   messages: number
-  /** Broadcasts accounted for: received, reported as a gap or sent before we were ready. Not reset by a new queue. */
+  /**
+   * How many of the sender's broadcasts we've accounted for, because we received them, we reported them as a gap, or
+   * they were sent before we were ready. This count isn't reset when the sender starts a new queue.
+   */
   broadcasts: number
 }
 
 /**
- * Tracks our progress for each sender. Endpoints in the directory are kept no matter how long they're idle. We also
- * keep the most recent other endpoints, because their last frames and final broadcast count may still arrive.
+ * Tracks our progress for each sender. While an endpoint is in the directory, we keep its progress no matter how long
+ * it's idle. We also keep the progress of recent endpoints that aren't in the directory, because their last frames and
+ * final broadcast count may still arrive.
  */
 export class ProgressTable {
   readonly #present = new Map<PeerName, ReceiveProgress>()

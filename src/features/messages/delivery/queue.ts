@@ -30,8 +30,8 @@ const overheadBytes = 100
  * Holds the envelopes that an endpoint hasn't acknowledged yet.
  *
  * Every envelope uses up a sequence number, even if it's dropped. We send a `skip` in place of missing numbers, so the
- * receiver can work out how many messages it missed. Broadcasts are counted from when the sender started, which also
- * reveals those that were never queued for this receiver.
+ * receiver can work out how many messages it missed. The broadcast count covers the sender's whole lifetime. That way,
+ * the receiver can also detect broadcasts that were never queued for it.
  */
 export class SendQueue {
   bytes = 0
@@ -134,7 +134,8 @@ export class SendQueue {
     while (this.#writtenNumber < this.nextNumber && bytes < fullFrameBytes) {
       const entry = this.#entries[this.#writtenEntries]
       if (entry === undefined) {
-        // A trailing gap may still grow, so hold it until the receiver catches up and report it just once.
+        // A gap at the end of the queue may still grow. Wait for the receiver to catch up before sending the skip, so
+        // the gap is reported only once.
         if (this.#writtenNumber <= this.ackedNumber) push(skipTo(this.#nextPosition), this.nextNumber)
         break
       }

@@ -1,12 +1,15 @@
-/** After this many single-row failures, with no larger batch succeeding, we assume that shrinking doesn't help. */
+/**
+ * If this many single-row batches fail without a larger batch succeeding in between, we assume that smaller batches
+ * don't help.
+ */
 const maxSingleRowFailures = 2
 
 /**
- * An adaptive limit on rows per store call. It halves when a batch fails and doubles when one succeeds. This isolates a
- * row that always fails, and adapts to stores that reject large batches.
+ * An adaptive limit on the number of rows per store call. The limit halves when a batch fails and doubles when a batch
+ * succeeds. This isolates a row that always fails, and adapts to stores that reject large batches.
  *
- * Random failures would keep the limit near one row. So if shrinking hasn't helped, each success raises the limit to at
- * least twice the largest successful batch.
+ * On its own, that rule would keep the limit near one row if calls failed at random. When smaller batches haven't
+ * helped, each success therefore raises the limit to at least twice the size of the largest successful batch.
  */
 export class BatchLimit {
   #maxRows = Infinity

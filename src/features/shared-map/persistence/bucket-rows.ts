@@ -20,7 +20,10 @@ import { rowFormat } from '../format.js'
 
 /** Rows to merge per event loop turn. That's about 1 MiB in a 128 MiB map. */
 const rowsPerTurn = 8
-/** Saving a row erases its expired values. If no save happens this long after a value expires, we force one. */
+/**
+ * How long an expired value may stay in a row. Any save erases the row's expired values, but if the row hasn't been
+ * saved by then, we force a save.
+ */
 const erasureDelayMs = 300_000
 
 /** Entries go in the `meta` column, because `state` can't hold arbitrary strings. */
@@ -60,7 +63,8 @@ export class BucketRows {
   ) {
     this.#type = rowTypeOf(context.name)
     context.table.changes$.subscribe(({ entry, previous }) => {
-      // Peers send a new process expired values that were already erased from the rows. These don't need saving.
+      // When a process starts, its peers send it expired values that have already been erased from the rows. There's no
+      // need to save the row for those.
       const isSameWrite = entry.stamp === previous?.stamp && entry.writerId === previous.writerId
       if (isSameWrite && valueAt(entry, context.namespace.clock().wallMs) === undefined) return
       this.dirty.add(bucketOf(entry.key))
@@ -136,8 +140,8 @@ export class BucketRows {
   }
 
   /**
-   * Records a row's version and schedules its erasure. The delay never starts in the past, so nodes with skewed clocks
-   * don't keep undoing each other's saves.
+   * Records a row's version, and schedules the save that will erase its expired values. If a value has already expired,
+   * the delay is measured from now. Otherwise, nodes with skewed clocks would keep undoing each other's saves.
    */
   #remember(bucket: number, version: number, entries: readonly MapEntry[]): void {
     const firstExpiryMs = entries

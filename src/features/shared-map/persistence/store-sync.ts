@@ -56,7 +56,10 @@ interface UncommittedWrites {
 /** Syncs a queue of buckets, one batch at a time. */
 interface Worker {
   readonly queue: Set<number>
-  /** Each bucket belongs to one worker at a time, so they don't both save it. */
+  /**
+   * Whether this worker is responsible for a bucket. Each bucket belongs to one worker at a time, so the two workers
+   * don't both save it.
+   */
   readonly owns: (bucket: number) => boolean
   readonly batchLimit: BatchLimit
   /** Why the worker's last store call failed. */
@@ -157,8 +160,8 @@ export class StoreSync implements DurableStorage {
   }
 
   /**
-   * Emits the buckets that have or need a row, now and then periodically. Each poll also makes the writer retry
-   * rejected rows.
+   * Polls the store immediately and then at regular intervals, emitting the buckets that have or need a row. Each poll
+   * also makes the writer retry any rows that the database rejected.
    */
   #polls$(): Observable<readonly number[]> {
     return this.#retried$(this.#poller, this.#rows.list$()).pipe(

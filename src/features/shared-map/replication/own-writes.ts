@@ -35,7 +35,7 @@ export class OwnWrites {
   #log: string[] = []
   /** The sequence number of the last `add`. Unlike `count`, it isn't affected by `addWholeTable`. */
   #lastAdded = 0
-  /** The sequence number up to which each replica has acknowledged all writes. A new replica has none. */
+  /** The sequence number up to which each replica has acknowledged all writes. A new replica has no entry yet. */
   readonly #acked = new WeakMap<RemoteReplica, number>()
   readonly #added = new Subject<void>()
 

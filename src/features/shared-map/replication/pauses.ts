@@ -28,7 +28,9 @@ export class Pauses {
     this.#detector.check()
   }
 
-  /** Returns the longest that a pause could have delayed a message we're now reading from this peer. */
+  /**
+   * Returns an upper bound on how long our own pauses have delayed the message that we're now reading from this peer.
+   */
   maxWaitMs(peer: PeerName): number {
     this.check()
     if (this.#pausedSince === undefined || this.#answered.has(peer)) return 0

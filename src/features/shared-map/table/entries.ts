@@ -17,8 +17,9 @@ export interface MapEntry {
   /** Omitted for deletions and for expired entries loaded from a store. `null` is an ordinary value. */
   readonly value?: Json
   /**
-   * When the entry becomes a tombstone, in Unix ms on the writer's clock. It's the same on every replica, so they agree
-   * on which side of a horizon the entry falls. Deletions expire at their stamp. Omitted if the value never expires.
+   * When the entry becomes a tombstone, in Unix ms on the writer's clock. Every replica has the same value, so they all
+   * agree on whether the entry expired before a given horizon. For a deletion, this is the time in its `stamp`. Omitted
+   * if the value never expires.
    */
   readonly expiresAt?: number
   /** When the value disappears, in Unix ms on our clock, or 0 if it arrived expired. Sent to peers as a duration. */
@@ -81,7 +82,10 @@ type EncodedEntry = readonly [
 /** Stored durations are relative to the Unix epoch, so values expire even while no process is running. */
 export const storageEpochMs = 0
 
-/** Handwritten because it runs on every entry of a large map, and io-ts doesn't support optional tuple elements. */
+/**
+ * Validates an encoded entry. This is handwritten because it runs on every entry of a large map, and because io-ts
+ * doesn't support optional tuple elements.
+ */
 const isEncodedEntry = (json: unknown): json is EncodedEntry => {
   if (!Array.isArray(json)) return false
   const [key, stamp, writerId, value, expiresAt, visibleForMs = 0] = json as unknown[]
@@ -96,7 +100,8 @@ const decodeEntry = (
   if (value === undefined) return deletionOf(key, stamp, writerId)
   if (expiresAt === undefined) return { key, stamp, writerId, value }
   if (visibleForMs === undefined) return erased({ key, stamp, writerId, expiresAt })
-  // Don't treat an expired value as if it had only just expired, or every copy would keep it for another hour.
+  // Don't treat a value that arrives expired as if it had only just expired. Otherwise, each replica that received it
+  // would keep it for another hour.
   const visibleUntil = visibleForMs === 0 ? 0 : Math.min(Math.floor(fromMs) + visibleForMs, Number.MAX_SAFE_INTEGER)
   return { key, stamp, writerId, value, expiresAt, visibleUntil }
 }
@@ -135,7 +140,10 @@ export const entriesCodecOf = (wallMs: () => number) =>
 export const bytesOf = (entry: MapEntry | undefined): number =>
   entry === undefined ? 0 : Buffer.byteLength(JSON.stringify(encodeEntry(entry, storageEpochMs)))
 
-/** The target size of a slice, a batch of entries for one message or event loop turn. The last entry may overshoot. */
+/**
+ * The target size of a slice (a batch of entries for one message or one event loop turn). The last entry may take a
+ * slice over this size.
+ */
 export const sliceBytes = 128 * 1024
 
 /** Takes one slice of entries, leaving the rest in the iterator. Returns an empty slice only when none are left. */

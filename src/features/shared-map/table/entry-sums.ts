@@ -36,7 +36,7 @@ interface MinuteSums {
 
 /**
  * Maintains the hashes and total size of the entries that haven't expired by a given horizon. Each comparison can use a
- * different horizon, so we keep per-minute subtotals that let us move it without rereading any entries.
+ * different horizon, so we keep per-minute subtotals. They let us move the horizon without rereading any entries.
  */
 export class EntrySums {
   /** The total JSON size of all entries, expired or not. */
@@ -56,8 +56,8 @@ export class EntrySums {
   }
 
   /**
-   * Moves the floor. When lowering it, first remove the entries that expire between the old and new floors, then add
-   * them back afterwards.
+   * Changes the earliest allowed horizon. Before lowering it, the caller must remove the entries that expire between
+   * the old and new values, and it must add them back afterwards.
    */
   moveFloor(floorMs: number): void {
     this.#floorMs = floorMs

@@ -76,7 +76,8 @@ export class EntryTable {
 
   wins(entry: MapEntry, current: MapEntry): boolean {
     const lead = this.order?.(entry, current) || entry.stamp - current.stamp || entry.writerId - current.writerId
-    // An entry beats its own erased copy. This restores values erased too early by a node with a skewed clock.
+    // An entry wins over a copy of itself whose value was erased. This restores values that a node with a skewed clock
+    // erased too early.
     return lead === 0 ? entry.value !== undefined && current.value === undefined : lead > 0
   }
 
@@ -97,8 +98,8 @@ export class EntryTable {
     entries.set(entry.key, entry)
     if (previous !== undefined) this.sums.remove(bucket, previous)
     this.sums.add(bucket, entry)
-    // The store or a peer may send back a tombstone we've already purged. With a custom order, that tombstone could
-    // beat a new write, so keep it until the next sweep to let the writer see it.
+    // The store or a peer may send back a tombstone that we've already purged. With a custom order, that tombstone
+    // could win over a new write. In that case, keep it until the next sweep so that the writer can see it.
     if (this.order === undefined && hasEndedBy(entry, this.#purgeLimitMs())) this.#purgeSurplus(bucket)
     if (previous !== undefined || entries.has(entry.key)) this.#changes.next({ entry, previous, isFromFile })
     return entries.get(entry.key) ?? entry
