@@ -65,6 +65,15 @@ test('an offer moves on when its worker crashes, and is withdrawn once the job h
   })
 })
 
+test('a worker keeps receiving an offer until the gateway sees a lease', () => {
+  withCluster({ ...setup, nodes: ['gateway'] }, ({ cluster, expectStream }) => {
+    const gateway = cluster.gossip('gateway')
+    const ada = cluster.start('ada', { options: { roles: ['worker'] } })
+    offers$(gateway, timer(2000).pipe(map(() => 'video'))).subscribe(gateway.sink())
+    expectStream(ada.updates$).toMatchObject('--ooooo', { o: { kind: 'set', key: 'offer:video' } })
+  })
+})
+
 test('a job is lost only when the last worker that holds its lease has crashed', () => {
   const cluster = new SimulatedCluster({ options: { schema }, link: { latencyMs: 20 } })
   const [gateway, ada, bob] = cluster.startMany(['gateway', 'ada', 'bob'])

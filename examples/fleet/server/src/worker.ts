@@ -1,5 +1,5 @@
 import { createGossip, ofKey, shutDownOnSignal } from 'grapevine-rx'
-import { filter, finalize, map, mergeMap, NEVER, takeWhile, timer } from 'rxjs'
+import { catchError, EMPTY, filter, finalize, map, mergeMap, NEVER, takeWhile, tap, timer } from 'rxjs'
 import { lease$ } from './leases.js'
 import { options } from './options.js'
 import { jobOf } from './schema.js'
@@ -19,8 +19,12 @@ const run$ = (job: string) => {
   running.add(job)
   const leaveDelay = gossip.delayLeave(job, NEVER) // a graceful shutdown waits until we unsubscribe
   return lease$(job, percent$, Number(LEASE_MS)).pipe(
+    tap({ complete: () => console.log(`${gossip.name} finished ${job}`) }),
+    catchError((error: unknown) => {
+      console.error(`${gossip.name} gave up on ${job}`, error)
+      return EMPTY // let this lease expire, and keep running the other jobs
+    }),
     finalize(() => {
-      console.log(`${gossip.name} finished ${job}`)
       running.delete(job)
       leaveDelay.unsubscribe()
     }),
