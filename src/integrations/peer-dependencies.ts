@@ -1,7 +1,8 @@
 /*
  * `package.json` accepts every version of an optional peer dependency, because npm refuses to install alongside a
- * version outside the range, even if the application never imports that entry point. So the entry points check as they
- * load: `scripts/build-plugins.mjs` routes each import of such a package through this module.
+ * version outside the range, even if the application never imports that entry point. Instead, each entry point checks
+ * the version when it loads. To do that, `scripts/build-plugins.mjs` routes each import of such a package through
+ * this module.
  */
 import { ConfigError } from '../lib/errors.js'
 import { messageOf } from '../lib/show.js'
@@ -9,7 +10,10 @@ import { messageOf } from '../lib/show.js'
 interface PeerDependency {
   readonly entryPoint: string
   readonly version: string
-  /** An export that older versions lack. A bundle has no `package.json` from which to read the version. */
+  /**
+   * An export that older versions lack. We check for it instead of reading the version number, because a bundle has no
+   * `package.json`.
+   */
   readonly marker?: string
   readonly install: string
 }

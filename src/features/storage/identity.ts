@@ -53,7 +53,7 @@ const identityCodec = t.type({
 
 type Identity = t.TypeOf<typeof identityCodec>
 
-/** The version is 0 if the row does not exist. */
+/** The identity row as loaded from the store. `version` is 0 if the row doesn't exist. */
 interface IdentityRow {
   readonly version: number
   readonly identity: Identity | undefined
@@ -63,7 +63,10 @@ interface IdentityRow {
 export type IdentityVerdict =
   { readonly kind: 'accepted'; readonly storeId: string } | { readonly kind: 'refused'; readonly error: ConfigError }
 
-/** Subscribes to `work$` once the identity check has accepted the store. Otherwise it fails with the error of that check. */
+/**
+ * Subscribes to `work$` once the identity check has accepted the store. If the store is rejected, fails with the
+ * check's error instead.
+ */
 export const ifAccepted$ = <T>(verdict$: Observable<IdentityVerdict>, work$: Observable<T>): Observable<T> =>
   verdict$.pipe(switchMap((verdict) => (verdict.kind === 'accepted' ? work$ : throwError(() => verdict.error))))
 
@@ -124,7 +127,8 @@ export class IdentityCheck {
   }
 
   /**
-   * Saves the identity and emits the store id, or nothing on conflict. Marking it durable lets later nodes skip this.
+   * Saves the identity and emits the store id, or completes without emitting on a conflict. A second save marks the
+   * identity as durable, so that later nodes don't have to save it again.
    */
   #commit$(identity: Identity, expectedVersion: number): Observable<string> {
     const version = versionAfter(expectedVersion, this.#node)

@@ -1,11 +1,11 @@
 // Tracks the age of stored leases, such as job claims and seed entries. A lease is identified by the row version that
 // last renewed it.
 //
-// If a lease and its age haven't changed since our last poll, we add the elapsed time and save it with compare-and-set.
-// Ages therefore survive restarts, no time is counted twice, and clocks are never compared. While the database is
-// rejecting writes, a lease can't be renewed, but it doesn't age either.
+// If neither a lease nor its age has changed since our last poll, we add the elapsed time to the age and save the
+// result with compare-and-set. Ages therefore survive restarts, no time is counted twice, and clocks are never
+// compared. While the database is rejecting writes, a lease can't be renewed, but it doesn't age either.
 //
-// Ages are stored in a separate row, so saving them doesn't conflict with a slow holder's renewals.
+// Ages are stored in a separate row, so that saving them doesn't conflict with a slow process renewing its lease.
 import * as t from 'io-ts'
 import { defer, EMPTY, filter, map, type Observable, of, switchMap, tap } from 'rxjs'
 import type { Clock } from '../../lib/pure/clock.js'
@@ -40,7 +40,7 @@ export class LeaseWatch {
     return this.#agesMs.get(renewal) ?? 0
   }
 
-  /** Updates the ages of the row's current renewals. Emits on success, or completes without emitting on failure. */
+  /** Updates the ages of the row's current leases. Emits on success, or completes without emitting on failure. */
   poll$(renewals: readonly number[]): Observable<unknown> {
     const mayHaveAged = (renewal: number): boolean => this.#polledMs === -Infinity || this.#agesMs.has(renewal)
     const fresh: AgesMs = new Map(renewals.map((renewal) => [renewal, 0]))
@@ -78,7 +78,7 @@ export class LeaseWatch {
   }
 }
 
-/** Unreadable ages start again at zero, which only delays an expiry. */
+/** Parses the stored ages. If they're unreadable, they restart from zero. At worst, a lease then expires late. */
 const decode = (metaJson: string): AgesMs => {
   const meta = parseJson(metaJson)
   return new Map(agesMeta.is(meta) ? meta.agesMs : [])

@@ -30,9 +30,9 @@ export const statementsFor = (schemaName: string) => {
 }
 
 /**
- * True on a primary, but raises an error on a standby, which may be stale. Every read needs this check, because a proxy
- * can route each statement separately. The volatile functions also make pgpool-II pick the primary. As a subquery, it
- * runs exactly once, even if no row matches.
+ * An SQL condition that is true on a primary and raises an error on a standby, whose data may be stale. Every read
+ * needs this check, because a proxy can route each statement separately. Calling volatile functions also makes
+ * pgpool-II pick the primary. The condition is a subquery so that it runs exactly once, even if no row matches.
  */
 const onPrimary = '(SELECT CASE WHEN pg_is_in_recovery() THEN pg_current_wal_lsn() IS NULL ELSE true END)'
 
@@ -75,7 +75,10 @@ const given = `
   unnest($2::text[], $3::int8[], $4::int8[], $5::text[], $6::text[])
   AS given (id, expected_version, version, state, meta)`
 
-/** Inserts block on open transactions that wrote the same id, so sort to avoid deadlocks and set a lock timeout. */
+/**
+ * Inserts new rows. An insert has to wait for any open transaction that wrote the same id, so we set a lock timeout and
+ * sort the rows to avoid deadlocks.
+ */
 const insert = (table: string): string => `
   INSERT INTO ${table} (type, id, version, state, meta)
   SELECT $1, id, version, state::json, meta FROM ${given}
@@ -90,7 +93,7 @@ const update = (table: string): string => `
   WHERE stored.type = locked.type AND stored.id = locked.id AND stored.version = given.expected_version
   RETURNING stored.id`
 
-/** A fast path for the most common save, a single-row update, which is much cheaper to plan. */
+/** A fast path for the most common save, a single-row update. This statement is much cheaper to plan than `update`. */
 const updateOne = (table: string): string => `
   UPDATE ${table} SET (version, state, meta) = ($4, $5::text::json, $6)
   WHERE type = $1 AND id = $2 AND version = $3

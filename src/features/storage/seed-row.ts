@@ -8,9 +8,12 @@ export const seedsFormat = new Format('store-seeds', 1)
 /** The row type for seeds. Rows are keyed by cluster name, so clusters that share a store stay separate. */
 export const seedsType = 'grapevine-rx:seeds'
 
-/** A member lists itself unless this many of its live peers are listed, so each side of a partition gets entries. */
+/**
+ * A member adds itself to the row unless this many of its live peers are already listed. Only live peers count, so that
+ * each side of a partition gets its own entries.
+ */
 const wantedEntries = 5
-/** While a process is waiting to join, more members list themselves to improve its chances of reaching one. */
+/** Replaces `wantedEntries` while a process is waiting to join, to improve its chances of reaching a member. */
 const wantedEntriesForWaiting = 16
 /** Caps the row's size when many processes can't reach each other. The least recently renewed entry is evicted. */
 const maxEntries = 32
@@ -25,7 +28,10 @@ const seedEntry = t.intersection([
     processId: t.number,
   }),
   t.partial({
-    /** Set if the process hasn't reached a member. Members try to connect to it, and it doesn't delay bootstrapping. */
+    /**
+     * Set if the process hasn't reached a member yet. Members try to connect to a waiting process. Its entry doesn't
+     * delay bootstrapping.
+     */
     isWaiting: t.literal(true),
   }),
 ])
@@ -55,8 +61,9 @@ export type SeedRule = (view: SeedView) => readonly SeedEntry[] | undefined
 export const asObserver: SeedRule = () => undefined
 
 /**
- * A joining node lists itself as a member only if none is listed, so compare-and-set elects a single founder. If it
- * can't reach the listed members, it adds a waiting entry in case they can reach it.
+ * A joining node lists itself as a member only if no other member is listed. That way, compare-and-set picks a single
+ * node to bootstrap the cluster. If the node can't reach the listed members, it adds a waiting entry in case they can
+ * connect to it instead.
  */
 export const whileJoining: SeedRule = ({ own, listed, others, hasSeeds, peers }) => {
   if (!others.some(isOfMember)) return [...others, own].slice(-maxEntries)
@@ -67,7 +74,10 @@ export const whileJoining: SeedRule = ({ own, listed, others, hasSeeds, peers })
   return listed === undefined ? undefined : others
 }
 
-/** Keeps enough live members listed. Failed peers stay until they expire, since they may just be partitioned. */
+/**
+ * Keeps enough live members listed. The entries of failed peers are kept until they expire, since those peers may just
+ * be partitioned.
+ */
 export const asMember: SeedRule = (view) => {
   const entries = withoutLeftPeers(view)
   const wanted = entries.every(isOfMember) ? wantedEntries : wantedEntriesForWaiting
@@ -76,8 +86,9 @@ export const asMember: SeedRule = (view) => {
 }
 
 /**
- * The last member to leave empties the row, so the next startup doesn't have to wait. If peers remain but none is
- * listed, we keep our entry until one is. We don't list a peer ourselves, because it may have just started leaving too.
+ * The last member to leave empties the row, so the next startup doesn't have to wait. If peers remain but none of them
+ * is listed, we keep our entry until a peer lists itself. We don't add an entry on a peer's behalf, because that peer
+ * may have just started leaving too.
  */
 export const whenLeaving: SeedRule = (view) => {
   const entries = withoutLeftPeers(view)

@@ -12,7 +12,7 @@ export type SqliteFile = SqliteDatabase & { close(): unknown }
 
 type Driver = new (path: string) => SqliteFile
 
-/** Opens or creates a file with `node:sqlite`, or else with better-sqlite3. Throws a `ConfigError`. */
+/** Opens or creates a file with `node:sqlite`, falling back to better-sqlite3. Throws a `ConfigError` on failure. */
 export const openSqlite = (path: string): SqliteFile => {
   const builtIn = process.getBuiltinModule('node:sqlite') as { DatabaseSync: Driver } | undefined
   const Database = builtIn?.DatabaseSync ?? loadBetterSqlite()

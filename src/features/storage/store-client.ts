@@ -17,7 +17,7 @@ export interface FailedCall {
   readonly isPermanent: boolean
 }
 
-/** A call failed or hit a conflict. The caller should reload its rows, and doesn't need to report it. */
+/** A store call failed or hit a conflict. The caller should reload its rows, and doesn't need to report the error. */
 export class RetryableError extends Error {}
 
 export const valueOf = <T>(reply: StoreReply<T>): T => {
@@ -30,7 +30,7 @@ type Operation = 'setUp' | 'load' | 'save' | 'list' | 'unsubscribe'
 const reportIntervalMs = 60_000
 const identityBackoff = { firstMs: 100, maxMs: 1000 }
 
-/** All features of a node share one check of each store. */
+/** The identity checks, by node and then by store. All features on a node share the same check for a given store. */
 const identityChecks = new WeakMap<Gossip, WeakMap<Store, IdentityCheck>>()
 
 /**
@@ -68,8 +68,8 @@ export class StoreClient {
     this.#identity = checks.get(store) ?? new IdentityCheck(gossip, this.#store, store)
     identityChecks.set(gossip, checks.set(store, this.#identity))
 
-    // Another call may get the verdict while we're backing off. Emit it right away, so the feature can compare store
-    // ids with its peers before that call continues.
+    // Another store call may get the verdict while we're backing off. Emit that verdict right away, so the feature can
+    // compare store ids with its peers before the other call continues.
     const attempts$ = this.#identity.verdict$.pipe(
       tap({ error: (error: unknown) => this.#fail('setUp', error) }),
       retry(withBackoff(identityBackoff, this.#node)),
@@ -77,7 +77,10 @@ export class StoreClient {
     this.identity$ = merge(this.#identity.settled$, attempts$).pipe(take(1))
   }
 
-  /** The id that the feature publishes, so that its peers can compare their stores. `undefined` until the store has accepted the node. */
+  /**
+   * The store's id. The feature publishes it so that peers can check that they use the same store. `undefined` until
+   * the identity check has passed.
+   */
   get storeId(): string | undefined {
     const { verdict } = this.#identity
     return verdict?.kind === 'accepted' ? verdict.storeId : undefined

@@ -7,10 +7,10 @@ import { Format } from '../../gossip/for-features.js'
 const maxRowVersion = 2 ** 52
 
 /**
- * Returns a row's next version: a random number from 1 to 2^52 that differs from the current one.
+ * Returns a row's next version: a random number from 1 to 2^52 that differs from the current version.
  *
- * Compare-and-set is only safe if versions aren't reused. A counter or clock could repeat one after a row is deleted,
- * or after a failover drops a write that a process has already read.
+ * Compare-and-set is only safe if versions aren't reused. A counter or clock could repeat a version after a row is
+ * deleted, or after a failover drops a write that a process has already read.
  */
 export const versionAfter = (version: number, { random }: Pick<Namespace, 'random'>): number =>
   ((version + randomBelow(random, maxRowVersion - 1)) % maxRowVersion) + 1

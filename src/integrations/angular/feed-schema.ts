@@ -37,8 +37,8 @@ export type FeedValuesOf<S> = {
 }
 
 /**
- * Returns a decoder that hides invalid values, as a node does. Reports only each codec's first error, since every
- * renewal would repeat it.
+ * Returns a decoder that hides invalid values, as a node does. Only the first error from each codec is reported, since
+ * the error would otherwise repeat every time the value is renewed.
  */
 export const decoderOf = (schema: Schema, report: (error: Error) => void): Decode => {
   const reported = new Set<unknown>()

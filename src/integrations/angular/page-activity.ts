@@ -5,9 +5,9 @@ import { distinctUntilChanged, fromEvent, map, merge, type Observable, startWith
 declare const window: EventTarget
 
 /**
- * Whether the page should stay connected. By default, it disconnects when the user navigates away and reconnects when
- * they come back. Otherwise, Chromium keeps requests open for pages in its back-forward cache, and six of those block
- * the whole site over HTTP/1.1.
+ * Whether the page should stay connected. By default, the page disconnects when the user navigates away and reconnects
+ * when they come back. Otherwise, Chromium would keep requests open for pages in its back-forward cache. Over HTTP/1.1,
+ * six open requests are enough to block the whole site.
  */
 export const IS_PAGE_ACTIVE = new InjectionToken<Observable<boolean>>('whether the page is active', {
   factory: () =>

@@ -11,7 +11,7 @@ import {
 } from 'rxjs'
 import type { AnyValues, Gossip, Json } from '../../gossip/index.js'
 
-/** All lost leases share one timer, so `expire` can be this late. */
+/** How often lost leases are checked. They all share one timer, so `expire` can be late by up to this interval. */
 const checkIntervalMs = 250
 
 export interface Lease {

@@ -15,7 +15,7 @@ export class MissedEventsError extends GraphQLError {
 
 export interface ReceivedEvent {
   readonly payload: unknown
-  /** The size of its JSON. */
+  /** The size of the payload as JSON. */
   readonly bytes: number
 }
 
@@ -26,10 +26,10 @@ const done = { done: true, value: undefined } as const
 /**
  * Iterates over a subscription's events, starting at the first `next()`. Concurrent `next()` calls are served in order.
  *
- * GraphQL gives a subscription's source no way to fail: if the iterator throws, graphql-sse's handler rejects, which
+ * GraphQL gives a subscription's source no way to fail. If the iterator throws, graphql-sse's handler rejects, and that
  * crashes most servers. Instead, we yield a final event that throws when a resolver reads it, so the client receives
- * the error as a result. The iterator only throws if that doesn't happen, for example because a filter dropped the
- * event.
+ * the error as a result. The iterator itself only throws if the error never ends up in a result, for example because a
+ * filter dropped the event.
  */
 export class EventIterator implements AsyncIterableIterator<unknown> {
   readonly #queue: ReceivedEvent[] = []
@@ -107,8 +107,8 @@ export class EventIterator implements AsyncIterableIterator<unknown> {
 }
 
 /**
- * Returns an object that throws when read, but can be awaited. Calls `onResult` when GraphQL puts the error in a
- * result, which we detect when it reads `extensions`.
+ * Returns an object that throws when its properties are read, but is safe to await. Calls `onResult` when GraphQL puts
+ * the error in a result. We detect that by watching for a read of the error's `extensions`.
  */
 const failingEvent = (error: GraphQLError, onResult: () => void): object => {
   const { extensions } = error

@@ -3,7 +3,7 @@ import { types } from 'node:util'
 /** Converts a value while a payload is read, like the second argument of `JSON.parse`. */
 type Reviver = (this: unknown, key: string, value: unknown) => unknown
 
-/** The prefix of an encoded `Date`. A string that begins with it is escaped with a second one. */
+/** The prefix of an encoded `Date`. If an ordinary string starts with it, we double the prefix as an escape. */
 const mark = '\0'
 
 /**
@@ -12,7 +12,10 @@ const mark = '\0'
  */
 export const encodePayload = (payload: unknown): string | undefined => JSON.stringify(payload, markDates)
 
-/** `JSON.stringify` has called `toJSON` already, so only the parent object still has the `Date`. */
+/**
+ * A `JSON.stringify` replacer that marks dates. `toJSON` has already turned `value` into a string, so we look for the
+ * `Date` on the parent object.
+ */
 function markDates(this: Record<string, unknown>, key: string, value: unknown): unknown {
   if (typeof value !== 'string') return value
   return types.isDate(this[key]) || value.startsWith(mark) ? mark + value : value

@@ -26,7 +26,7 @@ export class EventLog {
 
   addMembership(event: MembershipEvent): void {
     const { kind, peer, at } = event
-    if (kind === 'forgotten') return // it follows each departure, and says nothing new
+    if (kind === 'forgotten') return // this event follows every departure and adds no information
     const evidence = event.kind === 'failed' && { text: explainFailure(event) }
     this.#set({ id: `${at} ${kind} ${peer}`, at, kind, peer, ...evidence }, maxPerMembershipKind)
   }

@@ -3,10 +3,11 @@ import type { ModulesContainer } from '@nestjs/core'
 import { ConfigError } from '../../gossip/index.js'
 
 /**
- * Throws a `ConfigError` if several modules of the application provide this token. Nest creates a module for each call of `forRoot`, so
- * a second call would start a second node, for example.
+ * Throws a `ConfigError` if more than one of the application's modules provides this token. Nest creates a new module
+ * for each `forRoot` call, so a second call could, for example, start a second node.
  *
- * @param token A token that only this library provides, because a test may provide a mock of a service.
+ * @param token A token that only this library provides. Don't use a service's token, because a test may also provide a
+ * mock under that token.
  */
 export const refuseSecondImport = (
   modules: ModulesContainer,

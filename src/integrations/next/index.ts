@@ -42,7 +42,8 @@ export const shareTags = async <H extends TagHandler>(handler: H, options: Gossi
   shared[nodeKey] ??= startNode(options)
   const sharedTags = shared[nodeKey]
   await sharedTags.connect(handler, await readBuildTime())
-  // The default handler rounds the time of a revalidation, and ignores it while that time is in the future.
+  // Wait briefly. The default handler rounds a revalidation's timestamp, and ignores the revalidation while the rounded
+  // time is still in the future.
   await setTimeout(2)
   const updateTags: TagHandler['updateTags'] = async (tags, durations) => {
     await Promise.all([handler.updateTags(tags, durations), sharedTags.publish(tags, durations)])
@@ -56,7 +57,10 @@ export const shareTags = async <H extends TagHandler>(handler: H, options: Gossi
   })
 }
 
-/** Reads the build time from the build id, if it ends in a Unix ms timestamp. Next.js doesn't record one itself. */
+/**
+ * Reads the build time from the build id, if the id ends in a Unix ms timestamp. Next.js doesn't record the build time
+ * itself.
+ */
 const readBuildTime = async (): Promise<number | undefined> => {
   const id = await readFile('.next/BUILD_ID', 'utf8').catch(() => '')
   const builtAt = Number(/(?<!\d)\d{13}$/.exec(id.trim())?.[0])

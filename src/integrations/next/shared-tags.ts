@@ -42,7 +42,8 @@ const revalidationCodec = t.intersection([
 type Revalidation = t.TypeOf<typeof revalidationCodec>
 
 /**
- * Revalidations up to `at` may have been compacted away. The checksum covers the ones removed by the last compaction.
+ * Marks how far the map has been compacted: revalidations up to `at` may have been removed. The checksum covers the
+ * revalidations that the last compaction removed.
  */
 const watermarkCodec = t.type({ at: t.number, checksum: t.number })
 type Watermark = t.TypeOf<typeof watermarkCodec>
@@ -58,17 +59,18 @@ interface TagUpdate {
   readonly durations?: Durations
 }
 
-/** Each format version has its own watermark, so versions don't overwrite each other's. */
+/** The watermark's key. It includes the format version, so that versions don't overwrite each other's watermarks. */
 const watermarkKey = `watermark-${nextFormat.version}`
 /** A checksum that never matches, forcing every instance to expire everything. */
 const noChecksum = -1
 
 /**
- * Shares revalidations between instances through a shared map. An instance that may have missed one expires
- * `everything`.
+ * Shares revalidations between instances through a shared map. If an instance may have missed a revalidation, it
+ * expires the `everything` tag.
  *
- * Each instance writes its own keys. With one key per tag, the loser of two concurrent revalidations would never reach
- * the winner, which may have cached the tag again in between.
+ * Each instance writes its own keys. If there were only one key per tag, two concurrent revalidations would conflict,
+ * and the instance whose write won would never see the other revalidation. That instance might have cached the tag
+ * again between the two revalidations.
  */
 export class SharedTags {
   readonly #map: SharedMap<Record<string, unknown>>
@@ -106,7 +108,8 @@ export class SharedTags {
   }
 
   /**
-   * Replays revalidations since the build to a handler, then forwards new ones from other instances.
+   * Replays all revalidations made since the build, then keeps forwarding new revalidations from other instances to the
+   * handler.
    *
    * @param builtAt When the build started, in Unix ms, or `undefined` if unknown. Nothing in the cache is older.
    */
@@ -147,7 +150,8 @@ export class SharedTags {
   /** Reads the initial entries, which `changes$` does not emit. */
   #readMap(): void {
     for (const [key, value] of this.#map.entries()) this.#receive(key, value)
-    // A new cluster has no record of earlier revalidations, and a peer that has gone meanwhile may have sent only some of them.
+    // The map may be incomplete. A new cluster has no record of earlier revalidations, and a peer that went away while
+    // we were starting may have sent us only some of them.
     if (this.#watermark === undefined) this.#expireEverywhere()
     else if (this.#hasLostPeer) this.#orWarn(() => this.#compactUpTo(this.#takeTime()))
   }
@@ -221,7 +225,7 @@ export class SharedTags {
   }
 }
 
-/** Omits an infinite `expire`, which JSON can't represent. Next.js treats a missing one the same way. */
+/** Omits an infinite `expire`, because JSON can't represent it. Next.js treats a missing `expire` as infinite. */
 const asJson = ({ expire = Infinity }: Durations): { expire?: number } => (expire === Infinity ? {} : { expire })
 
 const remainingAfter = ({ expire }: Durations, ageMs: number): Durations =>

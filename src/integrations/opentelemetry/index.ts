@@ -29,8 +29,9 @@ export function observe(gossip: Gossip, meter: Meter): AsyncDisposable & { close
     for (const [instrument, { read }] of instruments) {
       for (const { attributes, value } of read()) result.observe(instrument, finite(value), attributes)
     }
-    // The SDK repeats a removed callback's last values forever, so report once more after stopping, when
-    // `grapevine.ready` is 0. Defer the removal, because the SDK is iterating over its callbacks.
+    // After a callback is removed, the SDK repeats its last values forever. We therefore report one more time after
+    // stopping, when `grapevine.ready` is 0. The removal is deferred because the SDK is still iterating over its
+    // callbacks.
     if (hasEnded) queueMicrotask(() => meter.removeBatchObservableCallback(report, [...instruments.keys()]))
   }
   meter.addBatchObservableCallback(report, [...instruments.keys()])
@@ -44,8 +45,8 @@ export function observe(gossip: Gossip, meter: Meter): AsyncDisposable & { close
 }
 
 /**
- * The OTLP/HTTP exporter serializes Infinity as `null`, which can make a collector reject all of the application's
- * metrics.
+ * Replaces Infinity with -1. The OTLP/HTTP exporter would serialize Infinity as `null`, and that can make a collector
+ * reject all of the application's metrics.
  */
 const finite = (value: number): number => (value === Infinity ? -1 : value)
 

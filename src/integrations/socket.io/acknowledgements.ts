@@ -4,7 +4,7 @@ import type { RoomRoutes } from './routes.js'
 import { type ServerRpc, isGone, type Servers } from './servers.js'
 import { asJson, defaultTimeoutMs } from './socket-io.js'
 
-/** A server first reports how many clients it sent the event to, then each acknowledgement. */
+/** A server first reports how many clients it sent the event to, and then reports each acknowledgement. */
 type AckProgress =
   { readonly kind: 'count'; readonly clients: number } | { readonly kind: 'ack'; readonly answer: unknown }
 
@@ -31,7 +31,8 @@ export class Acknowledgements {
 
   emit(event: Broadcast, count: CountCallback, ack: AckCallback): void {
     const { servers, routes } = this
-    // Socket.IO expects exactly `serverCount()` counts. Report 0 for each peer now, and the cluster-wide total last.
+    // Socket.IO expects `count` to be called exactly `serverCount()` times. Report 0 for each peer now, and report the
+    // cluster-wide total in the last call.
     servers.live.forEach(() => count(0))
     let missingCounts = 1 // our own
     let allClients = 0
@@ -41,7 +42,8 @@ export class Acknowledgements {
       if (missingCounts === 0) servers.guard(() => count(allClients))
     }
     const after$ = (ms = 0): Observable<0> => timer(ms, servers.gossipNamespace.scheduler)
-    // Keep the event queued past a short timeout, unless the adapter closes. Socket.IO ignores late acknowledgements.
+    // Even if the caller's timeout is short, keep the event queued for the default timeout, unless the adapter closes.
+    // Socket.IO ignores late acknowledgements.
     const end$ = forkJoin([after$(event.flags.timeout), race(after$(defaultTimeoutMs), servers.closed$)])
     const follow = (reports$: Observable<AckProgress>): void => this.#follow(reports$.pipe(takeUntil(end$)), add, ack)
     if (event.flags.local !== true) {
@@ -66,7 +68,8 @@ export class Acknowledgements {
         else this.servers.guard(() => ack(report.answer))
       },
       error: (cause: unknown) => {
-        // Any other failure leaves a count or acknowledgement missing, so Socket.IO reports a timeout.
+        // A server that went away before sending its count is treated as having no clients. Any other failure leaves a
+        // count or acknowledgement missing, so Socket.IO reports a timeout.
         if (isGone(cause) && !hasCount) add(0)
         else this.servers.reportLoss(cause)
       },

@@ -19,7 +19,10 @@ import { type RecoverySession, RecoverySessions } from './sessions.js'
 import { interrupt, type IoNamespace, type IoSocket, isHash, type Packet, shorten } from './socket-io.js'
 import { Transfers } from './transfers.js'
 
-/** The components that all namespaces of one Socket.IO server share. Each part uses only those before it. */
+/**
+ * Creates the components shared by all of a Socket.IO server's namespaces. Each component depends only on the ones
+ * created before it.
+ */
 export const createParts = (servers: Servers, routeByRoom: boolean) => {
   const routes = new RoomRoutes(servers, routeByRoom)
   const sessions = new RecoverySessions(servers, routes)
@@ -33,10 +36,11 @@ export const createParts = (servers: Servers, routeByRoom: boolean) => {
 /** `PacketType.EVENT` of the Socket.IO protocol. */
 const eventType = 2
 /**
- * Caps client-supplied session ids and offsets, so we don't forward junk to every server. Real ones are much shorter.
+ * The maximum length of a client-supplied session id or offset, so that we don't forward junk to every server. Real ids
+ * and offsets are much shorter.
  */
 const maxIdLength = 64
-/** A room that no socket can join. An empty set of rooms would select all sockets. */
+/** A placeholder room that no socket can join. It's needed because an empty set of rooms would select all sockets. */
 const emptyRoom = Symbol('empty room') as unknown as Room
 
 /**
@@ -48,7 +52,7 @@ export class GossipAdapter extends Adapter implements LocalSockets {
   readonly #name: string
   /** Maps hashed room names back to local rooms. */
   readonly #hashedRooms = new Map<string, Room>()
-  /** `undefined` without connection state recovery. */
+  /** How long a session survives a disconnect. `undefined` if connection state recovery is off. */
   readonly #lifetimeMs: number | undefined
   /** Connected clients' sessions, by socket id. */
   readonly #sessions = new Map<string, RecoverySession>()
@@ -108,7 +112,10 @@ export class GossipAdapter extends Adapter implements LocalSockets {
     void super.del(id, room)
   }
 
-  /** A socket that still has its session here was disconnected on purpose. */
+  /**
+   * Removes a socket from all rooms. If the socket still has a session at this point, it was disconnected on purpose,
+   * so the session is dropped too.
+   */
   override delAll(id: string): void {
     const session = this.#detach(id)
     if (session !== undefined) this.parts.sessions.remove(session)
@@ -118,8 +125,8 @@ export class GossipAdapter extends Adapter implements LocalSockets {
   // Operations on all servers
 
   override broadcast(packet: Packet, options: BroadcastOptions): void {
-    // With recovery on, `socket.emit` also ends up here. Keep it local if it expects an ack, since only that socket has
-    // the callback.
+    // With recovery on, `socket.emit` also ends up here. If the packet expects an ack, keep it on this server, since
+    // only the emitting socket has the callback.
     if (packet.id !== undefined) return super.broadcast(packet, options)
     this.parts.operations.emit(this.#checkedEvent(packet, options))
   }
@@ -188,17 +195,20 @@ export class GossipAdapter extends Adapter implements LocalSockets {
     session.expiresMs = this.parts.servers.nowMs + session.lifetimeMs
   }
 
-  /** `#connect` sends the missed events later, so that they include those emitted while the middlewares run. */
+  /**
+   * Restores a session, but doesn't return the missed events. `#connect` sends them later, so that events emitted while
+   * middleware is running are included.
+   */
   override async restoreSession(pid: string, offset: string) {
     const isPlausible = pid.length <= maxIdLength && offset.length <= maxIdLength
     const session = isPlausible ? await this.parts.recovery.restore({ namespace: this.#name, pid, offset }) : undefined
-    // The client's previous attempt may still be in a middleware, and its cleanup would remove the new socket from all
-    // rooms.
+    // Don't restore the session while the client's previous connection attempt is still in middleware. Cleaning up that
+    // attempt would remove the new socket from all rooms.
     if (session === undefined || this.sids.has(session.sid)) return null as never // as the base class does
     return { sid: session.sid, pid, rooms: [...session.rooms], data: session.data, missedPackets: [] }
   }
 
-  /** Delays a connection until the other servers route the packets for its client to this server. */
+  /** Delays a connection until the other servers have started routing this client's packets to us. */
   async #admit(socket: IoSocket, next: () => void): Promise<void> {
     const { servers, routes } = this.parts
     const routed = routes.isEnabled ? socket.join(socket.id) : undefined
@@ -230,7 +240,10 @@ export class GossipAdapter extends Adapter implements LocalSockets {
     }
   }
 
-  /** Creates a session, keeping the client's old offset, which it will present until it receives its first event. */
+  /**
+   * Creates a session that starts at the client's old offset. The client keeps reconnecting with that offset until it
+   * receives its first event.
+   */
   #createSession({ pid, id, handshake }: IoSocket): RecoverySession {
     const { offset } = handshake.auth
     const session = this.parts.sessions.add({ pid, sid: id, namespace: this.#name })
@@ -239,8 +252,9 @@ export class GossipAdapter extends Adapter implements LocalSockets {
   }
 
   /**
-   * Rejects a socket whose session ended or moved while middleware was running. It must not receive events, which would
-   * advance the client's offset. The disconnect is deferred so the application can add its listeners first.
+   * Rejects a socket whose session ended or moved while middleware was running. The socket must not receive events,
+   * because they would advance the client's offset. The disconnect is deferred so the application can add its listeners
+   * first.
    */
   #refuse(socket: IoSocket): void {
     this.delAll(socket.id)

@@ -24,8 +24,8 @@ export type SocketCommand =
   | { readonly kind: 'disconnect'; readonly closesConnection: boolean }
 
 /**
- * Callbacks for a broadcast with acknowledgements: one receives a server's client count, the other each
- * acknowledgement.
+ * Callbacks for a broadcast with acknowledgements. `CountCallback` receives a server's client count, and `AckCallback`
+ * receives each acknowledgement.
  */
 export type CountCallback = (clients: number) => void
 export type AckCallback = (answer: unknown) => void
@@ -61,7 +61,10 @@ export class Namespaces {
     return this.#byName.size === 0
   }
 
-  /** A name has two entries if `cleanupEmptyChildNamespaces` has removed a namespace while a client was connecting to it. */
+  /**
+   * Returns the open namespaces with this name. There are two of them if `cleanupEmptyChildNamespaces` removed the
+   * namespace while a client was connecting to it.
+   */
   get(name: string): readonly LocalSockets[] {
     return this.#byName.get(name) ?? []
   }

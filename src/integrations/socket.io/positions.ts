@@ -1,15 +1,15 @@
-/** For each sender, the sequence number of the last event that a server has received: its position. */
+/** A server's position for each sender: the sequence number of the last event it has received from that sender. */
 export type VersionVector = Readonly<Record<string, number>>
 
 const senderLength = 8
 /**
- * How long a silent sender is remembered. Must outlast a session transfer, whose initial sync refreshes every live
- * sender.
+ * How long a silent sender is remembered. Must be longer than a session transfer. Each transfer starts with a sync that
+ * resets this timeout for every live sender.
  */
 const senderTtlMs = 45_000
 
 /**
- * Numbers our events, and tracks how far we've read each other server's.
+ * Assigns sequence numbers to our events, and tracks the last event we've received from each of the other servers.
  *
  * An event id is a sender id followed by a sequence number. Sender ids are random, because a restarted process may
  * reuse its name.

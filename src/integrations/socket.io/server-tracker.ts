@@ -6,7 +6,7 @@ import { numberOf, type Positions } from './positions.js'
 export interface ServerProcess {
   readonly peer: PeerName
   readonly generation: number
-  /** The sender id in its events, or its name if it has never synced. */
+  /** The sender id used in the server's events, or the server's name if it has never synced. */
   readonly sender: string
 }
 
@@ -19,9 +19,9 @@ interface MissingServer extends ServerProcess {
 }
 
 interface Departure extends ServerProcess {
-  /** The id of its last event. It is unknown if no server has received its leave announcement. */
+  /** The id of the server's last event. Unknown if no other server received its leave announcement. */
   readonly lastId?: string | undefined
-  /** The time since it began to leave. */
+  /** The time since the server started leaving. */
   readonly ageMs: number
 }
 
@@ -46,8 +46,8 @@ interface DepartureRecord {
 /** By this time, a missing server has either returned or been reported as a gap by `messages`. */
 const missingTtlMs = 45_000
 /**
- * How long departures are remembered. Covers a slow leave, plus the time other servers may then consider the server
- * missing.
+ * How long departures are remembered. This is long enough for a slow leave, plus the period afterwards in which other
+ * servers may still consider the departed server missing.
  */
 const departureTtlMs = 2 * missingTtlMs
 /**
@@ -58,14 +58,17 @@ export const returnTimeoutMs = 20_000
 /**
  * Accounts for events from servers that we can no longer sync with.
  *
- * Every sync response lists missing servers and recent departures, so we also learn about processes we never met while
- * paused, partitioned or not yet started. A missing server blocks all recoveries. A departure includes the server's
- * last event id, which tells us whether we lost any events.
+ * Every sync response lists missing servers and recent departures. That's how we learn about processes that we never
+ * met because we were paused, partitioned or not yet started. A missing server blocks all recoveries. A departure
+ * includes the server's last event id, which tells us whether we lost any events.
  */
 export class ServerTracker {
   /** The live servers that have synced with this one. */
   readonly #live = new Map<PeerName, LiveRecord>()
-  /** Both are keyed by sender. An expired record stays as a tombstone, or the servers would pass it back and forth. */
+  /**
+   * `#missing` and `#departures` are keyed by sender id. Expired records are kept as tombstones, because otherwise the
+   * servers would keep passing them back and forth.
+   */
   readonly #missing = new Map<string, MissingRecord>()
   readonly #departures = new Map<string, DepartureRecord>()
   readonly #losses = new Subject<void>()
@@ -90,7 +93,7 @@ export class ServerTracker {
       }))
   }
 
-  /** Unlike `missing`, this is cheap enough for each event. */
+  /** Whether any server is missing. Unlike `missing`, this is cheap enough to check on every event. */
   get hasMissing(): boolean {
     return this.#missing.size > 0 && this.missing.length > 0
   }
@@ -121,8 +124,8 @@ export class ServerTracker {
   }
 
   /**
-   * Records that a server is no longer live. One that failed while leaving counts as missing, since it may still emit
-   * events and hold sessions.
+   * Records that a server is no longer live. A server that failed while leaving is treated as missing, since it may
+   * still emit events and hold sessions.
    */
   recordGone(server: ServerProcess, { hasFailed }: { readonly hasFailed: boolean }): void {
     const { process = server, leavingSinceMs } = this.#live.get(server.peer) ?? {}
@@ -149,7 +152,10 @@ export class ServerTracker {
     for (const record of this.#missing.values()) if (record.process.peer === peer) record.waitUntilMs = this.nowMs()
   }
 
-  /** Ignores a server that is still live here: its last events may be in flight, and no sync succeeds without its response. */
+  /**
+   * Records that a server has left, unless we still consider it live. In that case, its last events may be in flight,
+   * and no sync can succeed without its response.
+   */
   recordDeparture({ lastId, ageMs, ...process }: Departure): void {
     if (this.#isLive(process) || !this.#isNewDeparture(process, lastId)) return
     const leavingSinceMs = this.nowMs() - ageMs

@@ -18,7 +18,10 @@ export interface BufferedEvent {
   readonly bufferedMs: number
 }
 
-/** The recovery state of one client in one namespace. It outlives connections, and it is on one server at a time. */
+/**
+ * The recovery state of one client in one namespace. A session outlives the client's connections, and is stored on one
+ * server at a time.
+ */
 export interface RecoverySession {
   /** The private id, which only the client knows. */
   readonly pid: string
@@ -28,7 +31,7 @@ export interface RecoverySession {
   readonly namespace: string
   readonly rooms: Set<Room>
   data?: unknown
-  /** All events for the client after the one with the id `offset`, in the order of delivery. */
+  /** All of the client's events since the event whose id is `offset`, in delivery order. */
   events: BufferedEvent[]
   offset?: string | undefined
   /** `undefined` while the client is disconnected. */
@@ -63,8 +66,8 @@ export class RecoverySessions {
     private readonly servers: Servers,
     private readonly routes: RoomRoutes,
   ) {
-    // Keep connected clients unless the loss is certain, or every crash would disconnect the other servers' clients
-    // too.
+    // Keep the sessions of connected clients unless we're certain that events were lost. Otherwise, every crash would
+    // also disconnect the clients of the surviving servers.
     losses$(servers, routes.isEnabled).subscribe((loss) => {
       for (const session of this.all) if (loss === 'certain' || session.socket === undefined) this.remove(session)
     })
@@ -192,17 +195,23 @@ export class RecoverySessions {
   }
 }
 
-/** The session remembers the id of the last dropped event, so a client in a quiet room can still recover. */
+/**
+ * Drops a session's oldest events. The session remembers the id of the last dropped event, so a client in a quiet room
+ * can still recover.
+ */
 const dropEvents = (session: RecoverySession, count: number): void => {
   session.offset = session.events.splice(0, count).at(-1)?.id ?? session.offset
 }
 
-/** `certain`: this server has missed events. `possible`: another server may only have crashed. */
+/**
+ * `certain` means that this server has missed events. `possible` means that it may have missed events, but the other
+ * server may simply have crashed.
+ */
 type Loss = 'certain' | 'possible'
 
 /**
- * Emits when we have, or may have, missed events. `messages` counts missed broadcasts exactly, but can't count routed
- * packets that a peer never sent because it had long considered us failed.
+ * Emits when we have missed events, or may have. `messages` counts missed broadcasts exactly. However, it can't count
+ * the routed packets that a peer never sent us because the peer had considered us failed for a long time.
  */
 const losses$ = ({ messages, gossip, tracker, closed$ }: Servers, isRouted: boolean): Observable<Loss> => {
   /** The generation of each peer that stayed failed long enough for `messages` to report a gap. */

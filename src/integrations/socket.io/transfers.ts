@@ -8,7 +8,7 @@ import { type ServerRpc, isGone, maxSyncWaitMs, type Servers } from './servers.j
 import type { RecoverySession, RecoverySessions, BufferedEvent } from './sessions.js'
 import { asJson, isSmallEnough } from './socket-io.js'
 
-/** Describes a session that another server may take. The transfer is conditional on this version. */
+/** Describes a session that another server may take. It's only transferred if its `version` is still the same. */
 export type SessionOffer = Pick<RecoverySession, 'pid' | 'sid' | 'namespace' | 'version'> & {
   readonly rooms: readonly Room[]
 }
@@ -37,11 +37,12 @@ export const transferTimeoutMs = maxSyncWaitMs + 15_000
 /**
  * Moves sessions from one server to another.
  *
- * Events keep arriving at both servers meanwhile, each at its own pace. Version vectors show where to join the two lists:
+ * During a transfer, events keep arriving at both servers, and either server may be ahead. Each server's positions (a
+ * version vector) show where to join the two lists of events:
  *
- * 1. The new server adds an empty session with the same rooms, which collects all events after its positions.
- * 2. The old server syncs, so it has read at least as far. It sends the session with its events, and its own positions.
- * 3. The new server syncs, so it has read at least as far again. It drops the collected events up to the old server's positions.
+ * 1. The new server adds an empty session with the same rooms. This session collects all events from then on.
+ * 2. The old server syncs to catch up with the new server, then sends its positions, the session and its events.
+ * 3. The new server syncs to catch up in turn, then drops the events it collected up to the old server's positions.
  */
 export class Transfers {
   readonly #take$: ServerRpc<readonly SessionOffer[], TransferChunk>
@@ -62,8 +63,8 @@ export class Transfers {
     const { servers, sessions } = this
     await servers.started
     if (servers.isLeaving) return false
-    // A session may already be on its way here. Retry after that transfer in case it fails, without delaying the
-    // others.
+    // A session may already be on its way here. In case that transfer fails, retry the session afterwards, without
+    // delaying the other sessions.
     const moves = offers.flatMap(
       (offer) => sessions.get(offer.pid)?.transfer?.then(() => this.take(peer, [offer])) ?? [],
     )
@@ -72,7 +73,7 @@ export class Transfers {
     return (await Promise.all(moves)).every(Boolean)
   }
 
-  /** Step 1. */
+  /** Runs step 1 on the new server: adds the empty sessions and starts the transfer. */
   #beginTransfer(peer: PeerName, offers: readonly SessionOffer[]): Promise<boolean> {
     const arriving = offers.map((offer) => this.sessions.add(offer, offer.rooms))
     const transfer = this.#receive(peer, offers).then((received) => {
@@ -83,7 +84,7 @@ export class Transfers {
     return transfer
   }
 
-  /** Joins the two lists of events, or removes a session that has not arrived. */
+  /** Joins the transferred events with the events collected here. Removes the session if it didn't arrive. */
   #finishTransfer(session: RecoverySession, received: TransferReader | 'incomplete'): void {
     session.transfer = undefined
     const contents = received === 'incomplete' ? undefined : received.sessions.get(session.pid)
@@ -122,8 +123,8 @@ export class Transfers {
     const { servers, sessions } = this
     for (const session of this.#offered(offers)) sessions.disconnect(session)
     if (!(await servers.syncWithAll())) return
-    // Copy the events now. Any that arrive while the stream waits for its reader are past these positions and must be
-    // left out.
+    // Copy the events now. Events that arrive while the stream is waiting for its reader come after the positions we're
+    // about to send, and must be left out.
     const copies = this.#offered(offers).map((session) => ({ ...session, session, events: [...session.events] }))
     yield { kind: 'positions', vector: servers.positions.vector }
     const indexes = new Map<string, number>()

@@ -67,7 +67,7 @@ export const observe = async (
     tap((problem) => problems.push(problem)),
     filter(({ kind }) => kind === 'seeds' || isOneAddress),
   )
-  // Closed ports count as progress, so scanning a long range doesn't time out.
+  // Finding a closed port resets the timeout, so that scanning a long port range doesn't time out.
   const silence$ = silencesOf$(merge(observer.replies$, observer.closedPorts$))
   try {
     const joined = gossip.start().then(() => gossip.joined())

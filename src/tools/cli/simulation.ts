@@ -87,10 +87,10 @@ export const runSimulation = (setup: SimulationSetup, onPhase?: (phase: string) 
 const echoMs = 1000
 /** False failures are counted for this long after a split has healed. */
 const aftermathMs = 30_000
-/** Nodes are polled, so timings can be overestimated by this fraction plus 1 ms. */
+/** The polling interval, as a fraction of the elapsed time. Timings can be too high by this fraction plus 1 ms. */
 const timeResolution = 0.005
 
-/** The fraction of observers that must see an event for each timing. 0 means the first observer. */
+/** For each timing, the fraction of observers that must have seen the event. 0 means that one observer is enough. */
 type ObserverShares = Partial<Record<TimeName, number>>
 
 const peerName = (name: string): string => `${name}:${simulatedPort}`

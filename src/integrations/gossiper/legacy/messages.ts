@@ -14,7 +14,10 @@ export const heartbeatKey = '__heartbeat__'
 /** Every old-protocol line starts with this, and no new-protocol line does. */
 export const linePrefix = '["msg",'
 
-/** Well above the current Unix ms, where our versions start, and well below `Number.MAX_SAFE_INTEGER`. */
+/**
+ * The highest version we accept. Our own versions start at the current time in Unix ms. This limit is well above that,
+ * and well below `Number.MAX_SAFE_INTEGER`.
+ */
 const maxVersion = 1e15
 
 const version = integer('a version', 0, maxVersion)
@@ -30,7 +33,10 @@ const request = t.type({
   type: t.literal(types.request),
   digest: t.record(t.string, t.type({ maxVersionSeen: version })),
 })
-/** The responder's reply: the versions it needs updates from, plus the updates the initiator is missing. */
+/**
+ * The responder's reply. It contains the updates that the initiator is missing, and requests the updates that come
+ * after the versions in `request_digest`.
+ */
 const answer = t.type({ type: t.literal(types.answer), request_digest: t.record(t.string, version), updates })
 /** Ends the exchange, with the updates that the responder requested. */
 const completion = t.type({ type: t.literal(types.completion), updates })

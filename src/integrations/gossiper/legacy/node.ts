@@ -4,29 +4,31 @@ import type { Peers } from '../peers.js'
 import { type Answer, heartbeatKey, type Message, type Request, types, type Update } from './messages.js'
 
 /**
- * An entry in a peer's map. Every write increments the peer's version, including heartbeats, which are also entries.
+ * An entry in a peer's map. Every write increments the peer's version. Heartbeats are entries too, so they also
+ * increment the version.
  */
 interface Entry {
   readonly key: string
   readonly value: Json
   readonly version: number
-  /** Unix ms; `undefined` for never. */
+  /** The expiry time in Unix ms, or `undefined` if the entry never expires. */
   readonly expiresAt: number | undefined
 }
 
 /**
- * Old nodes count versions and heartbeats from 0, while new ones start from their start time in Unix ms. This keeps
- * versions increasing across restarts, and lets us tell from a heartbeat whether a process speaks the new protocol.
+ * The threshold that separates old nodes from new nodes. Old nodes count versions and heartbeats from 0, while new
+ * nodes count from their start time in Unix ms. This keeps versions increasing across restarts, and lets us tell from a
+ * heartbeat whether a process speaks the new protocol.
  */
 const minNewVersion = 1e12
 
-/** A peer without a new heartbeat for this many ticks has failed. Old nodes take about 20. */
+/** A peer is considered failed after this many ticks without a new heartbeat. Old nodes wait about 20 ticks. */
 const silentTicks = 30
 
 /** For this many ticks after starting, we ask peers for the values of the old process we're replacing. */
 const inheritingTicks = 10
 
-/** Peers above this limit are ignored. */
+/** The maximum number of peers we track. Any further peers are ignored. */
 const maxPeers = 16_384
 
 /**
@@ -98,8 +100,8 @@ export class LegacyNode {
   }
 
   /**
-   * Builds a request for the values of the old process we're replacing. We can't wait to be contacted, because upgraded
-   * peers stop using the old protocol with us once they've met us over the new one.
+   * Builds a request for the values of the old process we're replacing. We have to ask instead of waiting for peers to
+   * contact us, because upgraded peers stop using the old protocol with us once they've met us over the new protocol.
    */
   inheritanceRequest(): Request {
     return { type: types.request, digest: { [this.#own.name]: { maxVersionSeen: 0 } } }
@@ -148,7 +150,7 @@ export class LegacyNode {
     this.peers.up('legacy', name)
   }
 
-  /** Inherits the latest value of the old process, unless this one has set the key itself. */
+  /** Inherits the old process's latest value for a key, unless this process has already set that key itself. */
   #inheritFrom({ key, value, version, expiresAt }: Entry): void {
     if (key === heartbeatKey || version >= minNewVersion) return
     if (this.#own.entries.has(key) && (this.#inherited.get(key) ?? Infinity) >= version) return
@@ -184,9 +186,9 @@ const isExpired = ({ expiresAt }: Entry, nowMs: number): boolean => expiresAt !=
 class LegacyPeer {
   /** Each key's latest entry, in version order. */
   readonly entries = new Map<string, Entry>()
-  /** Ticks since its last heartbeat, or `undefined` for a seed we've never heard from. */
+  /** Ticks since the node's last heartbeat, or `undefined` for a seed we've never heard from. */
   silentFor: number | undefined
-  /** Whether its process speaks the new protocol as well. */
+  /** Whether the node's process also speaks the new protocol. */
   speaksNew = false
 
   constructor(
@@ -207,7 +209,10 @@ class LegacyPeer {
     for (const { key, value, expiresAt } of [...this.entries.values()]) this.write(key, value, expiresAt)
   }
 
-  /** The entries above a version, in ascending order. Old nodes ignore an entry that follows a higher version. */
+  /**
+   * Returns the entries that are newer than `version`, in ascending order. The order matters, because old nodes ignore
+   * an entry if they've already seen a higher version.
+   */
   after(version: number): Update[] {
     return [...this.entries.values()]
       .filter((entry) => entry.version > version)

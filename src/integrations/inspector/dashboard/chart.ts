@@ -9,7 +9,7 @@ export interface Line {
   readonly label: string
   /** A CSS class name. */
   readonly color: string
-  /** `undefined` leaves a gap. */
+  /** Returns the line's value in a sample, or `undefined` to leave a gap. */
   readonly read: (sample: Sample) => number | undefined
   readonly hasBars?: boolean
   /** The label links to the page of this peer. */
@@ -23,11 +23,13 @@ export interface ChartOptions {
   /** The value shown in the legend when the user isn't hovering over a chart. */
   readonly summary: 'now' | 'peak' | 'sum'
   readonly format?: (value: number) => string
-  /** The scale reaches at least this far, so that a quiet cluster looks quiet. */
+  /** The lowest allowed top of the y-axis, so that small values in a quiet cluster don't look like spikes. */
   readonly minTop: number
   /** Starts the scale just below the lowest value, so losing one node out of 300 is visible. */
   readonly isZoomed?: boolean
-  /** Draws a dashed line and fixes the scale. Higher values are drawn at the top. */
+  /**
+   * Draws a dashed line at this value and turns off automatic scaling. Values beyond the scale are drawn at the top.
+   */
   readonly threshold?: number
 }
 
@@ -188,7 +190,7 @@ const summaries: Record<ChartOptions['summary'], (values: readonly number[]) => 
   sum: (values) => values.reduce((sum, value) => sum + value, 0),
 }
 
-/** The next round number. */
+/** Rounds a value up to the next round number, for the top of the y-axis. */
 const roundUp = (value: number): number => {
   const unit = 10 ** Math.floor(Math.log10(value))
   return unit * ([1, 2, 3, 4, 5, 6, 8].find((factor) => factor * unit >= value) ?? 10)

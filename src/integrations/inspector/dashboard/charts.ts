@@ -117,7 +117,9 @@ export class Charts {
     }
   })
 
-  /** Hides all-zero charts, which belong to unused features or problems that haven't occurred. */
+  /**
+   * The charts to show. All-zero charts are hidden: they mean that a feature is unused or a problem hasn't occurred.
+   */
   readonly shown = computed(() => {
     const hasData = ({ read }: Line): boolean => this.#view.samples().some((sample) => (read(sample) ?? 0) > 0)
     return this.#others().filter(({ lines }) => lines.some(hasData))
@@ -144,9 +146,9 @@ export class Charts {
   })
 
   /**
-   * Returns a line for the selected peer, or one per peer in a small cluster. In larger clusters, only peers that
-   * reached the threshold are named. They're drawn as bars, since the history only has a peer's phi while it's among
-   * the highest.
+   * Returns a line for the selected peer, or one line per peer in a small cluster. In larger clusters, only peers that
+   * reached the threshold are shown by name. Those peers are drawn as bars, because the history only records a peer's
+   * phi while that value is among the highest.
    */
   #phiLines(suspectPhi: number): readonly Line[] {
     const peaks = highest(this.#view.samples().flatMap(({ phi }) => phi))

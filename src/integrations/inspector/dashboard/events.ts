@@ -24,7 +24,7 @@ export const isProblem = ({ kind, severity = 'info' }: LoggedEvent): boolean => 
 /** When an event last occurred. */
 export const lastAtOf = ({ at, repeated }: LoggedEvent): number => repeated?.lastAt ?? at
 
-/** One event, or a burst. */
+/** A row in the list: either a single event or a burst of events of the same kind. */
 interface Row {
   /** The oldest event. */
   readonly first: LoggedEvent
@@ -32,8 +32,8 @@ interface Row {
 }
 
 /**
- * A row's sort time. Diagnostics and expiries use their latest occurrence, so ongoing problems stay on top. Other
- * events use their first.
+ * Returns the time that a row is sorted by. Diagnostics and expiries use their latest occurrence, so ongoing problems
+ * stay on top. Other events use their first occurrence.
  */
 const rowAt = ({ first, events }: Row): number =>
   first.severity || first.keys ? Math.max(...events.map(lastAtOf)) : first.at
@@ -113,7 +113,7 @@ export class Events {
   readonly rowAt = rowAt
   readonly formatCount = formatCount
   readonly onlyProblems = signal(false)
-  /** The row that shows all its peers. */
+  /** The id of the row that is expanded to show all its peers. */
   readonly expanded = signal('')
   readonly limit = linkedSignal({ source: this.view.peer, computation: () => rowsPerPage })
   readonly #ownName = computed(() => this.history.node().name)
@@ -149,7 +149,7 @@ export class Events {
     return events.reduce((sum, { repeated }) => sum + (repeated?.times ?? 1), 0)
   }
 
-  /** Empty for something that happened once. */
+  /** Describes how often a row's event occurred. Returns an empty string if it happened only once. */
   totalsOf({ first, events }: Row): string {
     const times = this.timesOf({ first, events })
     if (times === 1 || (first.severity === undefined && times === this.peersOf({ first, events }).length)) return ''

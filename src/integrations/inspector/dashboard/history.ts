@@ -32,7 +32,10 @@ export class History {
     inject(DestroyRef).onDestroy(() => subscription.unsubscribe())
   }
 
-  /** Returns the inspected node. Safe to call from child components, which aren't created until it's known. */
+  /**
+   * Returns the inspected node. Safe to call from child components, because they aren't created until the first message
+   * has arrived.
+   */
   node(): NodeView {
     const node = this.latest()
     if (node === undefined) throw new Error('no message has arrived from the inspector yet')

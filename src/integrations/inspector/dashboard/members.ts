@@ -98,7 +98,7 @@ export class Members {
       })
   })
 
-  /** The default zone is the host, which the address shows already. */
+  /** Formats a member's roles, zone and address. Omits the default zone, since it's just the host from the address. */
   placeOf({ roles, zone, address }: Node): string {
     return [...roles, ...(address.startsWith(`${zone}:`) ? [] : [zone]), address].join(' · ')
   }

@@ -2,13 +2,13 @@ import { Component, computed, inject } from '@angular/core'
 import { byUrgency, conditions, type Node, Nodes } from './nodes.js'
 import { View } from './view.js'
 
-/** Above this size, nodes are drawn as small squares, and only the most urgent get tiles. */
+/** In clusters larger than this, nodes are drawn as small squares, and only the most urgent nodes get full tiles. */
 const maxTiles = 40
 const maxUrgentTiles = 8
 
 /**
- * An overview of the members, grouped by role. Members that left are counted but not drawn, since every deploy adds
- * more.
+ * An overview of the members, grouped by role. Members that have left are counted but not drawn, since they pile up
+ * with every deploy.
  */
 @Component({
   selector: 'node-map',
@@ -91,6 +91,6 @@ export class NodeMap {
 interface Group {
   readonly title: string
   readonly nodes: readonly Node[]
-  /** Without tiles, each node is a square. */
+  /** The nodes to draw as tiles. If `undefined`, every node is drawn as a small square instead. */
   readonly tiles: readonly Node[] | undefined
 }

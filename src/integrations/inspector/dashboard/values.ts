@@ -69,7 +69,7 @@ export class ValueList {
   readonly search = signal('')
   readonly #history = inject(History)
 
-  /** A search may have to read all values, so it runs once a second, not for each change. */
+  /** The entries to show. A search may have to read all values, so it reruns once a second, not on every change. */
   readonly shown = computed(() => {
     if (this.search() === '') return firstEntries(this.entries(), '', maxValues)
     this.#history.latest()

@@ -8,7 +8,7 @@ export class View {
   readonly #history = inject(History)
   readonly #parameters = signal(readAddress())
 
-  /** The time under the pointer, which all charts mark. */
+  /** The time that the pointer is hovering over. Every chart shows a cursor at this time. */
   readonly cursorAt = signal<number | undefined>(undefined)
   /** The member whose page is open; `undefined` for the overview. */
   readonly peer = computed(() => this.#parameters().get('node') ?? undefined)
@@ -31,8 +31,8 @@ export class View {
   })
 
   /**
-   * The default time range: an hour, unless the history is much shorter or the last failure is older. Chosen once so
-   * the charts don't jump.
+   * The default time range. It's one hour, unless the history is much shorter than that or the last failure was over an
+   * hour ago. The range is chosen only once, so the charts don't jump.
    */
   readonly #firstSpan = computed(() =>
     untracked((): Span => {

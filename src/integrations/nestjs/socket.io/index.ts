@@ -39,7 +39,10 @@ export class GossipIoAdapter extends IoAdapter {
     return super.createIOServer(port, { ...options, adapter } as NonNullable<typeof options>)
   }
 
-  /** The port is part of the name only if the path is taken, because the processes on one machine have different ports. */
+  /**
+   * Derives a server's name from its path. The port is added only if that name is already taken, because processes on
+   * the same machine use different ports.
+   */
   #nameFor(port = 0, path = '/socket.io'): string {
     const ofPath = path === '/socket.io' ? 'main' : path.replace(/[^\w-]/g, '.').slice(-58)
     const name = this.#names.has(ofPath) ? `${ofPath}-${port}` : ofPath

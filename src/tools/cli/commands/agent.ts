@@ -56,7 +56,7 @@ const publish = (gossip: Gossip, assignment: string): void => {
   gossip.set(key, value)
 }
 
-/** Publishes each input line. Leaves when the input closes, so the node doesn't outlive its parent process. */
+/** Publishes each input line. The node leaves when the input closes, so that it doesn't outlive its parent process. */
 const publishLines = (gossip: Gossip, input: NodeJS.ReadableStream, stderr: Output): void => {
   const lines = createInterface({ input })
   lines.on('close', () => void gossip.leave())

@@ -58,7 +58,10 @@ export const watch: AddCommand = (program, environment) =>
       })
     })
 
-/** Observers don't collect failure evidence, so omit these fields. The `why` command fetches it from a member. */
+/**
+ * Omits the failure evidence fields, because observers don't collect evidence. The `why` command fetches the evidence
+ * from a member instead.
+ */
 const noEvidence = { phi: undefined, silentForMs: undefined, evidence: undefined }
 
 type WatchedEvent = Update<UnknownValues> | MembershipEvent
@@ -148,7 +151,7 @@ export const membersOf = (gossip: Gossip, isSelected: MemberFilter): Member[] =>
 export const memberColumns = {
   NAME: ({ name }) => name,
   ADDRESS: ({ address }) => address,
-  /** The default zone would only repeat the address. */
+  /** Blank for the default zone, because that would only repeat the address. */
   ZONE: ({ address, zone }) => (parseAddress(address)?.host === zone ? undefined : keyText(zone)),
   STATUS: stateOf,
   ROLES: ({ roles }) => roles.map(keyText).join(','),

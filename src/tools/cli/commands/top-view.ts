@@ -12,7 +12,7 @@ import type { Observer } from '../observer.js'
 import { keyText, lineOf, type TextTable, tableOf } from '../text.js'
 import { type Member, memberColumns, valuesColumn } from './members.js'
 
-/** A member with its formatted share of the keys, if it owns any. */
+/** A member, plus the share of keys that it owns (if any), formatted for display. */
 export type TopMember = Member & { readonly share: string | undefined }
 
 type MemberRow = TopMember & { readonly latest?: NodeFigures; readonly earlier?: NodeFigures | undefined }
