@@ -1,4 +1,7 @@
-/** Queues work until opened. Unlike a promise, it then runs new work synchronously, which preserves ordering. */
+/**
+ * Queues work until the gate is opened. Unlike a promise, an open gate runs new work synchronously, so the work stays
+ * in order.
+ */
 export class Gate {
   readonly #waiting: (() => void)[] = []
   #isOpen = false

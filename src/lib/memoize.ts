@@ -1,4 +1,7 @@
-/** Caches the result of a function for as long as its argument exists, such as a node or an immutable gossiped value. */
+/**
+ * Caches a function's result for as long as the argument exists. A typical argument is a node or an immutable gossiped
+ * value.
+ */
 export const memoizeByIdentity = <K, T>(compute: (key: K) => T): ((key: K) => T) => {
   const results = new WeakMap<object, T>()
   return (key) => {

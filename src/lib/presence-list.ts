@@ -19,7 +19,8 @@ export interface PresenceList<M> extends Iterable<PresenceItem<M>> {
 }
 
 /**
- * Builds each id's metadata array lazily, so changes stay cheap even for ids with many entries, such as "anonymous".
+ * A presence list that builds each id's metadata array lazily. This keeps changes cheap even for ids with many entries,
+ * such as "anonymous".
  */
 export class List<M, V> implements PresenceList<M> {
   readonly size: number
@@ -31,7 +32,8 @@ export class List<M, V> implements PresenceList<M> {
     this.size = byId.size
     this.#byId = byId
     this.#metasOf = metasOf
-    // Use an own property so assertions and `JSON.stringify` see it, and a closure because Jest copies the getter.
+    // Use an own property so assertions and `JSON.stringify` see it. The getter has to be a closure, because Jest
+    // copies it.
     Object.defineProperty(this, 'items', { enumerable: true, get: () => [...this] })
   }
 

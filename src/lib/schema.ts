@@ -30,7 +30,10 @@ export const isCodec = (input: unknown): boolean =>
 export const schemaAdvice = (schema: unknown): string =>
   hasDecoder(schema, 2) ? `; io-ts/Codec and io-ts/Decoder are not supported, so use import * as t from 'io-ts'` : ''
 
-/** Searches for a decoder up to `depth` levels down. Requests nest deepest: `{ topic: { request, response } }`. */
+/**
+ * Searches for a decoder up to `depth` levels down. Request schemas have the deepest nesting:
+ * `{ topic: { request, response } }`.
+ */
 const hasDecoder = (input: unknown, depth: number): boolean => {
   if (typeof input !== 'object' || input === null || isCodec(input)) return false
   if ('decode' in input && typeof input.decode === 'function') return true
@@ -47,7 +50,7 @@ export const bareValidatorMessage =
 // eslint-disable-next-line @typescript-eslint/no-explicit-any -- any codec will do: the value's type is inferred from it
 export type Schema = { readonly [key: string]: t.Type<any, any> | StandardSchema }
 
-/** Returns a key's validator, falling back to its key family's. */
+/** Returns the validator for a key. If the key doesn't have its own, returns the validator for its key family. */
 export const validatorOf = (schema: Schema, key: string): t.Type<unknown> | StandardSchema | undefined => {
   const name = Object.hasOwn(schema, key) ? key : Object.keys(schema).find((family) => matchesKey(family, key))
   return name === undefined ? undefined : schema[name]

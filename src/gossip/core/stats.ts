@@ -17,9 +17,14 @@ export interface Stats {
   readonly pauseSumMs: number
   /** The time since the last new heartbeat or ack from whichever live peer has been silent longest. */
   readonly stalenessMs: number
-  /** How long this node has been waiting for writes it knows about, for the live peer it's furthest behind on. */
+  /**
+   * How long this node has been waiting for writes that it has heard about but not received. This is the longest such
+   * wait across all live peers.
+   */
   readonly replicationLagMs: number
-  /** The replication lag per live peer. Only includes peers that this node is behind on. */
+  /**
+   * The replication lag per live peer. A peer is only included if this node is still waiting for some of its writes.
+   */
   readonly lagMsByPeer: ReadonlyMap<PeerName, number>
   /** The combined size of all peers' state, limited by `maxStateBytes`. */
   readonly stateBytes: number

@@ -81,7 +81,8 @@ export class Feed {
   }
 
   /**
-   * Registers a callback that runs before each message, once the previous one is fully sent. It may add to the backlog.
+   * Registers a callback that runs before each message, once the previous message has been fully sent. The callback may
+   * add to the backlog.
    */
   betweenMessages(catchUp: () => void): void {
     this.#catchUps.push(catchUp)
@@ -111,7 +112,8 @@ export class Feed {
 
   readonly #keepAlive = (): void => {
     this.#schedule('keepAlive', this.#keepAlive)
-    // A quiet feed would otherwise keep an old list of each topic in memory.
+    // Catch up even if there's nothing to send. Otherwise, a quiet feed would keep an outdated presence list in memory
+    // for each topic.
     if (this.#unfinished === undefined && this.backlog.isEmpty) this.#run(this.#catchUp, undefined)
     this.#run((message) => this.subscriber.next(message), { ...keepAliveAfter[this.#lastSent] })
   }

@@ -7,7 +7,9 @@ export interface FeedMap {
   /** The message field that carries this map. */
   readonly list: 'values' | 'maps' | 'presence'
   readonly name: string
-  /** Whether we may still be missing keys, in which case the client must keep the ones from its previous server. */
+  /**
+   * Whether we may still be missing keys, in which case the client must keep the keys it got from its previous server.
+   */
   isIncomplete: boolean
   /** Lists keys lazily, since a map may be large. Can include keys that are hidden from the subscriber. */
   readonly keys: () => Iterable<string>
@@ -30,7 +32,7 @@ export interface ChangedMap {
   readonly source: FeedMap
   /** Whether the client should drop keys that aren't in the message. */
   readonly isWhole: boolean
-  /** Only keys that the subscriber may see. */
+  /** The keys to send, limited to those that the subscriber may see. */
   readonly keys: Map<string, KeyEnd | undefined> | 'all'
 }
 
@@ -90,7 +92,7 @@ export class MessageParts {
     return undefined
   }
 
-  /** Returns the previous part if the key begins a new one. */
+  /** Adds a key to the message. If the key starts a new part, returns the part that was just completed. */
   #addKey(map: ChangedMap, key: string): Part | undefined {
     const reading = readKey(map, key)
     if (map.keys === 'all') {
@@ -111,8 +113,9 @@ const readKey = ({ source, keys }: ChangedMap, key: string): Reading => {
 }
 
 /**
- * Snapshots omit deleted keys, which pile up as jobs finish: clients treat a missing key as deleted anyway. Expired and
- * invalid keys are included because clients can't infer those states.
+ * Whether a snapshot should include a key. Deleted keys are omitted, because they pile up as jobs finish and clients
+ * treat a missing key as deleted anyway. Expired and invalid keys are included because clients can't infer those
+ * states.
  */
 const belongsInSnapshot = ({ value, details }: Reading): boolean =>
   value !== undefined || details?.kind === 'expired' || details?.reason === 'invalid'
@@ -148,8 +151,8 @@ class Part {
   }
 
   /**
-   * Adds a key, marking it deleted if it has no value. In a whole map, such a key gets only its details, for clients
-   * that missed the removal.
+   * Adds a key, marking it deleted if it has no value. When we send a whole map, a key without a value only appears in
+   * `details`, for the benefit of clients that missed the removal.
    */
   addKey(map: ChangedMap, key: string, { value, details }: Reading): void {
     const changes = this.#changes.get(map) ?? this.addMap(map, false)

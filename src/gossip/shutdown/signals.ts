@@ -5,7 +5,10 @@ import { isLoneLocalNode } from '../node/lone-local-node.js'
 import type { Gossip } from '../node/contract/types.js'
 
 const loadBalancerDelayMs = 3000
-/** Node's timeout for idle connections. By then, every keep-alive client has disconnected or been told to. */
+/**
+ * Node's timeout for idle connections. After this long, every keep-alive client has either disconnected or been told to
+ * disconnect.
+ */
 const keepAliveMs = 6000
 const pm2DefaultKillTimeoutMs = 1600
 /** The fraction of PM2's kill timeout to spend on the delay. The rest is for running work and the goodbye. */
@@ -20,9 +23,9 @@ export const signal$ = (signal: string): Observable<string> =>
   )
 
 /**
- * Emits a signal only if nothing else is listening for it. All nodes in a process share one listener. If there's
- * another when the signal arrives, we remove ours, because libraries like signal-exit only exit if they're the sole
- * listener.
+ * Emits a signal only if nothing else is listening for it. All nodes in a process share one listener. If another
+ * listener is registered when the signal arrives, we remove our listener, because libraries like signal-exit only exit
+ * if they're the sole listener.
  */
 const unusedSignal$ = (signal: string): Observable<string> =>
   signal$(signal).pipe(
@@ -30,7 +33,11 @@ const unusedSignal$ = (signal: string): Observable<string> =>
     share(),
   )
 
-/** nodemon restarts a program with SIGUSR2, and a closing terminal sends SIGHUP. Applications also use both to reopen their logs. */
+/**
+ * Emits the signals that trigger a shutdown by default. nodemon restarts a program with SIGUSR2, and a closing terminal
+ * sends SIGHUP. Applications also use these two signals to reopen their logs, so we only handle them if nothing else is
+ * listening.
+ */
 export const defaultSignals$ = merge(
   signal$('SIGTERM'),
   signal$('SIGINT'),

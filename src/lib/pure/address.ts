@@ -27,7 +27,7 @@ export interface SeedAddress extends Address {
 const longestHost = 253
 const hostPattern = /^[A-Za-z0-9._:%-]+$/
 
-/** Caches recently parsed addresses, since messages keep repeating the same few. */
+/** Caches recently parsed addresses, since messages keep repeating the same few addresses. */
 const parsed = new BoundedMap<string, Address>(4096)
 
 /**
@@ -39,8 +39,9 @@ export const formatAddress = ({ host, port }: Address): string =>
   host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 
 /**
- * Reads `host:port` or `[ipv6]:port`; `undefined` when it is neither, or when the port is not in 0..65535.
- * Port 0 is valid here, because a node may listen on it. To connect, an address must be dialable (`isDialable`).
+ * Parses `host:port` or `[ipv6]:port`. Returns `undefined` if the text has neither form, or if the port is not in
+ * 0..65535. Port 0 is valid here, because a node may listen on it. To connect, an address must be dialable
+ * (`isDialable`).
  *
  * The result is frozen, because applications receive the same object that the node dials.
  *

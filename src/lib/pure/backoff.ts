@@ -1,6 +1,6 @@
 import type { Random } from './random.js'
 
-/** The maximum delay after the first failure, and the cap for later ones. */
+/** The maximum delay after the first failure, and the cap on the delay after later failures. */
 export interface BackoffRange {
   readonly firstMs: number
   readonly maxMs: number

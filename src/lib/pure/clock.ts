@@ -32,7 +32,7 @@ const latestDateMs = 8.64e15
 export const wallTimeOf = (deadlineMs: number, { monotonicMs, wallMs }: Instant): number =>
   Math.min(latestDateMs, Math.round(wallMs + deadlineMs - monotonicMs))
 
-/** Smaller jumps of the wall clock are ordinary corrections. */
+/** The smallest wall clock jump that counts as a suspension. Smaller jumps are ordinary clock corrections. */
 const minSuspensionMs = 1000
 
 /**

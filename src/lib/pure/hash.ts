@@ -19,7 +19,8 @@ export const mixed = (hash: number): number => {
 }
 
 /**
- * Rendezvous hashing (Thaler and Ravishankar 1996): sorts names by descending score for a key. The first owns the key.
+ * Rendezvous hashing (Thaler and Ravishankar 1996): sorts names by descending score for a key. The first name in the
+ * result owns the key.
  *
  * The input order doesn't matter, and adding or removing a name only moves that name's keys.
  */

@@ -1,8 +1,8 @@
 import { Observable, Subject } from 'rxjs'
 
 /**
- * One stream per key. Unlike filtering a shared stream, emitting doesn't touch other keys' subscribers. A key only uses
- * memory while it has subscribers.
+ * One stream per key. Emitting a value only involves that key's subscribers, whereas a filtered shared stream would
+ * involve them all. A key only uses memory while it has subscribers.
  */
 export class KeyedSubject<T> {
   readonly #subjects = new Map<string, Subject<T>>()

@@ -79,7 +79,10 @@ export class NodeScheduler implements SchedulerLike, NodeInstant {
     }
   }
 
-  /** RxJS only reschedules an action while it's running, so each action has at most one timer. */
+  /**
+   * Schedules work in awake time. RxJS only reschedules an action while it's running, so each action has at most one
+   * timer.
+   */
   schedule<T>(work: (this: SchedulerAction<T>, state?: T) => void, delayMs = 0, state?: T): Subscription {
     let dueMs = this.awakeMs
     const schedule = (state?: T, delayMs = 0): Subscription => {

@@ -35,13 +35,13 @@ export class Backoff {
 
 const maxRemembered = 1024
 
-/** Allows one event per key per interval. Evicts the oldest keys, so bogus ones can't exhaust memory. */
+/** Allows one event per key per interval. Evicts the oldest keys, so bogus keys can't exhaust memory. */
 export class RateLimiter {
   readonly #lastMs = new BoundedMap<string, number>(maxRemembered)
 
   constructor(private readonly options: { readonly intervalMs: number }) {}
 
-  /** Records an event and returns true, unless the key had one in the last interval. */
+  /** Records an event and returns true, unless the key already had an event in the last interval. */
   tryAcquire(key: string, nowMs: number): boolean {
     if (nowMs - (this.#lastMs.get(key) ?? -Infinity) < this.options.intervalMs) return false
     this.#lastMs.set(key, nowMs)

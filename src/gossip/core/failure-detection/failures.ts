@@ -11,15 +11,18 @@ import { isOutageTolerated } from './probes.js'
 /** How many peers must declare a confirmed suspect failed before we follow suit. A single peer may itself be faulty. */
 const declarationQuorum = 2
 
-/** Suspected crashes get a longer timeout for this many rounds after an unreachable peer refutes a suspicion. */
+/**
+ * After an unreachable peer refutes a suspicion, we use a longer timeout for suspected crashes. This is how many rounds
+ * the longer timeout stays in effect.
+ */
 const recentRefutationRounds = 5
 
 /** An unconfirmed suspicion lasts twice as long, because the reporter may be the faulty node. */
 const unconfirmedFactor = 2
 
 /**
- * Declares a suspect failed and emits it once it runs out of time to refute. The deadline is recomputed on every report
- * and evaluation.
+ * When a suspected peer runs out of time to refute the suspicion, declares the peer failed and emits it. The deadline
+ * is recomputed on every report and evaluation.
  */
 export const failures = (
   suspects$: Observable<Replica>,
@@ -51,7 +54,7 @@ export const failureRumors = (failures$: Observable<Replica>): Observable<Rumor>
  * Returns when a suspicion expires, in awake time. Each confirmation shortens the timeout (Lifeguard, section IV.B).
  *
  * We don't use the short crash timeout if an unreachable peer recently refuted a suspicion. That suggests the network
- * is causing false suspicions, and refutations spread more slowly when there are many.
+ * is causing false suspicions, and refutations spread more slowly when there are many suspicions.
  *
  * An overloaded node waits longer, because its awake time runs slowly and its round trips are long. Failure
  * declarations from peers only cancel that extra wait, since they may come from the far side of a partition that just

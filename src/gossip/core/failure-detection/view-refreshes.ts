@@ -46,7 +46,7 @@ export const viewRefreshes = (
     const refreshed$ = control$.pipe(
       filter(({ message, hasAllPeers }) => hasAllPeers && message.type === 'reply' && message.exchange > lastBefore),
     )
-    // Put even the first requests on a timer, or every late input would add load to an overloaded process.
+    // Use a timer even for the first requests. Otherwise, every late input would add load to an overloaded process.
     return timer(0, settings.heartbeatIntervalMs, scheduler).pipe(
       takeWhile(() => peers.live.size > 0),
       tap((attempt) => {

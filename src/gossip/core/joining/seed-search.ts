@@ -35,8 +35,8 @@ type SeedState = DigestState & State<'seeds' | 'joining'>
 const nextSeedMs = 100
 
 /**
- * Limits how many attempts can skip that delay by failing fast, as closed ports do. The transport rate-limits new
- * addresses.
+ * An attempt that fails fast, for example on a closed port, skips the `nextSeedMs` delay. This limits how many attempts
+ * can do so, because the transport rate-limits connections to new addresses.
  */
 const maxQuickAttempts = 32
 
@@ -96,8 +96,8 @@ export const seedResults = (outcomes$: Observable<Outcome>, state: SeedState): O
       if (seed === undefined) return
       const problem = recordResult(state, seed, outcome)
       if (problem !== undefined && isSearching(state)) emit(problem)
-      // Only count a seed's silence once we're alone. Until then we don't need it, and DNS may list nodes that have
-      // left.
+      // Only count a seed's silence once we're alone. Until then we don't need the seed, and DNS may list nodes that
+      // have left.
       if (state.joining.hasJoined && !isSearching(state)) seed.failingSinceMs = Infinity
     }),
   )
@@ -111,7 +111,7 @@ const recordResult = ({ seeds, joining }: SeedState, seed: Seed, outcome: Outcom
     // Most ports in our own range are unused, so a closed one isn't worth reporting.
     const isInOwnRange = seed.entry.isInRange === true && seed.entry.isLocal === true && seeds.ownSinceMs < Infinity
     if (result === 'closed' && isInOwnRange && seed.member === undefined) return undefined
-    // Seed lists often include spare addresses, so after joining, only report those where we've seen a member.
+    // Seed lists often include spare addresses. After joining, only report an address where we've seen a member.
     if (!seed.takeReport() || (joining.hasJoined && seed.member === undefined)) return undefined
     const advice = 'or fix "seeds"'
     return seed.entry.isUnresolved === true

@@ -23,8 +23,8 @@ type Parts = Map<PeerState, BatchPart>
  * ```
  *
  * A collector sends the first batch down its own tree immediately, then one every `batchMs`. Relays forward without
- * waiting. Any node will act as a collector, so writers don't have to agree on one. Rounds and `renewalChecks` repair
- * anything a relay drops.
+ * waiting. Any node will act as a collector, so writers don't have to agree on which node to use. Rounds and
+ * `renewalChecks` repair anything a relay drops.
  */
 export const batches = (
   merged$: Observable<Merged>,
@@ -77,7 +77,7 @@ const queueParts = (state: BatchState, { message }: Merged, relayed: Parts): voi
   }
 }
 
-/** Dequeues and packs the parts whose writes we have. The rest stay queued until we've pulled them. */
+/** Dequeues and packs the parts whose writes we have. The other parts stay queued until we've pulled their writes. */
 const takeBatches = (state: BatchState, parts: Parts): Outgoing[] => {
   const queues = new Map<PeerName, ForwardQueue>()
   for (const [member, { via, fromVersion, toVersion }] of parts) {

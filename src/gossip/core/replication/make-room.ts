@@ -29,7 +29,8 @@ export const makeRoom = (state: State<'peers'>, replica: Replica, delta: Delta):
   const mayDisplace = (): boolean => replica.status === 'alive' && replica.announced && missingBytes() > 0
   if (mayDisplace()) evictGone(state, missingBytes(), peers.left)
   evictOld(state, replica, { bytes: missingBytes(), count: entries.size + fresh.length - maxEntries, added })
-  // Deleted values pile up in a copy that never completes. Leave other resyncs alone: they need the space for rewrites.
+  // Evict from the copies we've stopped waiting for, because deleted values pile up in a copy that never completes.
+  // Leave other resyncs alone, since they need the space for rewritten keys.
   for (const other of peers.live.filter((peer) => peer.copy.hasStoppedWaiting)) {
     if (mayDisplace()) evictOld(state, other, { bytes: missingBytes(), count: 0, added: [] })
   }

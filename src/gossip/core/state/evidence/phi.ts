@@ -86,8 +86,8 @@ export class HeartbeatIntervals implements IntervalEstimate {
   }
 
   /**
-   * Records a new heartbeat. Those arriving before `backlogUntilMs` may have been queued while we were paused, so their
-   * intervals aren't sampled.
+   * Records a new heartbeat. Heartbeats that arrive before `backlogUntilMs` may have been queued while we were paused,
+   * so their intervals aren't sampled.
    */
   arrived(nowMs: number, backlogUntilMs = -Infinity): void {
     const intervalMs = nowMs - this.lastMs

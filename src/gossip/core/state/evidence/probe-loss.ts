@@ -35,7 +35,7 @@ export class LossRate {
  * Returns -log10 of the probability that a live peer misses `count` probes in a row.
  *
  * With a known loss rate, this would be `count * -log10(rate)`. But the rate is an estimate, and each miss suggests it
- * was too low, so the next one counts for less (Pólya's urn).
+ * was too low, so the next miss counts for less (Pólya's urn).
  */
 export const unansweredPhi = (count: number, { rate, weight }: Pick<LossRate, 'rate' | 'weight'>): number => {
   let phi = 0

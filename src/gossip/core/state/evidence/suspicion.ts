@@ -19,7 +19,10 @@ export class Suspicion {
   sinceMs = -Infinity
   /** The same moment on the monotonic clock, which also runs while this node is overloaded. */
   sinceMonotonicMs = -Infinity
-  /** When we learned that a second node can't connect to the peer, or the first if there's only one so far. */
+  /**
+   * When we learned that a second node can't connect to the peer. If only one node has reported that so far, this is
+   * when we got its report.
+   */
   unreachableSinceMs = -Infinity
 
   get reporters(): PeerName[] {
@@ -42,7 +45,7 @@ export class Suspicion {
 
   /**
    * Merges a report and returns whether it added anything. A higher heartbeat restarts the timeout, since the peer may
-   * have refuted the lower one.
+   * already have refuted the suspicion with the lower heartbeat.
    */
   merge(report: Omit<SuspicionReport, 'name' | 'generation'>, now: NodeInstant): boolean {
     const { heartbeat, unansweredBy, unreachableFrom } = this

@@ -2,15 +2,18 @@ import type { PeerState } from '../maps/peer-state.js'
 import type { PeerName } from '../messages/message.js'
 import type { Settings } from '../settings.js'
 
-/** How many rounds we gossip about a peer that failed or left. Half of that is enough to cover the largest cluster. */
+/**
+ * How many rounds we gossip about a peer that failed or left. Half as many rounds are enough to spread the news through
+ * the largest cluster.
+ */
 const goneGossipRounds = 30
 
 /** We keep this many records regardless of age (50 kB), to reject stale gossip from a machine suspended for days. */
 const minForgottenPeers = 256
 
 /**
- * Returns how long we gossip about a peer that failed or left. It's short so digests don't grow with every deploy, and
- * at most half the grace period so we don't gossip about peers that others have forgotten.
+ * Returns how long we gossip about a peer that failed or left. The time is short so that digests don't grow with every
+ * deploy. It's also capped at half the grace period, so that we don't gossip about peers that others have forgotten.
  */
 export const goneGossipMs = ({ failedGraceMs, roundIntervalMs, heartbeatIntervalMs }: Settings): number =>
   Math.min(failedGraceMs / 2, goneGossipRounds * Math.max(roundIntervalMs, heartbeatIntervalMs))
@@ -29,8 +32,8 @@ export type EndedGeneration = Pick<
 >
 
 /**
- * Peers we've forgotten, oldest first. It takes a higher heartbeat or generation to bring one back, so stale gossip
- * can't.
+ * Peers we've forgotten, oldest first. A forgotten peer is only added again if it has a higher heartbeat or generation,
+ * so stale gossip can't bring it back.
  */
 export class ForgottenPeers extends Map<PeerName, EndedGeneration> {
   constructor(private readonly settings: Pick<Settings, 'maxPeers' | 'failedGraceMs'>) {

@@ -49,7 +49,10 @@ export class PeerRecord {
     return { name: this.name, generation: this.generation, heartbeat, unansweredBy, unreachableFrom }
   }
 
-  /** Only for `PeerTable.setStatus`, which also moves the peer to its new group. */
+  /**
+   * Records a status change. Only `PeerTable.setStatus` should call this, because it also moves the peer to its new
+   * group.
+   */
   statusChanged(status: Status, sinceMs: number): void {
     this.status = status
     this.statusSinceMs = sinceMs
@@ -57,8 +60,8 @@ export class PeerRecord {
   }
 
   /**
-   * Merges another node's report of when the peer failed or left. For the same heartbeat the earliest time wins, or
-   * every new node would restart the grace period.
+   * Merges another node's report of when the peer failed or left. Among reports with the same heartbeat, the earliest
+   * time wins. Otherwise, every new node would restart the grace period.
    */
   reportedGone(sinceMs: number, hasNewerHeartbeat = false): void {
     this.statusSinceMs = hasNewerHeartbeat ? sinceMs : Math.min(this.statusSinceMs, sinceMs)

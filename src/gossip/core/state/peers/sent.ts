@@ -32,7 +32,7 @@ export class Sent {
     this.ackedVersion = version
   }
 
-  /** Spends `bytes` of credit if there's enough, and returns whether there was. */
+  /** Spends `bytes` of credit and returns true. If there isn't enough credit, spends nothing and returns false. */
   tryForward(bytes: number): boolean {
     if (bytes > this.forwardCreditBytes) return false
     this.forwardCreditBytes -= bytes
@@ -90,7 +90,8 @@ export class PushTarget {
     this.sentVersion = Math.max(this.sentVersion, delta.toVersion)
     this.toldVersion = delta.senderMaxVersion
     this.creditBytes = isCut(delta) ? 0 : windowBytes - entryBytesOf([delta])
-    // A first pull may have been stuck in transit while the peer got the writes elsewhere, so don't count on a second.
+    // Don't assume that the peer will pull again after its first pull. That pull may have been stuck in transit while
+    // the peer got the writes elsewhere.
     if (!isCut(delta) || !this.congestion.awaitsPull(nowMs)) this.announcements.succeeded()
     // After a truncated answer, the peer usually pulls again without an announcement.
     if (isCut(delta)) this.announcements.failed(nowMs)
@@ -98,7 +99,7 @@ export class PushTarget {
   }
 }
 
-/** The most that a gap between pulls can count for, in rounds. A longer gap may just mean that one side stalled. */
+/** A gap between two pulls is counted as at most this many rounds. A longer gap may just mean that one side stalled. */
 const maxGapRounds = 0.25
 
 /** The rate is an average over at most this many rounds. */
