@@ -26,12 +26,12 @@ const peerDependencies = {
   '@nestjs/core': nestjs,
   '@nestjs/microservices': {
     entryPoint: 'nestjs/microservices',
-    version: 'in the major version of @nestjs/core',
+    version: 'with the same major version as @nestjs/core',
     install: '@nestjs/microservices',
   },
   '@nestjs/platform-socket.io': {
     entryPoint: 'nestjs/socket.io',
-    version: 'in the major version of @nestjs/core',
+    version: 'with the same major version as @nestjs/core',
     install: '@nestjs/platform-socket.io @nestjs/websockets',
   },
   '@opentelemetry/api': {
@@ -69,7 +69,7 @@ export const checkVersion = (name: Name, exports: object): object => {
 export const loadError = (name: Name, cause: unknown): ConfigError => {
   const reason = messageOf(cause).replace(/\n.*/s, '')
   if (!/Cannot require\(\) ES Module .* in a cycle/.test(reason))
-    return unusable(name, `it does not load (${reason})`, { cause })
+    return unusable(name, `it could not be loaded (${reason})`, { cause })
 
   // This happens in Jest's ESM mode. The package is installed, so reinstalling it wouldn't help.
   const problem = `grapevine-rx/${peerDependencies[name].entryPoint} can't load ${name} while it's still being imported`

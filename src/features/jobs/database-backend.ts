@@ -136,7 +136,7 @@ export class DatabaseJobBackend implements JobBackend {
     const watch = new LeaseWatch(this.client, namespace.clock, recordsName, job.key)
     const isLastAttempt = !job.hasAttemptAfter(interrupted(running, { isGraceful: false }))
     const minUptimeMs = backoffMs(running.interruptions + 1, minUptime)
-    const warning = `"${job.idOf(running.atMs)}" was interrupted, perhaps by a restart loop, so it is waiting for a new process or one that has been up for ${minUptimeMs / 1000} s`
+    const warning = `"${job.idOf(running.atMs)}" was interrupted, perhaps by a restart loop, so it is waiting for either a newly started process or a process that has been up for ${minUptimeMs / 1000} s`
     let mustWaitForUptime = false
     const poll$ = this.#loadUnlessSuperseded$(job.key, running).pipe(
       switchMap((row) => {

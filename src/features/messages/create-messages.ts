@@ -82,7 +82,7 @@ const openMessages = (gossip: Gossip, options: MessagesOptions, variant?: Partia
   checkOptions('createMessages', options, {
     namespace: stringLike('1 to 100 characters without "/"', /^[^/]{1,100}$/),
     schema: schemaWhere(
-      'an object with a validator or a { request, response } of validators for each topic',
+      'an object that maps each topic to a validator or to a { request, response } pair of validators',
       isMessageSchema,
     ),
     maxPayloadBytes: wholeNumberIn(minBytes, maxEnvelopeBytes),

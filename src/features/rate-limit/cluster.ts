@@ -105,7 +105,7 @@ export class Cluster {
         this.splitReason = rateLimitFormat.explain({
           subject: name,
           version: versionOf(value),
-          consequence: 'it counts separately',
+          consequence: 'that peer counts separately',
         })
     }
     this.#members.next(members)

@@ -90,7 +90,9 @@ export const openRateLimit = <R>(
   const started = concat(node.membersKnown$, catchUp$(cluster)).forEach(() => undefined)
   const handover$ = defer(() => handOver$(cluster, limiter, replication))
   delayReadyIfStarting(gossip, `the rate limit ${name}`, started)
-  subscriptions.add(gossip.delayLeave(`the counters of the rate limit ${show(name)}`, handover$, { isHandover: true }))
+  subscriptions.add(
+    gossip.delayLeave(`the counter handover for rate limit ${show(name)}`, handover$, { isHandover: true }),
+  )
 
   const close = async (): Promise<void> => {
     cluster.register({ isClosing: true })

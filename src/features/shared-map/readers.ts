@@ -14,7 +14,9 @@ export const readerService = (name: string): string => `map-reader:${name}`
  */
 export const serveReaders$ = ({ gossip, name, namespace, table }: MapContext): Observable<never> => {
   if (hostFor(gossip).settings.isObserver)
-    throw new ConfigError('an observer cannot hold a shared map: use a member, or "grapevine-rx map"')
+    throw new ConfigError(
+      'an observer cannot hold a shared map; create the map on a cluster member, or read it with "grapevine-rx map"',
+    )
   const accept = (channel: Channel): ChannelEvents => {
     const unsent = table.entries()
     const received = (): void =>

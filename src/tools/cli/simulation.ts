@@ -33,19 +33,19 @@ export const defaultSetup = {
  * the split.
  */
 export const timeLabels = {
-  allKnowAllMs: 'start of all nodes -> all know all',
-  writeHalfMs: 'write -> half have it',
-  write99Ms: 'write -> 99 % have it',
-  writeAllMs: 'write -> all have it',
-  newPeerHalfMs: 'new node -> half know it',
-  newPeerAllMs: 'new node -> all know it',
-  splitHalfMs: 'split -> half of the pairs see it',
-  splitAllMs: 'split -> all pairs see it',
-  healHalfMs: 'end of split -> half see each other again',
-  healAllMs: 'end of split -> all see each other again',
-  crashFirstMs: 'crash -> the first sees it',
-  crashHalfMs: 'crash -> half see it',
-  crashAllMs: 'crash -> all see it',
+  allKnowAllMs: 'startup, until all nodes know each other',
+  writeHalfMs: 'write reaches half of the nodes',
+  write99Ms: 'write reaches 99 % of the nodes',
+  writeAllMs: 'write reaches all nodes',
+  newPeerHalfMs: 'join seen by half of the nodes',
+  newPeerAllMs: 'join seen by all nodes',
+  splitHalfMs: 'split detected by half of the node pairs',
+  splitAllMs: 'split detected by all node pairs',
+  healHalfMs: 'split healed for half of the node pairs',
+  healAllMs: 'split healed for all node pairs',
+  crashFirstMs: 'crash first detected',
+  crashHalfMs: 'crash detected by half of the nodes',
+  crashAllMs: 'crash detected by all nodes',
 }
 export type TimeName = keyof typeof timeLabels
 type Samples = Record<TimeName, number[]>

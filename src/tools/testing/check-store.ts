@@ -132,7 +132,7 @@ const rules: Record<string, (table: Table, other: Table) => Promise<void>> = {
     assert.deepEqual(await table.load('a'), [fieldsOf(last)])
   },
 
-  'ids that differ in any way have different rows': async (table) => {
+  'ids that differ in any way are stored in separate rows': async (table) => {
     const writes = oddIds.map((id, i) => write(id, { state: String(i) }))
     assert.deepEqual(await table.save(...writes), oddIds.toSorted())
     assert.deepEqual(await table.load(...oddIds), writes.map(fieldsOf))

@@ -14,7 +14,7 @@ describe('data that a node cannot read', () => {
     [null, 'has no version of the format "notes", but this release reads only version 1'],
   ])('is explained with both versions: %j', (json, problem) => {
     expect(format.explain({ ...unreadable, version: versionOf(json) })).toBe(
-      `the note of b ${problem}, so this node hides it; run a release that reads it`,
+      `the note of b ${problem}, so this node hides it; run a release that can read it`,
     )
   })
 

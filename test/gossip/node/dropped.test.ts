@@ -23,7 +23,7 @@ test('a host whose connections are dropped repeatedly for the same reason is rep
       kind: 'transport',
       address: expect.stringMatching(/^127\.0\.0\.1:\d+$/) as string,
       message: expect.stringContaining(
-        'too-many-connections: more than 1 connections have sent no valid message; find out',
+        'too-many-connections: more than 1 connections have not yet sent a valid message; find out',
       ) as string,
     },
   ])

@@ -41,7 +41,7 @@ export class Format {
       version === this.version
         ? `claims to be version ${this.version} of the format "${this.name}", but does not match version ${this.version} as this release defines it`
         : `has ${version === undefined ? 'no version' : `version ${show(version)}`} of the format "${this.name}", but this release reads only version ${this.version}`
-    return `${subject} ${problem}, so ${consequence}; run a release that reads it`
+    return `${subject} ${problem}, so ${consequence}; run a release that can read it`
   }
 
   /**

@@ -83,7 +83,7 @@ export class NodeChannels {
     const { services, channels } = this.#context
     if (this.#isLessProtected) {
       throw new ConfigError(
-        'messages cannot use a custom transport, so they would not be encrypted; pass "encryptionKeys" to createGossip',
+        'messaging cannot use a custom transport, so its traffic would not be encrypted; pass "encryptionKeys" to createGossip',
       )
     }
     if (services.has(service.service)) throw new LifecycleError(`this node has already opened "${service.service}"`)
@@ -125,7 +125,7 @@ export class NodeChannels {
 const extraPort = (bound: Address): Report => ({
   kind: 'extra-port',
   message:
-    `this node also listens on the TCP port ${formatAddress(bound)}, because messages and the features that send them ` +
+    `this node also listens on TCP port ${formatAddress(bound)}, because messaging and the features built on it ` +
     'cannot use a custom transport; make sure peers can reach that port',
 })
 
@@ -166,7 +166,10 @@ const contextOf = (owner: ChannelOwner, connections: Connections): RoutingContex
         if (peers.length > 0) namespace.set('unreachable', peers)
         else namespace.delete('unreachable')
       } catch (cause) {
-        driver.report({ kind: 'transport', message: `this node cannot ask its peers to call back: ${reasonOf(cause)}` })
+        driver.report({
+          kind: 'transport',
+          message: `this node cannot ask unreachable peers to connect to it instead: ${reasonOf(cause)}`,
+        })
       }
     },
     callers$: () =>

@@ -52,7 +52,7 @@ export class Encryption {
         this.#report('is a stream that threw during teardown; catch errors in its teardown logic')
       const lists$ = withSafeTeardown$(this.driver.config.keys(), reportTeardown).pipe(
         map(readKeys),
-        defaultIfEmpty(left('is a stream that completed without a list')),
+        defaultIfEmpty(left('is a stream that completed without emitting a list')),
         catchError((cause: unknown) => of(left(streamFault(cause)))),
       )
       this.driver.follow(lists$, (keys) => {

@@ -101,5 +101,5 @@ const whyNobody = ({ members }: Gossip, role: string | undefined): string => {
   const roles = new Set([...members.values()].flatMap(({ roles }) => roles))
   if (roles.has(role)) return `every member with the role "${role}" is draining, has failed or has left`
   const known = roles.size === 0 ? 'no member has roles' : `the roles are ${[...roles].sort().map(keyText).join(', ')}`
-  return `none has the role "${role}"; ${known}`
+  return `no member has the role "${role}"; ${known}`
 }

@@ -8,7 +8,7 @@ import { type AddCommand, integerIn } from '../command.js'
 
 export const recordCluster: AddCommand = (program, environment) =>
   clusterCommand(program, 'record [keys...]')
-    .summary('print a recording that a test can replay')
+    .summary('record cluster activity for replay in a test')
     .description(
       'Records membership changes and the values of the given keys until Ctrl-C, polling once per second. ' +
         'A trailing * in a key is a wildcard.',

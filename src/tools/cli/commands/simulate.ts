@@ -122,7 +122,7 @@ const tableOf = (setup: SimulationSetup, measures: Measures): string => {
     ['bytes per node-second', brief(idle.bytesPerNodeSecond), 'idle'],
     ['CPU per node-second', `${brief(measures.idleCpuMsPerNodeSecond)} ms`, 'idle, simulator included'],
     setup.inputCostMs > 0 && ['utilization of the shared core', brief(idle.coreShare), 'idle'],
-    setup.writes > 0 && ['bytes of rumors per node and write', brief(rumorBytesPerNodeAndWrite), ''],
+    setup.writes > 0 && ['rumor bytes per node per write', brief(rumorBytesPerNodeAndWrite), ''],
     ['largest message, bytes', brief(idle.largestMessageBytes), `idle; ${brief(largestMessageBytes)} in the whole run`],
   ].filter((row) => row !== false)
   const timeLines = columns([['', 'min', 'median', 'max', 'samples'], ...times], { rightAligned: [1, 2, 3, 4] })

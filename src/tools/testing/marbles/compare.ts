@@ -24,12 +24,12 @@ const firstWrong = ({ expected, received, withinMs, mode }: Comparison): string 
     if (came === undefined) return `${name(drawn)} at ${time(drawn.atMs)} never came`
     if (!isSame(drawn, came, mode)) return `expected ${name(drawn)} but received ${name(came)} at ${time(came.atMs)}`
     const expectation = `${name(drawn)} was expected at ${time(drawn.atMs)}`
-    if (came.atMs < drawn.atMs) return `${expectation} but came at ${time(came.atMs)}, too early`
+    if (came.atMs < drawn.atMs) return `${expectation} but arrived at ${time(came.atMs)}, too early`
     const until = withinMs >= 1 ? ` or up to ${time(Math.round(withinMs))} later` : ''
-    if (came.atMs - drawn.atMs > withinMs) return `${expectation}${until} but came at ${time(came.atMs)}, too late`
+    if (came.atMs - drawn.atMs > withinMs) return `${expectation}${until} but arrived at ${time(came.atMs)}, too late`
   }
   const extra = received[expected.length]
-  return extra && `${name(extra)} came at ${time(extra.atMs)} but nothing more was expected`
+  return extra && `${name(extra)} arrived at ${time(extra.atMs)} but nothing more was expected`
 }
 
 /** Whether two events match, ignoring their times. An error without a value matches any error. */

@@ -95,7 +95,7 @@ test('a node without a common version cannot join, and the diagnostic names both
   releases.deploy('b', [2, 3])
   expect(['a', 'b'].map((host) => releases.cluster.gossip(host).peers.size)).toEqual([0, 0])
   expect(releases.problems[0]).toContain(
-    'b:7000: it speaks protocol versions 2 to 3, this node protocol version 1; upgrade',
+    'b:7000: it speaks protocol versions 2 to 3, but this node speaks protocol version 1; upgrade',
   )
 })
 

@@ -60,7 +60,7 @@ test('the gate tells an echo from similar digests, refuses a later process of it
       o: digest('observer', { from: '' }),
       r: like({ type: 'refusal', reason: 'name' }),
       v: like({ type: 'reply', deltas: [like({ name: 'me' })] }),
-      c: report('name-conflict', /at me:1 keeps it, and the one at x:1 has to stop/),
+      c: report('name-conflict', /at me:1 keeps the name, and the process at x:1 has to stop/),
     })
   }))
 

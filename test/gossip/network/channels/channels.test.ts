@@ -318,7 +318,7 @@ test.each<[string, () => Transport, number]>([
 test('with a custom transport, a TCP port in use is a BindError that says why the port is needed', async () => {
   const port = await reservePorts()
   await rawServer({ host: '127.0.0.1', port })
-  await expect(start('a', { port }, custom())).rejects.toThrow(/messages need a TCP port.*in use/)
+  await expect(start('a', { port }, custom())).rejects.toThrow(/messaging needs a TCP port.*in use/)
 })
 
 test('a peer that takes 2.5 s for its TLS handshake is reached directly, and no search for a relay begins [slow]', async () => {

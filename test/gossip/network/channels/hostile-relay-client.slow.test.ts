@@ -146,5 +146,5 @@ test('incomplete frames in tunnels have a common limit', () => {
   for (let i = 0; i < 4; i++) startFrame()
   expect(reported).toEqual([])
   startFrame()
-  expect(reported).toEqual([expect.stringContaining('incomplete frames in tunnels hold more than')])
+  expect(reported).toEqual([expect.stringContaining('incomplete frames in tunnels are using more than')])
 })

@@ -29,21 +29,21 @@ test('simulate prints the setup and a table of its measurements', async () => {
 # nodes, # ms latency, # ms jitter, # % loss, seed #
 
  min median max samples
-start of all nodes -> all know all # s # s # s #
-write -> half have it # s # s # s #
-write -> # % have it # s # s # s #
-write -> all have it # s # s # s #
-new node -> half know it # s # s # s #
-new node -> all know it # s # s # s #
-crash -> the first sees it # s # s # s #
-crash -> half see it # s # s # s #
-crash -> all see it # s # s # s #
+startup, until all nodes know each other # s # s # s #
+write reaches half of the nodes # s # s # s #
+write reaches # % of the nodes # s # s # s #
+write reaches all nodes # s # s # s #
+join seen by half of the nodes # s # s # s #
+join seen by all nodes # s # s # s #
+crash first detected # s # s # s #
+crash detected by half of the nodes # s # s # s #
+crash detected by all nodes # s # s # s #
 
 false failures per node-hour # (below #) # in # node-hours
 messages per node-second # idle, for # s
 bytes per node-second # idle
 CPU per node-second # ms idle, simulator included
-bytes of rumors per node and write #
+rumor bytes per node per write #
 largest message, bytes # idle; # in the whole run
 `.trimStart(),
   )

@@ -89,14 +89,19 @@ failures of b: expected "g" but received { peer: 'a:7000' } at 0s
 
   test.each([
     ['never came', '-f', [], '"f" at 1s never came'],
-    ['too early', '--f', [next(1999, a)], '"f" was expected at 2s but came at 1.999s, too early'],
-    ['too late', '--f', [next(3000, a)], '"f" was expected at 2s or up to 999ms later but came at 3s, too late'],
-    ['too many', '-f', [next(1000, a), next(1200, c)], "{ peer: 'c:7000' } came at 1.2s but nothing more was expected"],
+    ['too early', '--f', [next(1999, a)], '"f" was expected at 2s but arrived at 1.999s, too early'],
+    ['too late', '--f', [next(3000, a)], '"f" was expected at 2s or up to 999ms later but arrived at 3s, too late'],
+    [
+      'too many',
+      '-f',
+      [next(1000, a), next(1200, c)],
+      "{ peer: 'c:7000' } arrived at 1.2s but nothing more was expected",
+    ],
     [
       'an end',
       '-f',
       [next(1000, a), { atMs: 2000, kind: 'complete', value: undefined } as const],
-      'the completion came at 2s',
+      'the completion arrived at 2s',
     ],
     ['no end', '-f|', [next(1000, a)], 'the completion at 2s never came'],
     [

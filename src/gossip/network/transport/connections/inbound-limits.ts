@@ -80,7 +80,7 @@ export class InboundLimits {
     const counts = new Map<string, number>()
     for (const { host } of this.#unproven.sockets.values()) counts.set(host, (counts.get(host) ?? 0) + 1)
     const oldestOfBusiestHost = oldestWithMost(this.#unproven, ({ host }) => counts.get(host) ?? 0)
-    this.#drop(oldestOfBusiestHost, `more than ${maxUnprovenConnections} connections have sent no valid message`)
+    this.#drop(oldestOfBusiestHost, `more than ${maxUnprovenConnections} connections have not yet sent a valid message`)
   }
 
   /** Records the size of a socket's incomplete frame, and closes connections if the budget is used up. */
@@ -93,12 +93,15 @@ export class InboundLimits {
     // Drop the largest frame, so a member's digest always gets through.
     while (this.#unproven.bytes > maxUnprovenBytes) {
       const largest = oldestWithMost(this.#unproven, (other) => other.bytes)
-      this.#drop(largest, `connections that have sent no valid message hold more than ${maxUnprovenBytes} bytes`)
+      this.#drop(
+        largest,
+        `connections that have not yet sent a valid message are buffering more than ${maxUnprovenBytes} bytes`,
+      )
     }
     // Drop the smallest frame, so at least some of the members' large frames complete.
     while (this.#proven.bytes > maxProvenBytes) {
       const smallest = oldestWithMost(this.#proven, (other) => (other.bytes === 0 ? -Infinity : -other.bytes))
-      this.#drop(smallest, `incomplete messages hold more than ${maxProvenBytes} bytes`)
+      this.#drop(smallest, `incomplete messages are using more than ${maxProvenBytes} bytes`)
     }
   }
 
