@@ -45,7 +45,7 @@ test('the search shows excerpts, also if it finds the playground', async () => {
   await page.keyboard.press('Control+k')
   await page.getByRole('searchbox').fill('updates$ pipe')
   const excerpt = page.locator('.result[href*="playground.html#write-a-pipe"] .excerpt')
-  expect(await excerpt.textContent()).toContain('The pipe is one JavaScript expression')
+  expect(await excerpt.textContent()).toContain('Enter a single JavaScript expression')
 })
 
 test('the first screen of a laptop shows the first program and the nodes of the playground', async () => {
