@@ -141,7 +141,7 @@ export class BucketRows {
 
   /**
    * Records a row's version, and schedules the save that will erase its expired values. If a value has already expired,
-   * the delay is measured from now. Otherwise, nodes with skewed clocks would keep undoing each other's saves.
+   * the delay is measured from now, so that nodes with skewed clocks don't keep undoing each other's saves.
    */
   #remember(bucket: number, version: number, entries: readonly MapEntry[]): void {
     const firstExpiryMs = entries
