@@ -69,8 +69,10 @@ export const createFeatureMessages = ((gossip: Gossip, options: MessagesOptions 
   openMessages(gossip, options)) as typeof createMessages
 
 /**
- * Like `createFeatureMessages`, for adapters that can't afford to miss a peer's first broadcast. `ready` also waits for
- * a gossip exchange with every peer that doesn't appear to have broadcast yet, at the cost of one connection each.
+ * Like `createFeatureMessages`, but for adapters that can't afford to miss a peer's first broadcast.
+ *
+ * If a peer doesn't appear to have broadcast yet, `ready` also waits for a gossip exchange with that peer. Each
+ * exchange costs one connection.
  */
 export const createAdapterMessages = ((gossip: Gossip, options: MessagesOptions = {}): object =>
   openMessages(gossip, options, { asksSilentPeers: true })) as typeof createMessages

@@ -13,7 +13,7 @@ export interface Stats {
   readonly exchanges: { readonly answered: number; readonly timedOut: number; readonly unreachable: number }
   /** The total round-trip time of all answered exchanges. */
   readonly roundTripSumMs: number
-  /** The total delay to this node's heartbeats caused by the process being blocked or suspended. */
+  /** The total time by which this node's heartbeats were delayed because the process was blocked or suspended. */
   readonly pauseSumMs: number
   /** The time since the last new heartbeat or ack from whichever live peer has been silent longest. */
   readonly stalenessMs: number

@@ -42,8 +42,8 @@ export class Acknowledgements {
       if (missingCounts === 0) servers.guard(() => count(allClients))
     }
     const after$ = (ms = 0): Observable<0> => timer(ms, servers.gossipNamespace.scheduler)
-    // Even if the caller's timeout is short, keep the event queued for the default timeout, unless the adapter closes.
-    // Socket.IO ignores late acknowledgements.
+    // Keep the event queued for at least the default timeout, even if the caller's timeout is shorter. This is safe
+    // because Socket.IO ignores late acknowledgements. Closing the adapter cancels the extra wait.
     const end$ = forkJoin([after$(event.flags.timeout), race(after$(defaultTimeoutMs), servers.closed$)])
     const follow = (reports$: Observable<AckProgress>): void => this.#follow(reports$.pipe(takeUntil(end$)), add, ack)
     if (event.flags.local !== true) {
