@@ -105,7 +105,7 @@ export class Cluster {
         this.splitReason = rateLimitFormat.explain({
           subject: name,
           version: versionOf(value),
-          consequence: 'that peer counts separately',
+          consequence: 'that peer is counting requests separately',
         })
     }
     this.#members.next(members)

@@ -219,7 +219,7 @@ export class Limiter<R> {
     usage.unsent = withGroup(usage.unsent, group, usage.command.windowMs)
     // Evicted keys stay in this set until their hits are sent, so it needs its own limit.
     if (this.#dirty.size < maxDirtyKeys) this.#dirty.add(usage)
-    else this.cluster.warn('too many hits are waiting to be sent to their owners')
+    else this.cluster.warn('too many hits are waiting to be sent to the nodes that own their counters')
     this.#becameDirty.next()
   }
 

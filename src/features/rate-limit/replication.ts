@@ -102,7 +102,9 @@ export class Replication {
       if (lastPage.length > 0) await this.#send(peer, lastPage)
     } catch (error) {
       if (error instanceof RequestError && error.code === 'TIMEOUT')
-        this.cluster.warn('the peer that backs up a counter is not responding, so this process may be cut off')
+        this.cluster.warn(
+          'the peer that backs up a counter is not responding, so this process may be cut off from the cluster',
+        )
     }
   }
 

@@ -181,7 +181,7 @@ const decodeIdentity = (state: string): Identity => {
   const json: unknown = JSON.parse(state)
   if (identityCodec.is(json)) return json
   const subject = 'the identity of the store'
-  const consequence = 'this node does not use the store'
+  const consequence = 'this node cannot use the store'
   throw new ConfigError(identityFormat.explain({ subject, version: versionOf(json), consequence }))
 }
 

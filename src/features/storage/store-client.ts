@@ -106,7 +106,7 @@ export class StoreClient {
 
   /** Builds the diagnostic for a peer that publishes a different `storeId` for this feature. */
   otherStoreReport(peer: PeerName): Omit<Diagnostic, 'severity'> {
-    const message = `${this.subject}: ${peer} uses a different store from this node, so they cannot share work; give all processes in a cluster the same database and schema, or give these two different cluster names`
+    const message = `${this.subject}: ${peer} uses a different store from this node, so the two nodes cannot share work; give both nodes the same database and schema, or use different cluster names if they should be separate`
     return { kind: 'store-mismatch', peer, message }
   }
 

@@ -21,5 +21,5 @@ export const tablesFormat = new Format('store-tables', 1)
 /** @throws `ConfigError` naming both versions if this release doesn't support the tables. */
 export const checkSchemaVersion = (subject: string, version: number | undefined): void => {
   if (version === tablesFormat.version) return
-  throw new ConfigError(tablesFormat.explain({ subject, version, consequence: 'this process does not use the store' }))
+  throw new ConfigError(tablesFormat.explain({ subject, version, consequence: 'this process cannot use the store' }))
 }

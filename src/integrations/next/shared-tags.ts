@@ -139,7 +139,7 @@ export class SharedTags {
       }
       if (this.#applied.size > this.maxTags) this.#compactUpTo(this.#medianTime())
     } catch (cause) {
-      this.warn('a revalidation does not fit into the shared map, so all instances expire their caches', cause)
+      this.warn('a revalidation does not fit into the shared map, so all instances will expire their caches', cause)
       this.#expireEverywhere()
     }
     await this.#map
@@ -175,7 +175,7 @@ export class SharedTags {
 
   /** Expires everything, since an unreadable entry could be for any tag. */
   #receiveUnreadable(value: unknown): void {
-    const consequence = 'this instance expires its whole cache'
+    const consequence = 'this instance is expiring its whole cache'
     this.#namespace.report(nextFormat.diagnose({ subject: 'a revalidation', version: versionOf(value), consequence }))
     this.#received.next({ tags: [everything] })
   }

@@ -41,7 +41,7 @@ describe.each([true, false])('a failed once (with a store: %s)', (hasStore) => {
     for (const host of 'abcdef') void call(fleet.on(host))
     for (let i = 0; i < 5; i++) fleet.crash(fleet.untilNextCall().node)
     const survivor = fleet.on(fleet.cluster.names[0]!)
-    for (let i = 0; i < 2; i++) expect(await resultOn(survivor)).toContain('a run fails after 5 crashes')
+    for (let i = 0; i < 2; i++) expect(await resultOn(survivor)).toContain('the run has reached the limit of 5 crashes')
     expect(await resultOn(fleet.start('limited'), { maxAttempts: 5 })).toContain('JobError')
     expect(await resultOn(fleet.start('repaired'))).toBe('done')
     expect(fleet.calls.slice(5)).toMatchObject([{ node: 'repaired', attempt: 6 }])

@@ -30,7 +30,7 @@ export const agent: AddCommand = (program, { stdin, stdout, stderr, signal }) =>
     .option('--port <port>', 'port to listen on (default: a free one)', integerIn(0, 65_535))
     .option('--advertise <host>', 'address that peers use to reach this node')
     .option('--set <key=value>', 'publish a value, as JSON or text (repeatable)', collect)
-    .option('--stdin', 'publish KEY=VALUE lines from stdin, and leave when it closes')
+    .option('--stdin', 'publish KEY=VALUE lines from stdin, and leave when stdin closes')
     .option('--json', 'print one JSON object per line')
     .action(async ({ name, host, advertise, port = 0, ...flags }: AgentFlags) => {
       const gossip = createGossip({ ...nodeOptions(flags), name, host, advertise, port, roles: [toolRole] })

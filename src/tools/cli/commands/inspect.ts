@@ -30,7 +30,7 @@ const findMember = ({ members }: Gossip, name: string, advice = ''): Peer => {
 }
 
 const whyUnknown =
-  '. Nodes soon forget peers that left, and do not learn of failures from long before they started; try a --seed that has been running longer'
+  '. If the peer left, the seed may have forgotten it. If the peer failed long before the seed started, try a --seed that has been running longer'
 
 export const why: AddCommand = (program, environment) =>
   clusterCommand(program, 'why <peer>')

@@ -24,7 +24,7 @@ const clearLine = '\u001b[2K'
 
 const description = `Shows a running cluster's members, jobs and recent events. Failed members come first, and filters only apply to members. Scroll with the arrow keys and press q to quit.
 
-Empty columns are hidden. The first five below are fetched directly from each member, so they are blank if it is unreachable.
+Empty columns are hidden. The first five columns below are fetched directly from each member, so they are blank for unreachable members.
   LAG      longest wait for a peer's writes
   MSG/S    messages sent and received, including gossip
   REQ/S    requests made by the application
