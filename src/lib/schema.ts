@@ -42,7 +42,7 @@ const hasDecoder = (input: unknown, depth: number): boolean => {
 
 /** The error for passing a single validator as a {@link Schema}. A validator describes one value, not a set of keys. */
 export const bareValidatorMessage =
-  'option "schema" needs a plain object with a validator for each key, like { load: t.number }; for a t.type, pass its .props, and for a z.object, its .shape'
+  'option "schema" needs a plain object with a validator for each key, like { load: t.number }; for a t.type, pass its .props, and for a z.object, pass its .shape'
 
 /**
  * Maps each key to an io-ts codec or Standard Schema validator. `'lease:*'` matches all keys starting with `lease:`.

@@ -36,7 +36,7 @@ export class KillDeadline {
    * enough.
    */
   warning$(): Observable<string> {
-    const message = `PM2 kills this process ${this.killTimeoutMs} ms after its signal, so the shutdown is being cut short; raise --kill-timeout`
+    const message = `PM2 kills this process ${this.killTimeoutMs} ms after sending the stop signal, so the shutdown is being cut short; raise --kill-timeout`
     return this.overdue$('work').pipe(map(() => message))
   }
 

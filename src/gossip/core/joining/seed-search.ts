@@ -137,7 +137,7 @@ const recordResult = ({ seeds, joining }: SeedState, seed: Seed, outcome: Outcom
     seed.isSelf = true
     return problem(
       'self-as-seed',
-      'points to this node itself, and will be retried in case other nodes share that address; if none do, remove it from "seeds"',
+      'points to this node itself, and will be retried in case other nodes share that address; if no other node does, remove it from "seeds"',
     )
   }
   return undefined

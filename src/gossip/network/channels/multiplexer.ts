@@ -191,7 +191,7 @@ class SharedConnection {
       case frameKinds.data:
         return this.#channels.get(id)?.events.received(payload)
       case frameKinds.close:
-        return this.#remove(id)?.events.closed('the peer closed the channel, or has not opened its service')
+        return this.#remove(id)?.events.closed('the peer closed the channel or is not running the requested service')
       default:
         throw new Error('a multiplexed frame has an unknown kind')
     }

@@ -168,7 +168,7 @@ const contextOf = (owner: ChannelOwner, connections: Connections): RoutingContex
       } catch (cause) {
         driver.report({
           kind: 'transport',
-          message: `this node cannot ask unreachable peers to connect to it instead: ${reasonOf(cause)}`,
+          message: `this node cannot request reverse connections from the peers it is unable to reach: ${reasonOf(cause)}`,
         })
       }
     },

@@ -49,10 +49,11 @@ export class Encryption {
     this.#opening ??= new Promise((resolve, reject) => {
       if (this.driver.config.keys === undefined) return resolve()
       const reportTeardown = (): void =>
-        this.#report('is a stream that threw during teardown; catch errors in its teardown logic')
+        this.#report(`${keyStream} threw during teardown; catch errors in its teardown logic`)
       const lists$ = withSafeTeardown$(this.driver.config.keys(), reportTeardown).pipe(
         map(readKeys),
-        defaultIfEmpty(left('is a stream that completed without emitting a list')),
+        map((keys) => (isLeft(keys) ? left(`option "encryptionKeys" ${keys.left}`) : keys)),
+        defaultIfEmpty(left(`${keyStream} completed without emitting a list`)),
         catchError((cause: unknown) => of(left(streamFault(cause)))),
       )
       this.driver.follow(lists$, (keys) => {
@@ -61,7 +62,7 @@ export class Encryption {
           this.#keyring.keys = keys.right
           this.publish()
           resolve()
-        } else if (this.#keyring === undefined) reject(new ConfigError(`option "encryptionKeys" ${keys.left}`))
+        } else if (this.#keyring === undefined) reject(new ConfigError(keys.left))
         else this.#report(`${keys.left}; the previous keys remain in use`)
       })
     })
@@ -74,7 +75,7 @@ export class Encryption {
   get keyring(): Keyring | undefined {
     void this.open().catch(() => undefined) // a simulation starts synchronously, without `open`
     if (this.driver.config.keys === undefined || this.#keyring !== undefined) return this.#keyring
-    throw new ConfigError('option "encryptionKeys" is a stream that has not emitted a list yet')
+    throw new ConfigError(`${keyStream} has not emitted a list yet`)
   }
 
   sessions(traffic: TrafficCounter): Sessions {
@@ -99,8 +100,8 @@ export class Encryption {
     driver.command({ kind: 'set', key: keyIdsEntry, value: this.#ids, expiresInMs: Infinity })
   }
 
-  #report(problem: string): void {
-    this.driver.report({ kind: 'keys', message: `option "encryptionKeys" ${problem}` })
+  #report(message: string): void {
+    this.driver.report({ kind: 'keys', message })
   }
 
   get #ids(): readonly KeyId[] {
@@ -118,7 +119,9 @@ export class Encryption {
   }
 }
 
+const keyStream = 'the stream passed to option "encryptionKeys"'
+
 const streamFault = (cause: unknown): string => {
   const name = cause instanceof Error ? cause.name : typeof cause
-  return `is a stream that failed with ${name}, so it cannot deliver new keys; catch errors inside the stream to keep it running`
+  return `${keyStream} failed with ${name}, so it cannot deliver new keys; catch errors inside the stream to keep it running`
 }
