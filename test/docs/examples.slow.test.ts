@@ -10,7 +10,7 @@ const said: Record<string, readonly RegExp[]> = {
   'io-ts-and-fp-ts': [
     /^right: (\S+Z)$[^]*^depot: order-7 was shipped at \1$/m,
     /^left: "seven" is not a valid order id$/m,
-    /^rejected: .*depot.*"parcel"/m,
+    /^rejected: .*"parcel" from peer depot/m,
   ],
   'filtering-updates': [
     /^role of web: none -> api$/m,

@@ -102,7 +102,7 @@ test('the feed of the guide to browsers lists its user, ignores odd URLs, and le
     for (const url of ['//', '/feed?topic=%ff', '/feed?topic=__proto__&topic='])
       expect(await firstMessage(url)).not.toContain('ada')
     await expect(firstMessage('/feed', ['lobby', 'x'.repeat(600)])).rejects.toThrow()
-    expect(logError).toHaveBeenCalledWith(expect.stringContaining('has failed: ValueError'))
+    expect(logError).toHaveBeenCalledWith(expect.stringContaining('events failed: ValueError'))
     expect(presence.list('lobby').size).toBe(0)
   } finally {
     logError.mockRestore()

@@ -47,7 +47,7 @@ test('a process with a peer that gets SIGTERM before ready() keeps the delay, le
 })
 
 test.each([
-  ['worker', 'endless cleanup', 'the cleanup has failed'],
+  ['worker', 'endless cleanup', 'the cleanup failed'],
   ['nest-worker', 'endless work', 'work still running: export'],
   ['nest-worker', 'endless hook', 'raise --kill-timeout'],
 ])('under PM2, the %s with an %s says goodbye before it is killed', async (program, scenario, report) => {
