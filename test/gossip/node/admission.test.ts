@@ -33,8 +33,8 @@ const fail = (): never => {
 test.each<[string, () => unknown, string]>([
   ['returns false', () => false, ''],
   ['returns a truthy value other than true', () => 'yes', ''],
-  ['resolves to true', async () => true, ', which must return a boolean and not a promise'],
-  ['rejects', async () => fail(), ', which must return a boolean and not a promise'],
+  ['resolves to true', async () => true, ', which must return a boolean, not a promise'],
+  ['rejects', async () => fail(), ', which must return a boolean, not a promise'],
   ['throws', fail, ', which threw Error: no list'],
 ])('a message is refused if "admit" %s', (_, admit, hint) => {
   const refusal = { reason: 'admission', expected: 'a node that "admit" accepts', received: 'b' }

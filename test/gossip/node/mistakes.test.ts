@@ -38,7 +38,11 @@ describe('a value that cannot be published', () => {
     ['an object with toJSON', { toJSON: () => 1 }, /has a toJSON method/],
     ['a cycle', cycle, /nests deeper than 32 levels \(or refers to itself\)/],
     ['one too deep', deep(33), /nests deeper than 32 levels/],
-    ['one too large', 'x'.repeat(9000), /the entry is \d+ bytes, more than maxEntryBytes = 8192; publish a reference/],
+    [
+      'one too large',
+      'x'.repeat(9000),
+      /the entry is \d+ bytes, more than maxEntryBytes = 8192; store the value elsewhere and publish a reference/,
+    ],
   ])('%s: set throws a ValueError and writes nothing', async (_, value, message) => {
     const a = (await cluster.start('a')) as unknown as Untyped
     a.set('key', 'before')

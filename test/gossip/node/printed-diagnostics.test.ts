@@ -51,7 +51,7 @@ test('a count of suppressed lines tells their age, because it may follow them by
   for (let run = 0; run < 20; run++) library.report({ kind: 'job-failed', key: 'often', message: `run ${run}` })
   time.monotonicMs = 3 * 86_400_000
   library.report({ kind: 'job-failed', key: 'nightly', message: 'run 7' })
-  expect(lines[1]).toContain('suppressed 19 more of this kind in the minute that began 3 days ago')
+  expect(lines[1]).toContain('suppressed 19 more of these messages in a one-minute window starting 3 days ago')
 })
 
 test('a flood of one kind prints ten lines, and hides no other kind', () => {

@@ -122,8 +122,8 @@ const parseSeeds = (list: unknown): Parsed<readonly SeedAddress[]> =>
   pipe(
     textsOf(list),
     E.fromNullable(
-      'option "seeds" must be a list of "host:port", a comma-separated string, or a function or Observable that provides ' +
-        `either, not ${showRedacted(list)}`,
+      'option "seeds" must be a list of "host:port" addresses, a comma-separated string, or a function or Observable that provides ' +
+        `one of those, not ${showRedacted(list)}`,
     ),
     E.flatMap(E.traverseArray(parseSeed)),
     E.map((seeds) => seeds.flat()),

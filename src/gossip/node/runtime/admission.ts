@@ -54,7 +54,7 @@ const refusalBy = (admit: Admit, sender: Applicant): string | undefined => {
     const answer: unknown = admit(sender)
     if (!types.isPromise(answer)) return answer === true ? undefined : refused
     answer.catch(() => undefined) // an unhandled rejection would crash the process
-    return `${refused}, which must return a boolean and not a promise`
+    return `${refused}, which must return a boolean, not a promise`
   } catch (cause) {
     return `${refused}, which threw ${messageOf(cause)}`
   }

@@ -52,7 +52,7 @@ export class DiagnosticPrinter {
     if (last !== undefined && nowMs < last.startMs + windowMs) return last
     if (last !== undefined && last.suppressed > 0) {
       const age = formatDuration(nowMs - last.startMs)
-      const message = `suppressed ${last.suppressed} more of this kind in the minute that began ${age} ago; subscribe to diagnostics$ to see them all`
+      const message = `suppressed ${last.suppressed} more of these messages in a one-minute window starting ${age} ago; subscribe to diagnostics$ to see them all`
       this.log.write({ ...diagnostic, message })
     }
     const next = { startMs: nowMs, printed: new Set<string>(), suppressed: 0 }

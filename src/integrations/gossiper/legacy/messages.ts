@@ -23,7 +23,7 @@ const maxVersion = 1e15
 const version = integer('a version', 0, maxVersion)
 const { maxDepth } = wireLimits
 /** Depth is limited because we couldn't relay a very deeply nested value. */
-const value = guard<Json>(`JSON of at most ${maxDepth} levels`, (input) => isWithinDepth(input, maxDepth))
+const value = guard<Json>(`JSON nested at most ${maxDepth} levels deep`, (input) => isWithinDepth(input, maxDepth))
 /** An entry as the old package writes it: peer, key, value, version and expiry. */
 const update = t.tuple([t.string, t.string, value, version, t.union([t.number, t.null])])
 const updates = t.readonlyArray(update)
