@@ -157,7 +157,7 @@ const refuseStall$ = ({ name }: JobRun, scheduler: SchedulerLike): Observable<ne
     void Promise.resolve().then(() => subscriber.complete())
     return scheduler.schedule(() => {
       throw new Error(
-        `the job ${show(name)} returned a promise, which cannot settle while a test advances time synchronously; ` +
+        `job ${show(name)} returned a promise, which cannot settle while a test advances time synchronously; ` +
           'use "await cluster.advanceByAsync(ms)" or "await cluster.runUntilAsync(...)", or return an Observable in a marble test',
       )
     }, 1)

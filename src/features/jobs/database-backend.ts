@@ -136,7 +136,7 @@ export class DatabaseJobBackend implements JobBackend {
     const watch = new LeaseWatch(this.client, namespace.clock, recordsName, job.key)
     const isLastAttempt = !job.hasAttemptAfter(interrupted(running, { isGraceful: false }))
     const minUptimeMs = backoffMs(running.interruptions + 1, minUptime)
-    const warning = `"${job.idOf(running.atMs)}" was interrupted, perhaps by a restart loop, so it is waiting for either a newly started process or a process that has been up for ${minUptimeMs / 1000} s`
+    const warning = `"${job.idOf(running.atMs)}" was interrupted, perhaps by a restart loop, so it is waiting for a process that has either just started or been up for ${minUptimeMs / 1000} s`
     let mustWaitForUptime = false
     const poll$ = this.#loadUnlessSuperseded$(job.key, running).pipe(
       switchMap((row) => {
@@ -167,7 +167,7 @@ export class DatabaseJobBackend implements JobBackend {
     return this.#rows.refusals$.pipe(
       filter(({ key }) => key === job.key),
       switchMap(({ reason }) =>
-        throwError(() => new JobError(`the database rejected the row for the job "${job.name}": ${reason}`)),
+        throwError(() => new JobError(`the database rejected the row for job "${job.name}": ${reason}`)),
       ),
     )
   }
@@ -265,7 +265,7 @@ export class DatabaseJobBackend implements JobBackend {
     return this.#commit$(key, cached.record, cached).pipe(
       this.#retrying(),
       catchError((cause: unknown) => {
-        const message = `cannot copy the record for the job "${nameOf(key)}" into the store: ${messageOf(cause)}`
+        const message = `cannot copy the record for job "${nameOf(key)}" into the store: ${messageOf(cause)}`
         this.context.namespace.report({ kind: 'job-failed', key: nameOf(key), message: printable(message) })
         return EMPTY
       }),

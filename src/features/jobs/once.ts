@@ -30,7 +30,7 @@ export const completion$ = (job: Job, registry: JobRegistry): Observable<unknown
     // Peers may have given up on our attempt even though it can still succeed.
     if (registry.hasAttempt(job)) return EMPTY
     if (!hasWaited && mayReopen(job, failed)) return reopen$(job, failed)
-    const message = `the job ${show(job.name)} failed on ${failed.node}: ${failed.error}`
+    const message = `job ${show(job.name)} failed on ${failed.node}: ${failed.error}`
     return throwError(() => new JobError(message, { cause: records.isOwn(job.key) ? job.thrown : undefined }))
   }
   const check$ = (): Observable<unknown> => {

@@ -75,7 +75,7 @@ export class Records {
     if (entry?.value === undefined || recordOf(entry) !== undefined || this.#hasExpired(entry)) return undefined
     const name = nameOf(key)
     const consequence = 'this node will keep the record but not run the job'
-    return { subject: `the record for the job "${name}"`, version: versionOf(entry.value), consequence, key: name }
+    return { subject: `the record for job "${name}"`, version: versionOf(entry.value), consequence, key: name }
   }
 
   /** Whether this process made the latest claim. */
@@ -118,7 +118,7 @@ export class Records {
       return
     }
     if (followsFrom(next, last)) return
-    const message = `${next.node} and ${last.node} both ran the job "${nameOf(key)}" independently, so runs were probably repeated during a network partition; use a "store" to prevent this`
+    const message = `${next.node} and ${last.node} both ran job "${nameOf(key)}" independently, so runs were probably repeated during a network partition; use a "store" to prevent this`
     this.replica.namespace.report({ kind: 'job-repeated', key: nameOf(key), message })
   }
 

@@ -75,7 +75,7 @@ export class JobRows {
       const { expiresAt = Infinity, renewal = version } = meta
       return { record, expiresAt, renewal: isRunning(record) ? renewal : undefined }
     }
-    const subject = `the row for the job "${nameOf(key)}"`
+    const subject = `the row for job "${nameOf(key)}"`
     const consequence = 'this node will keep the row but not run the job'
     this.namespace.report(jobsFormat.diagnose({ subject, version: versionOf(record), consequence, key: nameOf(key) }))
     throw new RetryableError('the row is unreadable')

@@ -114,7 +114,7 @@ export class Topics {
     const codecs = this.#codecs.get(topic)
     if (codecs !== undefined) return codecs
     const known = [...this.#codecs.keys()].map(show).join(', ')
-    const message = `the topic ${show(topic)} is not in the schema (known topics: ${known}); add it there or fix the name`
+    const message = `topic ${show(topic)} is not in the schema (known topics: ${known}); add it there or fix the name`
     throw new UnknownKeyError(message)
   }
 }

@@ -82,7 +82,7 @@ export class Cluster {
 
   warn(reason: string): void {
     if (!this.#warnings.tryAcquire(this.name, this.nowMs())) return
-    const message = `the rate limit ${show(this.name)} is counting some requests locally, so it may allow too many: ${reason}`
+    const message = `rate limit ${show(this.name)} is counting some requests locally, so it may allow too many: ${reason}`
     this.node.report({ kind: 'rate-limit-local', key: this.name, message })
   }
 

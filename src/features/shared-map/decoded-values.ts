@@ -53,7 +53,7 @@ export class DecodedValues {
     try {
       return this.codecs.decode(key, json)
     } catch (cause) {
-      const message = `ignoring ${show(key)} in the shared map "${this.context.name}" (it is still replicated to other nodes): ${messageOf(cause)}`
+      const message = `ignoring ${show(key)} in shared map "${this.context.name}" (it is still replicated to other nodes): ${messageOf(cause)}`
       const kind = cause instanceof UnknownKeyError ? 'unknown-key' : 'value-refused'
       this.#unreported.set(entry, { kind, message, key })
       return undefined

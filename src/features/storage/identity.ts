@@ -180,19 +180,19 @@ const refusalOrFailure$ = (error: unknown): Observable<IdentityVerdict> => {
 const decodeIdentity = (state: string): Identity => {
   const json: unknown = JSON.parse(state)
   if (identityCodec.is(json)) return json
-  const subject = 'the identity of the store'
+  const subject = "the store's identity"
   const consequence = 'this node cannot use the store'
   throw new ConfigError(identityFormat.explain({ subject, version: versionOf(json), consequence }))
 }
 
 const otherClusterError = (owner: string, cluster: string): ConfigError =>
   new ConfigError(
-    `the store belongs to the cluster ${show(owner)}, so the cluster ${show(cluster)} cannot use it; ` +
-      'use another database or another "schema", or give the store one of these options: ' +
+    `the store belongs to cluster ${show(owner)}, so cluster ${show(cluster)} cannot use it; ` +
+      'use a different database or "schema", or give the store one of these options: ' +
       `adoptFrom: ${show(owner)} for a renamed cluster or a copied database, or shareWith: ${show(owner)} to share all rows`,
   )
 
 const explainChange = (identity: Identity | undefined): string => {
-  const change = identity === undefined ? 'lost its id' : `a new id, from the cluster ${show(identity.cluster)}`
+  const change = identity === undefined ? 'lost its id' : `a new id from cluster ${show(identity.cluster)}`
   return `the store has ${change}: it was emptied, replaced or adopted while this node was running; check the database, then stop all processes that have used the old id`
 }

@@ -51,7 +51,7 @@ export class StoreClient {
   readonly #identity: IdentityCheck
   readonly #reports = new RateLimiter({ intervalMs: reportIntervalMs })
 
-  /** @param subject Names the feature in diagnostics, such as `the shared map "flags"`. */
+  /** @param subject Names the feature in diagnostics, such as `shared map "flags"`. */
   constructor(
     gossip: Gossip,
     store: Store,

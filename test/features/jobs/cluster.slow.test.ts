@@ -198,7 +198,7 @@ describe('the nodes that run a job', () => {
       throw new Error('the map is full') // which takes 128 MiB
     })
     expect(fleet.untilNextCall().node).not.toBe(node)
-    expect(fleet.diagnostics[0]?.message).toMatch(/cannot coordinate the job/)
+    expect(fleet.diagnostics[0]?.message).toMatch(/cannot coordinate job/)
   })
 })
 
@@ -284,7 +284,7 @@ describe('once', () => {
     await fleet.cluster.advanceByAsync(5000)
     expect(kindsOf(fleet.events)).toEqual(['started', 'failed'])
     const { node, error } = fleet.events[1]!
-    const expected = new JobError(`the job "import" failed on ${node}:7000: Error: no file`)
+    const expected = new JobError(`job "import" failed on ${node}:7000: Error: no file`)
     expect([...outcomes.values()].map(String)).toEqual([expected, expected, expected].map(String))
     expect(outcomes.get(node)).toMatchObject({ code: 'JOB', cause: error })
   })

@@ -111,9 +111,7 @@ describe('one node cannot stop a job', () => {
     fleet.cluster.network.heal()
     fleet.cluster.advanceBy(24_000)
     expect(fleet.seconds.filter((second) => second < 100)).toEqual([10, 20, 30, 40, 50])
-    expect(fleet.diagnostics.map(({ message }) => message).join()).toMatch(
-      /moved the job "report" forward to 2026-01-02/,
-    )
+    expect(fleet.diagnostics.map(({ message }) => message).join()).toMatch(/moved job "report" forward to 2026-01-02/)
   })
 
   test('with runs of yesterday, and the others repeat nothing', () => {

@@ -96,7 +96,7 @@ describe('registration', () => {
   ])('schedule shows the right call for a job without %s', (_, args, given) => {
     const schedule = () => jobs.schedule(...(args as Parameters<typeof jobs.schedule>))
     expect(schedule).toThrow(ConfigError)
-    expect(schedule).toThrow(`needs a name and then a cron expression, like "report" and "0 3 * * *", not ${given};`)
+    expect(schedule).toThrow(`needs a name followed by a cron expression, like "report" and "0 3 * * *", not ${given};`)
   })
 
   test('a node schedules a name only once at a time', () => {
@@ -193,8 +193,8 @@ test('a starting node runs only the jobs with whileStarting, and says why the ot
 })
 
 test.each([
-  { method: 'schedule', role: 'mail', described: 'the role "mail"' },
-  { method: 'once', role: 'mail', described: 'the role "mail"' },
+  { method: 'schedule', role: 'mail', described: 'role "mail"' },
+  { method: 'once', role: 'mail', described: 'role "mail"' },
   { method: 'once', role: undefined, described: 'no role' },
 ])('$method with $described reports that another service uses its name', ({ method, role, described }) => {
   const fleet = new JobFleet(({ name, jobs, work }) => {
@@ -209,7 +209,7 @@ test.each([
   }
   expect(fleet.calls).toMatchObject([{ node: 'orders' }])
   expect(fleet.messagesOf('job-skipped')).toEqual([
-    expect.stringContaining(`has ${described} on this node and the role "orders" on orders:7000`),
+    expect.stringContaining(`has ${described} on this node and role "orders" on orders:7000`),
   ])
 })
 

@@ -36,5 +36,5 @@ test.each<Loop>([
 test('maxAttempts bounds the attempts of a restart loop, and a process says why it waits', async () => {
   const { fleet, isCompleted } = await runLoop({ lifeMs: 70_000, maxAttempts: 4 })
   expect([isCompleted, fleet.calls.length]).toEqual([false, 4])
-  expect(fleet.messagesOf('job-late')).toEqual([expect.stringContaining('has been up for 60 s')])
+  expect(fleet.messagesOf('job-late')).toEqual([expect.stringContaining('or been up for 60 s')])
 })

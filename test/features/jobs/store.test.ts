@@ -383,7 +383,7 @@ describe('after the end of all processes', () => {
     ])
     cluster.advanceBy(45_000)
     const resolved = { status: 'fulfilled' }
-    const reason = new JobError('the job "failed" failed on a:7000: Error: no\uFFFD \uFFFD')
+    const reason = new JobError('job "failed" failed on a:7000: Error: no\uFFFD \uFFFD')
     expect(await cluster.settle(results)).toMatchObject([resolved, resolved, resolved, { reason }])
     expect(fleet.calls.slice(3)).toMatchObject([
       { job: 'expired', attempt: 1 },

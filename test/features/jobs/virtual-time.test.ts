@@ -3,7 +3,7 @@ import { createJobs, type JobWork, type ScheduleOptions } from 'grapevine-rx/job
 import { SimulatedCluster, withCluster } from 'grapevine-rx/testing'
 
 const everyTwoSeconds = '*/2 * * * * *'
-const advice = /the job "report" returned a promise.*await cluster\.advanceByAsync/
+const advice = /job "report" returned a promise.*await cluster\.advanceByAsync/
 const asyncWork: JobWork = () => Promise.resolve()
 
 const scheduling = (work: JobWork, options: ScheduleOptions) => {

@@ -167,7 +167,7 @@ describe('a shared map with a file', () => {
   it('refuses the file of another map, and a folder', async () => {
     deployment.join('a', fileOf('a')).set('x', 1)
     await saved('a')
-    expect(() => createSharedMap(cluster.gossip('a'), 'other', fileOf('a'))).toThrow(/belongs to the map "flags"/)
+    expect(() => createSharedMap(cluster.gossip('a'), 'other', fileOf('a'))).toThrow(/belongs to map "flags"/)
     expect(() => createSharedMap(cluster.gossip('a'), 'other', { file: folder })).toThrow(ConfigError)
   })
 

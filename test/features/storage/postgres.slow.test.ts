@@ -202,7 +202,7 @@ test('setUp refuses a database whose encoding cannot hold all strings', async ()
   }
   const refused = (await storeWith('WIN1252')).setUp()
   await expect(refused).rejects.toThrow(ConfigError)
-  await expect(refused).rejects.toThrow('the encoding "WIN1252"')
+  await expect(refused).rejects.toThrow('encoding is "WIN1252"')
   await expect(checkStore(await storeWith('SQL_ASCII'))).resolves.toBe(undefined)
 })
 

@@ -111,7 +111,7 @@ describe('the store of a cluster', () => {
     async (options) => {
       const client = clientOf('staging', options)
       expect(await resultOf(client.save$('notes', [write]))).toMatchObject({ kind: 'store-failed' })
-      expect(await verdictOf(client)).toMatch(/belongs to the cluster "production".*"schema".*adoptFrom.*shareWith/)
+      expect(await verdictOf(client)).toMatch(/belongs to cluster "production".*"schema".*adoptFrom.*shareWith/)
       expect([database.rowOf('notes', 'a'), storedIdentity()]).toEqual([undefined, golden])
     },
   )
@@ -126,7 +126,7 @@ describe('the store of a cluster', () => {
     const storeId = await verdictOf(clientOf('staging', { adoptFrom: 'production' }))
     expect(storeId).not.toBe(golden.storeId)
     expect(await verdictOf(clientOf('staging', { adoptFrom: 'production' }))).toBe(storeId)
-    expect(await verdictOf(clientOf('production'))).toContain('belongs to the cluster "staging"')
+    expect(await verdictOf(clientOf('production'))).toContain('belongs to cluster "staging"')
   })
 
   test('is refused if its identity has a later format', async () => {

@@ -4,7 +4,7 @@ import type { Line, Logs } from './logs.js'
 import type { Request } from './users.js'
 
 /** An ordinary join or leave can cause this `rate-limit-local` warning. */
-export const rateLimitWarning = /the rate limit .* is counting some requests locally/
+export const rateLimitWarning = /rate limit .* is counting some requests locally/
 
 /** Five or more pods that start at once overload a computer with two cores, and say so. */
 export const overloadWarnings = [rateLimitWarning, /is starting .* late/]

@@ -126,7 +126,7 @@ export class MapFile implements DurableStorage {
   #noteDamage(cause: unknown): void {
     const { name, namespace } = this.context
     this.#damagedPath = `${this.path}.damaged-${Math.floor(namespace.clock().wallMs)}`
-    const message = `the file for the shared map "${name}" is damaged (${messageOf(cause)}), so only the entries before the damage were loaded; the next save will back up the file to ${this.#damagedPath}`
+    const message = `the file for shared map "${name}" is damaged (${messageOf(cause)}), so only the entries before the damage were loaded; the next save will back up the file to ${this.#damagedPath}`
     namespace.report({ kind: 'map-file', message })
   }
 
@@ -146,7 +146,7 @@ export class MapFile implements DurableStorage {
       this.#state = 'saved'
     } catch (cause) {
       const { name, namespace } = this.context
-      const message = `cannot save the shared map "${name}" to ${this.path} (will keep retrying): ${messageOf(cause)}`
+      const message = `cannot save shared map "${name}" to ${this.path} (will keep retrying): ${messageOf(cause)}`
       if (!followsFailure) namespace.report({ kind: 'map-file', message })
       this.#state = 'failed'
       this.#changes.next()
@@ -185,7 +185,7 @@ export class MapFile implements DurableStorage {
       await this.#appendTable(this.path, { withHeader: this.#bytes === 0 })
       this.#uncompactedBytes = file.size
       const { name, namespace } = this.context
-      const message = `saved the shared map "${name}" but cannot compact ${this.path}, so the file will keep growing: ${messageOf(cause)}`
+      const message = `saved shared map "${name}" but cannot compact ${this.path}, so the file will keep growing: ${messageOf(cause)}`
       namespace.report({ kind: 'map-file', message })
     }
   }
@@ -220,11 +220,11 @@ const inspect = (path: string, name: string): 'present' | 'missing' => {
     const version = versionOf(header)
     if (version !== undefined && version !== fileFormat.version)
       throw new Error(fileFormat.explain({ subject: 'it', version, consequence: 'it was left unchanged' }))
-    if (headerCodec.is(header) && header.map !== name) throw new Error(`it belongs to the map "${header.map}"`)
+    if (headerCodec.is(header) && header.map !== name) throw new Error(`it belongs to map "${header.map}"`)
     return 'present'
   } catch (cause) {
     if ((cause as NodeJS.ErrnoException).code === 'ENOENT') return 'missing'
-    throw new ConfigError(`option "file": the shared map "${name}" cannot use ${path}: ${messageOf(cause)}`, { cause })
+    throw new ConfigError(`option "file": shared map "${name}" cannot use ${path}: ${messageOf(cause)}`, { cause })
   }
 }
 

@@ -451,7 +451,7 @@ describe('set and delete with --map', () => {
     )
     await expectSentence(
       ['set', 'beta=true', ...flags],
-      '1 of 2 peers have them after 10000 ms; no acknowledgement from cem',
+      '1 of 2 peers received them within 10000 ms; no acknowledgment from cem',
     )
   })
 
@@ -463,7 +463,7 @@ describe('set and delete with --map', () => {
 
   test('write nothing that the schema or the inspector excludes, without the token, or before the map is ready', async () => {
     const { shared, url, flags } = await inspectFlags(await startNode('ada'))
-    await expectSentence(['set', 'beta=yes', ...flags], 'cannot set "beta" in the shared map "flags"')
+    await expectSentence(['set', 'beta=yes', ...flags], 'cannot set "beta" in shared map "flags"')
     await expectSentence(['set', 'bta=true', ...flags], 'is not in the schema')
     await expectSentence(['set', 'secret=x', ...flags], 'excludes "secret"')
     await expectSentence(['delete', 'secret', ...flags], 'excludes "secret"')
