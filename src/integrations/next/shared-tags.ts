@@ -139,7 +139,7 @@ export class SharedTags {
       }
       if (this.#applied.size > this.maxTags) this.#compactUpTo(this.#medianTime())
     } catch (cause) {
-      this.warn('a revalidation does not fit into the shared map, so all instances will expire their caches', cause)
+      this.warn('a revalidation does not fit in the shared map, so all instances will expire their caches', cause)
       this.#expireEverywhere()
     }
     await this.#map

@@ -9,7 +9,7 @@ import type { EventData } from './socket-io.js'
 export const reportJsonConversion = (gossipNamespace: Namespace, data: EventData): void => {
   const type = convertedTypeIn(data, new Set())
   if (type === undefined) return
-  const message = `a Socket.IO event contains ${type}, which is converted to JSON for clients on other servers despite your custom parser; convert the value before you emit it`
+  const message = `a Socket.IO event contains ${type}, which is converted to JSON for clients on other servers even though you use a custom parser; convert the value before you emit it`
   gossipNamespace.report({ kind: 'value-converted', message })
 }
 

@@ -106,7 +106,7 @@ export class Transfers {
       .pipe(timeout({ each: transferTimeoutMs, scheduler: servers.gossipNamespace.scheduler }))
       .forEach((chunk) => received.read(chunk, servers.nowMs))
       .catch((cause: unknown) => {
-        const message = `a Socket.IO session could not move from ${peer} to this server: ${messageOf(cause)}`
+        const message = `could not move a Socket.IO session from ${peer} to this server: ${messageOf(cause)}`
         if (!isGone(cause)) return servers.gossipNamespace.report({ kind: 'messages-missed', peer, message })
         received.end ??= {} // it may have handed the sessions to a third server
       })

@@ -118,7 +118,7 @@ const rules: Record<string, (table: Table, other: Table) => Promise<void>> = {
     assert.deepEqual(await table.load('a'), [fieldsOf(row)])
   },
 
-  'load marks a row as unchanged only if it has exactly the known version': async (table) => {
+  'load marks a row as unchanged only if its version matches the one the caller has': async (table) => {
     await table.save(...['same', 'newer', 'older'].map((id) => write(id, { version: 5 })))
     const known = new Map(Object.entries({ same: 5, newer: 4, older: 6, missing: 5 }))
     assert.deepEqual(await table.loadChanges(known), { changed: ['newer', 'older'], unchanged: ['same'] })
@@ -167,7 +167,7 @@ const rules: Record<string, (table: Table, other: Table) => Promise<void>> = {
     assert.deepEqual(await table.load('a'), [fieldsOf(lower)])
   },
 
-  'save does not create a row that is expected to exist': async (table) => {
+  'save does not create a missing row when asked to update it': async (table) => {
     assert.deepEqual(await table.save(write('a', { expectedVersion: 1, version: 2 })), [])
     assert.deepEqual(await table.load('a'), [])
   },

@@ -16,7 +16,7 @@ test('the delay doubles up to maxDelayMs, whose default never shortens firstDela
 })
 
 test.each<[unknown, string]>([
-  [3, 'the options of "retry" must be an object'],
+  [3, 'the options for "retry" must be an object'],
   [{ maxRetries: 0.5 }, '"retry.maxRetries" must be a whole number'],
   [{ firstDelayMs: 0 }, '"retry.firstDelayMs" must be a number from 1'],
   [{ attempts: 3 }, 'its options are maxRetries'],

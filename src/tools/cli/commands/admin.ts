@@ -56,7 +56,7 @@ const write = async (flags: AdminFlags, { stdout, stderr }: CliEnvironment, key:
 export const leave: AddCommand = (program) =>
   adminCommand(program, 'leave')
     .summary('tell a node to leave, via the inspector')
-    .description('Tells a node to leave its cluster. Restart its process to rejoin.')
+    .description('Tells a node to leave its cluster. To bring it back, restart its process.')
     .action(async (flags: AdminFlags) => {
       await call(flags, 'POST', 'leave')
     })

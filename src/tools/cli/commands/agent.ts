@@ -23,7 +23,7 @@ export const agent: AddCommand = (program, { stdin, stdout, stderr, signal }) =>
     .summary('run a standalone node')
     .description(
       'Runs a node until Ctrl-C or SIGTERM, then leaves the cluster. It prints updates and membership changes, and is never chosen as a key owner. ' +
-        'Use --stdin and --json to drive it from another language.',
+        'Use --stdin and --json to control it from a program in any language.',
     )
     .option('--name <name>', 'name of the node (default: its address)')
     .option('--host <address>', 'address to listen on (default: 127.0.0.1)')

@@ -68,12 +68,12 @@ export const sharedMap: AddCommand = (program, environment) =>
         const otherFormat = observer.explainOtherFormat(name)
         if (otherFormat !== undefined) throw new Error(otherFormat)
         if (observer.replicasOf(name).length === 0)
-          throw new Error(`no live member has a shared map "${name}"; use the name passed to createSharedMap`)
-        const unsent = `no member has sent the shared map "${name}"; try again, or use a --seed whose map is ready`
+          throw new Error(`no live member has a shared map named "${name}"; use the name passed to createSharedMap`)
+        const unsent = `did not receive shared map "${name}" from any member; try again, or use a --seed whose map is ready`
         return observer.map$(name).pipe(
           throwIfEmpty(() => new Error(unsent)),
           map((values) => {
-            if (key !== undefined && !values.has(key)) throw new Error(`the shared map "${name}" has no key "${key}"`)
+            if (key !== undefined && !values.has(key)) throw new Error(`shared map "${name}" has no key "${key}"`)
             const sorted = [...values].sort(([one], [other]) => (one < other ? -1 : 1))
             return jsonText(key === undefined ? Object.fromEntries(sorted) : values.get(key))
           }),

@@ -31,11 +31,11 @@ export const marbles: AddCommand = (program, { stdout }) =>
     .command('marbles <file> [keys...]')
     .summary('draw a recording as marble diagrams')
     .description(
-      'Draws one row per peer and one per key. Pass keys to filter them; a trailing * is a wildcard. ' +
+      'Draws one row per peer and one per key. Pass keys to hide all other keys; a trailing * is a wildcard. ' +
         'Values: s set, d deleted, e expired. Peers: j joined, f failed, c recovered, l left, r restarted, x forgotten. ' +
         'Uppercase means the column also contains an earlier event of a different kind.',
     )
-    .option('--column-ms <ms>', 'the duration of a column (default: 1000)', integerIn(1, 86_400_000))
+    .option('--column-ms <ms>', 'time per column (default: 1000)', integerIn(1, 86_400_000))
     .action((file: string, keys: readonly string[], flags: { readonly columnMs?: number }) => {
       const rows = marblesOf(readFileSync(file, 'utf8'), { ...flags, keys: keys.length > 0 ? keys : undefined })
       for (const row of rows.split('\n')) stdout.write(`${printable(row)}\n`)

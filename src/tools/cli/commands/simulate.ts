@@ -55,18 +55,18 @@ export const simulate: AddCommand = (program, { stdout, stderr, releaseSignals }
     .option('--newcomers <n>', 'nodes that join in each run', integerIn(0, 1000), newcomers)
     .option(
       '--crashes <n>',
-      'nodes that crash in each run, capped at a fifth of --nodes, rounded up',
+      'nodes that crash in each run; the limit is a fifth of --nodes, rounded up',
       integerIn(0, 1000),
       crashes,
     )
     .option('--split-s <s>', 'split the network in two for this long', numberIn(0, 1e6), 0)
     .option('--split-share <p>', 'fraction of nodes on one side of the split', share, splitShare)
-    .option('--input-cost-ms <ms>', 'CPU time per message or timer, on one shared core', numberIn(0, 1000), 0)
+    .option('--input-cost-ms <ms>', 'CPU time per message or timer; all nodes share one core', numberIn(0, 1000), 0)
     .option('--within-s <s>', 'time limit per measurement', seconds, withinS)
     .optionsGroup('Network:')
     .option('--latency-ms <ms>', 'delay of each packet', delayMs, latencyMs)
     .option('--jitter-ms <ms>', 'maximum additional random delay', delayMs, jitterMs)
-    .option('--loss <p>', 'probability that a packet is lost, which delays its connection', share)
+    .option('--loss <p>', 'packet loss probability; each lost packet stalls its connection', share)
     .option('--bytes-per-second <n>', 'bandwidth of each link (default: unlimited)', numberIn(1, 1e12))
     .action(({ option, json, ...flags }: Partial<SimulationSetup> & { option?: string[]; json?: boolean }) => {
       const setup = { ...defaultSetup, ...flags, options: optionsOf(option) }

@@ -18,7 +18,7 @@ describe('listening on TCP', () => {
   test('rejects for an address of another machine', async () => {
     const elsewhere = nssocketTransport().listen(testSessions(), { host: '192.0.2.1', port: 0 })
     await expect(elsewhere).rejects.toThrow(BindError)
-    await expect(elsewhere).rejects.toThrow('not an address of this machine')
+    await expect(elsewhere).rejects.toThrow('address does not belong to this machine')
   })
 
   test('rejects for a name that does not resolve', async () => {

@@ -27,8 +27,8 @@ describe('nssocketTransport refuses', () => {
     ['what is no function', { random: null }, `option "random" must be a function, not null`],
     ['a function for a number', { lingerMs: Math.max }, 'to 2147483647, not the function max'],
     ['one without a name', { lingerMs: [() => 1][0] }, 'to 2147483647, not a function'],
-    ['null in place of options', null, `the options of ${name} must be an object, not null`],
-    ['a text in place of options', 'fast', `the options of ${name} must be an object, not a string`],
+    ['null in place of options', null, `the options for ${name} must be an object, not null`],
+    ['a text in place of options', 'fast', `the options for ${name} must be an object, not a string`],
   ])('%s', (_, options, message) => {
     expect(() => nssocketTransport(options as never)).toThrow(ConfigError)
     expect(() => nssocketTransport(options as never)).toThrow(message)

@@ -245,8 +245,8 @@ test('map prints the newest values of a shared map, also after their writer has 
   await Promise.all([firstValueFrom(ada.failures$), bob.stop()])
   expect(JSON.parse((await run(['map', 'flags', ...flags])).out)).toEqual({ banner: 'hello', beta: true })
   expect(await run(['map', 'flags', 'beta', ...flags])).toEqual({ status: 0, out: 'true\n', err: '' })
-  await expectSentence(['map', 'flags', 'old', ...flags], 'the shared map "flags" has no key "old"')
-  await expectSentence(['map', 'flag', ...flags], 'no live member has a shared map "flag"')
+  await expectSentence(['map', 'flags', 'old', ...flags], 'shared map "flags" has no key "old"')
+  await expectSentence(['map', 'flag', ...flags], 'no live member has a shared map named "flag"')
   expect([...ada.members.keys()]).toEqual(['ada', 'bob'])
 })
 
