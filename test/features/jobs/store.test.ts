@@ -477,7 +477,7 @@ describe('a store is refused', () => {
     expect([fleet.calls, gossip.status]).toEqual([[], 'draining'])
   })
 
-  test.each(['belongs to the cluster', 'uses a different store'])('with the error "%s"', async (message) => {
+  test.each(['belongs to cluster', 'uses a different store'])('with the error "%s"', async (message) => {
     const { fleet, cluster } = withDatabase()
     await cluster.settle(fleet.start('a').jobs.once('known', nothing))
     const isPeer = message === 'uses a different store'
