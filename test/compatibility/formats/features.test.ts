@@ -30,7 +30,7 @@ const start = (name: string) => {
   gossip.diagnostics$.subscribe((diagnostic) => diagnostic.kind === 'unknown-format' && reports.push(diagnostic))
   return gossip
 }
-const bothVersions = expect.stringMatching(/has version 2 .* reads only version 1/) as string
+const bothVersions = expect.stringMatching(/uses version 2 .* reads only version 1/) as string
 const anyNumber = expect.any(Number) as number
 
 describe('the format of shared maps', () => {
@@ -157,7 +157,11 @@ describe('the format of jobs', () => {
 
   it.each([
     ['a later version', { format: 2 }, bothVersions],
-    ['an unknown state', { state: 'archived' }, expect.stringContaining('does not match version 1') as string],
+    [
+      'an unknown state',
+      { state: 'archived' },
+      expect.stringMatching(/version 1 .* does not match this release's definition/) as string,
+    ],
   ])('does not run once again for a record with %s', async (_, change, message) => {
     const other = withRecord('once:import', { ...completed, ...change })
     const work = jest.fn()

@@ -6,12 +6,12 @@ const unreadable = { subject: 'the note of b', version: 2, consequence: 'this no
 
 describe('data that a node cannot read', () => {
   it.each([
-    [{ format: 2 }, 'has version 2 of the format "notes", but this release reads only version 1'],
+    [{ format: 2 }, 'uses version 2 of the "notes" format, but this release reads only version 1'],
     [
       { format: 1 },
-      'claims to be version 1 of the format "notes", but does not match version 1 as this release defines it',
+      `claims to be version 1 of the "notes" format, but does not match this release's definition of that version`,
     ],
-    [null, 'has no version of the format "notes", but this release reads only version 1'],
+    [null, 'uses an unspecified version of the "notes" format, but this release reads only version 1'],
   ])('is explained with both versions: %j', (json, problem) => {
     expect(format.explain({ ...unreadable, version: versionOf(json) })).toBe(
       `the note of b ${problem}, so this node hides it; run a release that can read it`,

@@ -68,9 +68,13 @@ describe.each([
   [
     'a later version',
     { format: 2, endpointId: 'later', isClosed: false },
-    /version 2 of the format "messages".* version 1/,
+    /version 2 of the "messages" format.* version 1/,
   ],
-  ['a registration that does not match its version', { format: 1, endpoint: 7 }, /does not match version 1/],
+  [
+    'a registration that does not match its version',
+    { format: 1, endpoint: 7 },
+    /version 1 .* does not match this release's definition/,
+  ],
 ])('a peer with %s', (_, registration, explanation) => {
   const startPeer = () => {
     const three = startThree()

@@ -91,7 +91,7 @@ describe('the owner of a slot', () => {
     p.register({ format: 2 })
     await cluster.advanceByAsync(2000)
     expect([await hit(remote), await hit(remote)]).toEqual([1, 2])
-    expect(warnings).toEqual([expect.stringMatching(/has version 2 .* reads only version 1/)])
+    expect(warnings).toEqual([expect.stringMatching(/uses version 2 .* reads only version 1/)])
   })
 
   test('refuses new keys while it is full, but keeps counting known keys and accepting copies [slow]', async () => {

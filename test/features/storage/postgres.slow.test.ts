@@ -134,7 +134,7 @@ describe.each(drivers)('with the package %s', (driver) => {
 
     test('setUp refuses a later version by name', async () => {
       await admin.query('CREATE OR REPLACE VIEW grapevine.schema_version AS SELECT 2 AS version')
-      await expect(store.setUp()).rejects.toThrow(/the schema "grapevine" has version 2 .* only version 1/)
+      await expect(store.setUp()).rejects.toThrow(/the schema "grapevine" uses version 2 .* only version 1/)
     })
 
     test.each(['TRUNCATE', 'DROP TABLE'])('the store is new after a %s of all tables', async (statement) => {

@@ -77,7 +77,7 @@ const checks = {
 
   async 'setUp refuses a later version by name'(store, admin) {
     admin.exec('DROP VIEW grapevine_schema_version; CREATE VIEW grapevine_schema_version AS SELECT 2 AS version')
-    await assert.rejects(store.setUp(), /has version 2 .* only version 1/)
+    await assert.rejects(store.setUp(), /uses version 2 .* only version 1/)
   },
 }
 

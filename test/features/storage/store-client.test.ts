@@ -131,7 +131,7 @@ describe('the store of a cluster', () => {
 
   test('is refused if its identity has a later format', async () => {
     setIdentity({ format: 2 })
-    expect(await verdictOf(clientOf('production'))).toMatch(/has version 2 .* only version 1/)
+    expect(await verdictOf(clientOf('production'))).toMatch(/uses version 2 .* only version 1/)
   })
 
   test.each([

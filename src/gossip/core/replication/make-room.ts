@@ -46,7 +46,7 @@ const evictOld = (state: State<'peers'>, replica: Replica, room: Room): void => 
   const changes = state.peers.trackChange(replica, () => replica.copy.evictOld(room))
   if (changes.length === 0) return
   const { name: peer } = replica
-  const message = `dropped ${changes.length} of the values from ${peer} during a resync, because this node has no room for both the old and new values (the dropped values may still exist on that peer); raise limits.maxStateBytes or limits.maxKeysPerPeer`
+  const message = `dropped ${changes.length} of the values from ${peer} during a resync, because this node has no room for both the old and the new set (the dropped values may still exist on that peer); raise limits.maxStateBytes or limits.maxKeysPerPeer`
   state.journal.emit({
     kind: 'diagnostic',
     diagnostic: { kind: 'limit-exceeded', message, peer, count: changes.length },

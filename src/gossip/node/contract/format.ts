@@ -39,8 +39,8 @@ export class Format {
   explain({ subject, version, consequence }: Unreadable): string {
     const problem =
       version === this.version
-        ? `claims to be version ${this.version} of the format "${this.name}", but does not match version ${this.version} as this release defines it`
-        : `has ${version === undefined ? 'no version' : `version ${show(version)}`} of the format "${this.name}", but this release reads only version ${this.version}`
+        ? `claims to be version ${this.version} of the "${this.name}" format, but does not match this release's definition of that version`
+        : `uses ${version === undefined ? 'an unspecified version' : `version ${show(version)}`} of the "${this.name}" format, but this release reads only version ${this.version}`
     return `${subject} ${problem}, so ${consequence}; run a release that can read it`
   }
 

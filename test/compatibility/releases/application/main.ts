@@ -55,5 +55,7 @@ const answer = async ({ id, action, args }: Call): Promise<void> => {
 
 process.on('message', (call: Call) => void answer(call))
 process.on('disconnect', () => process.exit())
+// Releases word the warning about an unreadable format differently.
+const unreadableFormat = /of the ("[^"]+" )?format/
 // The node of Next.js has no other way to report.
-process.on('warning', ({ message }) => note(message.includes('of the format') ? 'error' : 'warning', message))
+process.on('warning', ({ message }) => note(unreadableFormat.test(message) ? 'error' : 'warning', message))

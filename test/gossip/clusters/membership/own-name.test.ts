@@ -94,7 +94,7 @@ describe('a process that starts under the name of a live node', () => {
     expect([a.eventsOf('c'), b.eventsOf('c'), a.valuesOf('c')]).toEqual([['joined'], ['joined'], { k: 'former' }])
     for (const node of [a, b, c, double]) expect(node.reported('name-conflict')).toHaveLength(1)
     expect(a.reported('name-conflict')[0]?.message).toMatch(
-      /two processes are using the name c: the process at c:\d+ keeps the name/,
+      /two processes are using the name c: the process at c:\d+ keeps it/,
     )
   })
 

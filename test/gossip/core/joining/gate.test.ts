@@ -37,7 +37,7 @@ test('the gate reports invalid data with advice, and answers only another protoc
       w: report('refused-message', /^10.0.0.9:1234: so it was; find out which program is connecting to this port$/),
       u: report(
         'refused-message',
-        /upgrade all nodes to the last release of their major version of grapevine-rx before moving to the next$/,
+        /upgrade all nodes to the latest grapevine-rx release in their current major version before moving to the next major version$/,
       ),
     })
   }))
@@ -60,7 +60,7 @@ test('the gate tells an echo from similar digests, refuses a later process of it
       o: digest('observer', { from: '' }),
       r: like({ type: 'refusal', reason: 'name' }),
       v: like({ type: 'reply', deltas: [like({ name: 'me' })] }),
-      c: report('name-conflict', /at me:1 keeps the name, and the process at x:1 has to stop/),
+      c: report('name-conflict', /at me:1 keeps it, and the one at x:1 has to stop/),
     })
   }))
 

@@ -198,7 +198,7 @@ test('the services of a node share its port, and each opens and closes by itself
 test('a node does not accept a channel that is meant for the former owner of its address', async () => {
   const a = await start('a')
   const c = await start('c')
-  expect((await dial(a, { name: 'b', address: c.address })).outcome).toBe('closed: c has that address now')
+  expect((await dial(a, { name: 'b', address: c.address })).outcome).toBe('closed: that address now belongs to c')
   expect(c.accepted).toEqual([])
 })
 
@@ -270,7 +270,7 @@ test('a channel stays open from plain through two keys, and is readable only whi
 test.each<[string, () => Promise<TlsCredentials>, RegExp]>([
   ['an expired certificate', () => authority.issue('b', -2), /expired/],
   ['the certificate of another node', () => authority.issue('c'), /certificate is for c/],
-  ['a certificate of another authority', async () => (await makeAuthority()).issue('b'), /not accepted/],
+  ['a certificate of another authority', async () => (await makeAuthority()).issue('b'), /failed verification/],
 ])('a renewal to %s closes the open channel, and none opens in either direction [slow]', async (_, issue, why) => {
   const tls = new BehaviorSubject(await authority.issue('b'))
   const a = await start('a', {}, await certified('a'))

@@ -86,7 +86,7 @@ test('a node whose "ca" is only an intermediate certificate says that it needs t
   const first = node('a', await intermediate.issue('a'))
   await first.start()
   const second = node('b', await intermediate.issue('b'), first)
-  const report = next(second.diagnostics$, ({ message }) => message.includes('not accepted'))
+  const report = next(second.diagnostics$, ({ message }) => message.includes('failed verification'))
   await second.start()
   expect((await report).message).toContain(
     'the certificate comes from another authority, "ca" is missing the root certificate, or "cert" is missing the intermediates',
@@ -101,7 +101,7 @@ describe('is refused, and both sides say why:', () => {
     [
       'one of another authority',
       async () => ({ ...(await (await makeAuthority()).issue('b')), ca: a!.ca }),
-      /not accepted/,
+      /failed verification/,
     ],
   ])('%s [slow]', async (_, issue, why) => {
     const first = node('a', a)

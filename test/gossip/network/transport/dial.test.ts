@@ -119,7 +119,7 @@ describe('an unreachable peer', () => {
     const node = await listening({ connectTimeoutMs: 20, lookup: () => new Promise(() => undefined) })
     const told = problem(node, 'unreachable')
     node.transport.send({ host: 'slow.test', port: 9000 }, message(1))
-    expect(await told).toMatchObject({ refused: false, detail: 'slow.test did not resolve in 20 ms' })
+    expect(await told).toMatchObject({ refused: false, detail: 'slow.test did not resolve within 20 ms' })
   })
 
   // Linux drops a new handshake if the accept queue of the process is full.

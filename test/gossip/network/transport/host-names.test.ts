@@ -79,7 +79,7 @@ describe('the addresses of a host', () => {
 
   it('are not waited for longer than allowed', async () => {
     const names = make(() => new Promise(() => undefined), { connectTimeoutMs: 20 })
-    await expect(names.resolve('peer.test')).rejects.toThrow('peer.test did not resolve in 20 ms')
+    await expect(names.resolve('peer.test')).rejects.toThrow('peer.test did not resolve within 20 ms')
     await expect(names.resolve('peer.test', AbortSignal.timeout(5))).rejects.toThrow('did not resolve')
   })
 })

@@ -260,13 +260,13 @@ test('map reads through the address of its seed, although the node advertises an
 })
 
 describe('with the format of a later release', () => {
-  const bothVersions = /has version 2 of the format .* reads only version 1/
+  const bothVersions = /uses version 2 of the ".+" format, .* reads only version 1/
 
   test('map and top name both versions of a replica', async () => {
     const ada = await startNode('ada')
     for (const name of ['flags', recordsName]) mapNamespaceOf(ada, name).set(replicaKey, { format: 2 })
     const flags = ['-c', 'shop', '-s', `127.0.0.1:${ada.address.port}`]
-    await expectSentence(['map', 'flags', ...flags], 'has version 2 of the format "shared-map"')
+    await expectSentence(['map', 'flags', ...flags], 'uses version 2 of the "shared-map" format')
     expect((await run(['top', ...flags], { columns: 200, until: bothVersions })).out).toMatch(bothVersions)
   })
 
@@ -277,7 +277,7 @@ describe('with the format of a later release', () => {
     records.set('once:import', { format: 2 })
     const flags = ['-c', 'shop', '-s', `127.0.0.1:${ada.address.port}`]
     const { out } = await run(['top', ...flags], { columns: 200, until: bothVersions })
-    expect(out).toContain('once:import has version 2 of the format "jobs"')
+    expect(out).toContain('once:import uses version 2 of the "jobs" format')
   })
 })
 

@@ -57,7 +57,7 @@ class Outbound<Frame> implements Pooled {
 
   open(first: Message): void {
     const { port, pool } = this.context
-    if (!isDialable(this.to)) return this.#report('unreachable', 'not an address that can be dialled')
+    if (!isDialable(this.to)) return this.#report('unreachable', 'invalid host or port')
     const { refusal } = pool.add(this, port.time.now())
     if (refusal !== undefined) return this.#report('not-sent', refusal)
     this.#waiting.push(first)
