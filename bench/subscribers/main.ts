@@ -75,29 +75,29 @@ export const measure = async ({ checkout, windowMs }: Plan): Promise<Figures> =>
     return median(windows.slice(2))
   }
 
-  const withSubscribers = (count: number, streamOf: () => Observable<unknown>, work: () => unknown) => {
+  const withSubscribers = (count: number, streamOf$: () => Observable<unknown>, work: () => unknown) => {
     const bytesBefore = liveHeapBytes()
-    const subscriptions = Array.from({ length: count }, () => subscribe(streamOf()))
+    const subscriptions = Array.from({ length: count }, () => subscribe(streamOf$()))
     cluster.advanceBy(1000)
     const cost = { bytes: (liveHeapBytes() - bytesBefore) / count, us: usPerEmission(work) }
     for (const subscription of subscriptions) subscription.unsubscribe()
     return cost
   }
 
-  const leases = () => reader.values$('lease:*')
-  const read = () => subscribe(leases().pipe(take(1)))
+  const leases$ = () => reader.values$('lease:*')
+  const read = () => subscribe(leases$().pipe(take(1)))
   const updates = withSubscribers(
     subscribers,
     () => reader.updates$,
     () => writeAtPeer(10),
   )
-  const family = withSubscribers(subscribers, leases, writeLocally)
+  const family = withSubscribers(subscribers, leases$, writeLocally)
   return {
-    warmReadUs: withSubscribers(1, leases, read).us,
+    warmReadUs: withSubscribers(1, leases$, read).us,
     coldReadUs: usPerEmission(read),
     familyBytes: family.bytes,
     familyUpdateUs: family.us,
-    loneUpdateUs: withSubscribers(1, leases, writeLocally).us,
+    loneUpdateUs: withSubscribers(1, leases$, writeLocally).us,
     updatesBytes: updates.bytes,
     updateUs: updates.us,
   }
