@@ -23,7 +23,7 @@ let a: Gossip
 let b: Gossip
 /** What `a` has reported as `unknown-format`. */
 let unknown: string[]
-const bothVersions = expect.stringMatching(/(has|uses) version 2 .* only version 1/) as string
+const bothVersions = expect.stringMatching(/uses version 2 .* only version 1/) as string
 
 beforeEach(() => {
   cluster = new SimulatedCluster({ link: { latencyMs: 1 } })
