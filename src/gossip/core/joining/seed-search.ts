@@ -35,8 +35,8 @@ type SeedState = DigestState & State<'seeds' | 'joining'>
 const nextSeedMs = 100
 
 /**
- * An attempt that fails fast, for example on a closed port, skips the `nextSeedMs` delay. This limits how many attempts
- * can do so, because the transport rate-limits connections to new addresses.
+ * How many attempts can skip the `nextSeedMs` delay by failing fast, for example on a closed port. We need a cap
+ * because the transport rate-limits connections to new addresses.
  */
 const maxQuickAttempts = 32
 

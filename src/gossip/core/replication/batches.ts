@@ -77,7 +77,7 @@ const queueParts = (state: BatchState, { message }: Merged, relayed: Parts): voi
   }
 }
 
-/** Dequeues and packs the parts whose writes we have. The other parts stay queued until we've pulled their writes. */
+/** Dequeues and packs the parts whose writes we already have. The rest stay queued until we've pulled their writes. */
 const takeBatches = (state: BatchState, parts: Parts): Outgoing[] => {
   const queues = new Map<PeerName, ForwardQueue>()
   for (const [member, { via, fromVersion, toVersion }] of parts) {

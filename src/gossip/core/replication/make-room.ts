@@ -18,7 +18,7 @@ export const makeRoom = (state: State<'peers'>, replica: Replica, delta: Delta):
     entries.size + delta.entries.length > maxEntries ||
     delta.entries.reduce((sum, { bytes }) => sum + bytes, peers.bytes) > settings.maxStateBytes
   if (!isNearLimit) return { missingBytes: 0 }
-  // If the delta starts a resync, old entries that it doesn't repeat become evictable.
+  // If the delta starts a resync, we can evict old entries that it doesn't resend.
   copy.prepareFor(delta)
   const addsNothing = !copy.isContinuedBy(delta)
   if (addsNothing) return { missingBytes: 0 }
@@ -39,8 +39,8 @@ export const makeRoom = (state: State<'peers'>, replica: Replica, delta: Delta):
 }
 
 /**
- * Evicts a resync's old entries. This can drop values that still exist on the peer, so we report it every time instead
- * of once a minute.
+ * Evicts entries that predate a resync. This can drop values that still exist on the peer, so we report it every time
+ * instead of once a minute.
  */
 const evictOld = (state: State<'peers'>, replica: Replica, room: Room): void => {
   const changes = state.peers.trackChange(replica, () => replica.copy.evictOld(room))

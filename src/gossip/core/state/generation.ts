@@ -24,8 +24,8 @@ export const generationAfter = (other: Generation, wallMs: number, random: Rando
   makeGeneration(Math.max(wallMs, generationStartMs(other) + 1), random)
 
 /**
- * Whether to ignore a generation as corrupt. A node could never replace a generation close to the largest safe integer.
- * The limit moves with the clock, so a generation just below it can be replaced a moment later.
+ * Whether to ignore a generation as corrupt. If we accepted one close to the largest safe integer, no node could ever
+ * supersede it. The cutoff moves with the clock, so even a generation just below it can be superseded a moment later.
  */
 export const isFromFarFuture = (generation: Generation, wallMs: number): boolean =>
   generationStartMs(generation) > wallMs + farFutureMs

@@ -43,7 +43,7 @@ export const unansweredPhi = (count: number, { rate, weight }: Pick<LossRate, 'r
   return phi
 }
 
-/** Our failed probes of one peer since its last ack or fresh heartbeat. */
+/** Tracks how many of our probes a peer has failed since its last ack or fresh heartbeat. */
 export class FailedProbes {
   /** Probes that weren't acked in time. */
   unanswered = 0

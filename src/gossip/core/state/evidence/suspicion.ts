@@ -29,7 +29,10 @@ export class Suspicion {
     return union(this.unansweredBy, this.unreachableFrom)
   }
 
-  /** Whether enough nodes failed to connect to rule out a pause. `nodeCount` is the number of possible reporters. */
+  /**
+   * Whether we can rule out a pause because enough nodes couldn't connect. `nodeCount` is the number of possible
+   * reporters.
+   */
   isCrash(nodeCount: number): boolean {
     return this.unreachableFrom.length >= Math.min(unreachableQuorum, nodeCount)
   }
@@ -44,8 +47,8 @@ export class Suspicion {
   }
 
   /**
-   * Merges a report and returns whether it added anything. A higher heartbeat restarts the timeout, since the peer may
-   * already have refuted the suspicion with the lower heartbeat.
+   * Merges a report and returns whether it added anything. A report with a higher heartbeat restarts the timeout, since
+   * the peer may already have refuted the earlier one.
    */
   merge(report: Omit<SuspicionReport, 'name' | 'generation'>, now: NodeInstant): boolean {
     const { heartbeat, unansweredBy, unreachableFrom } = this

@@ -8,7 +8,7 @@ import type { Settings } from '../settings.js'
  */
 const goneGossipRounds = 30
 
-/** We keep this many records regardless of age (50 kB), to reject stale gossip from a machine suspended for days. */
+/** We keep this many records (50 kB) regardless of age, to reject stale gossip from a machine suspended for days. */
 const minForgottenPeers = 256
 
 /**
@@ -50,7 +50,10 @@ export class ForgottenPeers extends Map<PeerName, EndedGeneration> {
     }
   }
 
-  /** Returns the record of a peer, unless the given generation and heartbeat are newer. */
+  /**
+   * Returns our record of a forgotten peer. Returns `undefined` if there is none, or if `gossiped` is newer than the
+   * record: it has a higher generation, or the same generation and a higher heartbeat.
+   */
   lastKnown(gossiped: Pick<PeerState, 'name' | 'generation' | 'heartbeat'>): EndedGeneration | undefined {
     const { name, generation, heartbeat } = gossiped
     const record = this.get(name)

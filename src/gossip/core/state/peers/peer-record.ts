@@ -61,7 +61,7 @@ export class PeerRecord {
 
   /**
    * Merges another node's report of when the peer failed or left. Among reports with the same heartbeat, the earliest
-   * time wins. Otherwise, every new node would restart the grace period.
+   * time wins, so that the grace period doesn't restart with every new node.
    */
   reportedGone(sinceMs: number, hasNewerHeartbeat = false): void {
     this.statusSinceMs = hasNewerHeartbeat ? sinceMs : Math.min(this.statusSinceMs, sinceMs)
