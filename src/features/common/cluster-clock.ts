@@ -14,9 +14,9 @@ interface PeerTimes {
 }
 
 /**
- * The clock that jobs run on. Cluster time is the median of the live nodes' wall clocks, so no single clock decides. We
- * still use the local clock while it's within tolerance, so a job that reads `Date.now()` doesn't appear to have
- * started a few milliseconds early.
+ * The clock that jobs run on. Cluster time is the median of the live nodes' wall clocks, so it doesn't depend on any
+ * one of them. We use the local clock as long as it's close to cluster time. Otherwise, a job that reads `Date.now()`
+ * could appear to have started a few milliseconds early.
  */
 export class ClusterClock {
   /** Whether the latest reading found the local clock to be wrong and used cluster time instead. */
@@ -56,7 +56,7 @@ export class ClusterClock {
     return this.nowMs() - Math.round(this.node.clock().monotonicMs - monotonicMs)
   }
 
-  /** Whether this time is more than a minute ahead of most clocks. */
+  /** Whether the given time is more than a minute ahead of most nodes' clocks. */
   isInFuture(unixMs: number): boolean {
     const { monotonicMs, wallMs } = this.node.clock()
     return unixMs > this.#medians(monotonicMs, wallMs).highMs + 60_000

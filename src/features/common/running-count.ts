@@ -6,7 +6,7 @@ export class RunningCount {
   #lastTicket = 0
   readonly #ended = new Subject<number>()
 
-  /** Completes as soon as nothing is running, which may be never if tasks keep overlapping. */
+  /** Completes as soon as nothing is running. If tasks keep overlapping, that may never happen. */
   readonly idle$: Observable<never> = defer(() =>
     this.#count === 0 ? EMPTY : this.#afterEnds$(1, () => this.#count === 0),
   )

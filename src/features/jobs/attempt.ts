@@ -34,13 +34,13 @@ import type { JobEvent, JobRun, JobWork } from './types.js'
 
 type AttemptOutcome = Pick<JobEvent, 'kind' | 'error'>
 
-/** Runs that start more than this late are reported as `job-late`. */
+/** A run is reported as `job-late` if its start is delayed by more than this. */
 const lateAfterMs = 5000
 /** How long an attempt may delay the next run before we report it. The report repeats daily. */
 const overrunMs = 60_000
 const dayMs = 86_400_000
 
-/** Makes one attempt. Completes when the claim loses or the outcome has been recorded. Never errors. */
+/** Makes one attempt at a run. Completes when we fail to claim the run or have recorded its outcome. Never errors. */
 export const attempt$ = (job: Job, claim: RunRecord, controller: AbortController): Observable<unknown> => {
   const { backend, clock } = job.context
   const started: RunRecord = { ...claim, state: 'started' }
@@ -68,8 +68,8 @@ const run$ = (job: Job, started: RunRecord, lease: Lease, controller: AbortContr
     attempt,
   }
 
-  // The point of aborting an attempt is to make way for the next attempt. The final attempt has no successor, so it
-  // keeps running after losing its lease, unless another node has claimed the same run.
+  // We only abort an attempt to make way for the next one. The final attempt therefore keeps running after losing its
+  // lease, unless another node has claimed the same run or may reopen it.
   const isLast = !job.hasAttemptAfter(interrupted(started, { isGraceful: false }))
   const mayBeReopened = job.schedule === undefined && job.hasAttemptAfter(reopened(started))
   const expired$ = lease.expired$.pipe(filter(() => !isLast || mayBeReopened))
@@ -164,8 +164,8 @@ const refuseStall$ = ({ name }: JobRun, scheduler: SchedulerLike): Observable<ne
   })
 
 /**
- * Completes or errors when the job's result does. If the job is aborted and its result is an Observable, we
- * unsubscribe. If the result is a promise, we have to wait for it to settle.
+ * Waits for the job's result to complete or fail. If the job is aborted, we can unsubscribe from an Observable, but we
+ * have to wait for a promise to settle.
  */
 const endOf$ = (result: unknown, signal: AbortSignal): Observable<never> => {
   if (isObservable(result)) {

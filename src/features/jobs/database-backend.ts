@@ -78,8 +78,8 @@ const concurrentImports = 4
  * Claims, renews and finishes job runs using rows in a store.
  *
  * Renewals and outcomes bypass the call queue, because the lease could expire while they wait. Claims take priority
- * over refreshes. Refreshes are queued in order of our rank for each job, so we handle our own runs before competing
- * for runs that peers are late on.
+ * over refreshes. The higher we rank for a job, the sooner its refresh is queued, so we handle our own runs before
+ * competing for those that peers have been slow to claim.
  */
 export class DatabaseJobBackend implements JobBackend {
   readonly #rows: JobRows
@@ -117,8 +117,8 @@ export class DatabaseJobBackend implements JobBackend {
     return this.#queue.enqueue$('high', claim$).pipe(
       this.#retrying(),
       map((sentMs) => ({ expired$: this.#leaseExpired$(sentMs, renewal$) })),
-      // Give up on the claim if the database rejects the row. By contrast, we keep retrying when we save an outcome,
-      // because otherwise the job would run again.
+      // Give up on the claim if the database rejects the row. We don't do this when saving an outcome, because losing
+      // the outcome would make the job run again.
       takeUntil(this.failOnRefusal$(job)),
     )
   }
@@ -130,7 +130,7 @@ export class DatabaseJobBackend implements JobBackend {
   }
 
   failover$(job: Job, running: RunRecord): Observable<never> {
-    // During the deploy that adds a store, old processes run jobs without a lease.
+    // During a rolling deploy that introduces a store, the old processes still run jobs without a lease.
     if (!this.isCommitted(running)) return replicatedBackend.failover$(job, running)
     const { namespace, replica } = this.context
     const watch = new LeaseWatch(this.client, namespace.clock, recordsName, job.key)

@@ -27,7 +27,7 @@ export const runRecord = t.intersection([
      * registered.
      */
     round: t.number,
-    /** The number of claims that may have started running. */
+    /** How many of those claims may have resulted in the job being started. */
     attempt: t.number,
     /** The number of attempts cut short by a crash or lost lease. */
     interruptions: t.number,
@@ -44,8 +44,8 @@ export const runRecord = t.intersection([
     /** The time of the next run, according to the writer's cron expression. */
     nextMs: unixMs,
     /**
-     * The period before this run in which the writer had no runs scheduled. A node with a different cron expression may
-     * have had runs scheduled in it.
+     * The interval before this run during which nothing was due on the writer's schedule. Runs may still have been due
+     * on a node with a different cron expression.
      */
     gap: t.type({ fromMs: unixMs, untilMs: unixMs }),
     /** The writer's `role` option. Used to detect two services sharing a job name. */
@@ -124,7 +124,9 @@ export const compareRecords = (a: RunRecord, b: RunRecord | undefined): number =
 export const recordOf = (entry: MapEntry | undefined): RunRecord | undefined =>
   runRecord.is(entry?.value) ? entry.value : undefined
 
-/** Extracts the two properties that records have in every release. Missing ones default to 0. */
+/**
+ * Extracts `epoch` and `format`, the two properties that every release understands. Each defaults to 0 if it's missing.
+ */
 export const envelopeOf = (entry: MapEntry | undefined): { readonly epoch: number; readonly format: number } => {
   const { epoch, format } = Object(entry?.value) as Record<string, unknown>
   return { epoch: typeof epoch === 'number' ? epoch : 0, format: typeof format === 'number' ? format : 0 }

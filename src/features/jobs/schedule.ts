@@ -68,7 +68,7 @@ export class Schedule {
   /** Returns the run to start next: the newest one that's more than `catchUpMs` late, or `dueMs` if there is none. */
   catchUp(dueMs: number, nowMs: number): number {
     const limitMs = nowMs - this.catchUpMs
-    // A binary search, because a job may have missed millions of runs.
+    // Use a binary search, because a job may have missed millions of runs.
     let newestMs = dueMs
     let endMs = limitMs
     while (this.after(newestMs) < limitMs) {

@@ -175,9 +175,9 @@ export interface JobOptions {
    * run fails. Set it to `1` to avoid repeating work that has already started. The final attempt keeps running even if
    * it loses its lease, so it can overlap the next run.
    *
-   * @defaultValue A run fails after five crashes or lost leases, so a job can't take down every process in turn. A
-   * failed `once` job gets five more from a process that starts later. `retry` has its own limit, and graceful
-   * shutdowns don't count.
+   * @defaultValue A run fails after five crashes or lost leases, so a job can't take down every process in turn. For a
+   * failed `once` job, the count resets if a process that started after the failure calls `once`. `retry` has its own
+   * limit, and graceful shutdowns don't count.
    */
   readonly maxAttempts?: number | undefined
   /**
@@ -205,8 +205,8 @@ export interface ScheduleOptions extends JobOptions {
    */
   readonly timezone?: string | undefined
   /**
-   * How far back to catch up on missed runs. In milliseconds, 0 or more. If several runs are more than this late, only
-   * the newest of them starts, and the rest are reported as skipped.
+   * How far back to catch up on missed runs. In milliseconds, 0 or more. If several missed runs are older than this,
+   * only the most recent of them starts, and the rest are reported as skipped.
    *
    * @defaultValue `60000`
    */

@@ -12,7 +12,7 @@ export interface MessagesSettings {
   readonly topics: Topics
   readonly maxPayloadBytes: number
   readonly maxUnackedBytes: number
-  /** Whether light traffic shares its connections with other namespaces. */
+  /** Whether to share connections with other namespaces when traffic is light. */
   readonly isMultiplexed: boolean
   /** Whether to advertise our handlers' topics through gossip. Only needed for `requestAny` and `streamAny`. */
   readonly publishesTopics: boolean

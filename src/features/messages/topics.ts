@@ -65,9 +65,8 @@ export interface TypedMessages<T, W = T> extends AsyncDisposable, Pick<Plain.Mes
 }
 
 /**
- * A reserved topic that a node uses to announce that it's draining. It isn't checked against the schema. Each peer
- * waits to reply until it sees that the node is draining. The reply therefore arrives after the last request that the
- * peer routed to that node.
+ * A reserved topic that a node uses to announce that it's draining. It isn't checked against the schema. A peer doesn't
+ * reply until it sees the node's new status, so its reply arrives after any requests it routed there.
  */
 export const drainTopic = '\0drain'
 

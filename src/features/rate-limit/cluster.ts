@@ -18,16 +18,13 @@ export class Cluster {
   readonly messages: TypedMessages<TopicsOf<typeof schema>>
   /** Unsubscribed when the store closes or the node stops. */
   readonly subscriptions = new Subscription()
-  /**
-   * Our reason for suspecting that processes outside `members` are counting the same keys, or `undefined` if there is
-   * no such reason.
-   */
+  /** Why we suspect that processes outside `members` are counting the same keys, or `undefined` if we don't. */
   splitReason: string | undefined
   readonly #id: number
   readonly #warnings = new RateLimiter({ intervalMs: 10_000 })
   readonly #members = new BehaviorSubject<readonly Member[]>([])
 
-  /** Emits the current members, including this process, and again whenever they may have changed. */
+  /** Emits the members, including this process, on subscription and whenever they may have changed. */
   readonly members$ = this.#members.asObservable()
 
   /** @param channel Used as both the registration's gossip key and the message namespace. */

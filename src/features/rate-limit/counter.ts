@@ -16,7 +16,7 @@ export interface Share {
   version: number
   /** When the share expires. Even an empty share is kept until then, as a tombstone that overrides older copies. */
   expiresMs: number
-  /** When the current period began. Each algorithm defines its periods. */
+  /** When the current period began. What counts as a period depends on the algorithm. */
   sinceMs: number
   /** When the client was last blocked, and its count at that time. */
   block: HitGroup
@@ -77,7 +77,10 @@ export const latestOf = (groups: readonly HitGroup[]): number =>
 export const sinceOf = (counter: Counter): number =>
   counter.reduce((ms, { sinceMs }) => Math.max(ms, sinceMs), -Infinity)
 
-/** Adds a group and drops those outside its window. Merging groups can make a hit expire late, but never early. */
+/**
+ * Adds a group of hits and drops any that are at least `windowMs` older. Merging groups can make a hit expire late, but
+ * never early.
+ */
 export const withGroup = (groups: readonly HitGroup[], added: HitGroup, windowMs: number): HitGroup[] => {
   const live = groups.filter(({ atMs }) => atMs > added.atMs - windowMs)
   const stepMs = live.length < exactGroups ? 1 : windowMs / exactGroups
@@ -112,9 +115,8 @@ const lastResetOf = (counter: Counter): Pick<Share, 'version' | 'expiresMs'> =>
   counter.find(({ writerId }) => writerId === resetWriterId) ?? { version: 0, expiresMs: -Infinity }
 
 /**
- * Resets a counter. The reset's version is based on the time at which the owner claimed its keys. This lets it
- * supersede earlier resets that a new owner never heard about, because the processes that knew of them were
- * unresponsive.
+ * Resets a counter. A new owner may have missed earlier resets if the processes that knew about them were unresponsive.
+ * To supersede those too, we base the version on the time at which the owner claimed its keys.
  */
 export const reset = (counter: Counter, { claimedAtMs = 0 }: Writer, nowMs: number): void => {
   const version = Math.max(lastResetOf(counter).version, 2 * Math.floor(claimedAtMs))

@@ -17,7 +17,7 @@ import {
 import { decode, encodeGroups, keyOf } from './protocol.js'
 import type { Outcome, Router } from './router.js'
 
-/** A counter just after a command. */
+/** A counter's state just after a command was applied. */
 export interface Reading {
   readonly counter: Counter
   readonly addedHits: number
@@ -151,7 +151,7 @@ export class Limiter<R> {
       if (outcome !== 'later') return this.#countLocally(usage, command, { sendsLater: false })
       const nowMs = cluster.nowMs()
       const pauseMs = backoffMs(attempts, retryBackoff, cluster.node.random)
-      // Don't retry without enough time for a round trip, because a timeout would lose the hits.
+      // Only retry if there's enough time left for a round trip, because we'd lose the hits if the request timed out.
       const roundTripMs = Math.min(2 * (nowMs - sentMs), cluster.timeoutMs / 4)
       if (nowMs + pauseMs + roundTripMs >= deadlineMs) break
       this.#runningCalls += 1

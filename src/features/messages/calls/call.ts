@@ -46,8 +46,8 @@ export class Call {
   /** How long it's been since we heard from the peer about this stream. */
   quietMs = 0
   /**
-   * The attempt's current wait. It may be waiting for this node to join, for a node to become available, or for its
-   * error to be delivered in a later turn.
+   * The subscription for whatever the attempt is waiting on: this node joining, a node becoming available, or an error
+   * being delivered in a later turn.
    */
   waiting: Subscription | undefined
 

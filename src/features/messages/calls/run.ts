@@ -12,11 +12,11 @@ export class HandlerRun implements Caller {
   readonly headers: MessageHeaders
   /** `undefined` for a stream. */
   readonly timeoutMs: number | undefined
-  /** Set for a request that a leaving node waits for: see `RunningCount`. */
+  /** The request's `RunningCount` ticket. Only set if the node must finish this request before leaving. */
   ticket: number | undefined
   /** Whether the handler was called. */
   hasStarted = false
-  /** Whether the call has ended, so that no further response is sent. */
+  /** Whether the call has ended. Once it has, we send no more responses. */
   isOver = false
   /** Unsubscribes from the handler's Observable, or ends its iterator. */
   dispose: (() => unknown) | undefined

@@ -74,7 +74,7 @@ export interface Skip {
  */
 export interface Hello {
   readonly kind: 'hello'
-  /** The endpoint ids of the sender and the receiver. */
+  /** The sender's and receiver's endpoint IDs. */
   readonly from: string
   readonly to: string
   readonly queueId: number

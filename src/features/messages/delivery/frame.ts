@@ -30,7 +30,7 @@ export interface Payload {
   readonly binaries: Binaries | undefined
 }
 
-/** An envelope as JSON, and the binary parts that JSON cannot carry. */
+/** An envelope serialized as JSON, plus any binary parts, which are sent alongside it. */
 export interface EncodedEnvelope {
   readonly json: string
   readonly parts: readonly Buffer[] | undefined

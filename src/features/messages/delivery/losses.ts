@@ -76,8 +76,8 @@ export class Losses {
   }
 
   /**
-   * Reports a message that failed validation. The loss is counted first, because a subscriber may call `close` when
-   * it's notified.
+   * Reports a message that failed validation. We count the loss before notifying subscribers, because one of them may
+   * call `close`.
    */
   invalid(peer: PeerName, topic: string, detail: string): void {
     this.#count('messages-missed', peer, 1, `a value on topic ${show(topic)} is invalid (${detail}); ${advice.invalid}`)

@@ -27,7 +27,7 @@ export interface SenderContext {
   /** The total size of all queues. */
   bytes: number
   readonly events: Subject<DeliveryEvent>
-  /** Emits when a queue has shrunk, or its peer has changed. */
+  /** Emits when a queue shrinks or its peer's endpoint changes. */
   readonly shrunk: Subject<void>
 }
 
@@ -52,7 +52,7 @@ interface OutgoingConnection {
   /** Stays `handshake` until the receiver tells us where to resume. */
   state: 'handshake' | 'ready' | 'congested'
   silentMs: number
-  /** Whether the receiver has signalled, since the last tick, that it's still receiving a large frame. */
+  /** Whether the receiver has told us since the last tick that a large frame is still arriving. */
   isArriving: boolean
 }
 
@@ -68,7 +68,7 @@ export class PeerSender {
   #connection: OutgoingConnection | undefined
   /** The time since the last tick, on the load-aware clock. */
   #sinceTickMs: (() => number) | undefined
-  /** The next five fields reset whenever an ack makes progress. */
+  /** These five fields are reset whenever the peer acknowledges new envelopes. */
   #failedDials = 0
   #waitedMs = 0
   /** How much of `#waitedMs` can't be explained by load. Only this time is evidence of a broken link. */
@@ -108,8 +108,8 @@ export class PeerSender {
     if (now.isAlive) this.isSuspended = false
     else if (this.queue.isFullyAcked) this.#stop()
     this.endpoint = now
-    // Reconnect when the peer's address or status changes. If the peer has failed, the old socket must not deliver
-    // requests that we've already reported as failed. If the peer has recovered, we want to dial it immediately.
+    // Reconnect when the peer's address or status changes. If it has failed, the old socket must not deliver requests
+    // whose callers have already received an error. If it has recovered, we want to dial it immediately.
     const isSameRoute = before?.isAlive === now.isAlive && isSameAddress(before.address, now.address)
     if (this.#ticks !== undefined && !isSameRoute) this.#dial()
     if (before?.isAlive !== false && !now.isAlive) this.#reportInterruption(causes.failed.detail)

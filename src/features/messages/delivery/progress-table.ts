@@ -10,8 +10,8 @@ export interface ReceiveProgress {
   nextNumber: number
   messages: number
   /**
-   * How many of the sender's broadcasts we've accounted for, because we received them, we reported them as a gap, or
-   * they were sent before we were ready. This count isn't reset when the sender starts a new queue.
+   * How many of the sender's broadcasts we've accounted for. This includes those we received, those we reported as a
+   * gap and those sent before we were ready. It isn't reset when the sender starts a new queue.
    */
   broadcasts: number
 }

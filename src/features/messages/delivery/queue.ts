@@ -9,7 +9,7 @@ export interface OutgoingEnvelope {
   readonly topic: string | undefined
   /** True for broadcasts and for messages sent to a list of peers. */
   readonly isMulticast: boolean
-  /** How many queues hold it. */
+  /** How many queues hold this envelope. */
   refCount: number
 }
 
@@ -17,7 +17,7 @@ type Position = Omit<Skip, 'kind'>
 
 export interface QueueEntry extends Position {
   readonly queue: SendQueue
-  /** `undefined` once it is acknowledged or dropped. */
+  /** The envelope, or `undefined` once it has been acknowledged or dropped. */
   outgoing: OutgoingEnvelope | undefined
   /** If false, the peer definitely hasn't seen the envelope. */
   wasWritten: boolean
@@ -102,8 +102,8 @@ export class SendQueue {
   }
 
   /**
-   * Frees the entries below `number`, and returns whether the ack made progress. Throws if it covers envelopes that
-   * don't exist yet.
+   * Frees the entries with sequence numbers below `number`, and returns whether anything new was acknowledged. Throws
+   * if the ack covers envelopes that don't exist yet.
    */
   ack(number: number): boolean {
     if (number > this.nextNumber) throw new Error('the peer acknowledged more messages than it was sent')
