@@ -1,7 +1,7 @@
 /*
  * `package.json` accepts every version of an optional peer dependency, because npm refuses to install alongside a
  * version outside the range, even if the application never imports that entry point. Instead, each entry point checks
- * the version when it loads. To do that, `scripts/build-plugins.mjs` routes each import of such a package through
+ * the version when it loads. To do that, `scripts/build-plugins.mjs` routes all imports of these packages through
  * this module.
  */
 import { ConfigError } from '../lib/errors.js'

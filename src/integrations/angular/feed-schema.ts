@@ -20,7 +20,7 @@ export type AsJson<T> = T extends Json
           ? { [K in keyof T]: AsJson<T[K]> }
           : T
 
-/** The type of values whose codecs aren't known. Non-JSON parts, such as a `Date`, become `unknown`. */
+/** The value types to use when the codecs aren't known. Non-JSON parts, such as a `Date`, become `unknown`. */
 export type JsonParts<T> = {
   [K in keyof T]: [T[K]] extends [AsJson<T[K]>]
     ? T[K]

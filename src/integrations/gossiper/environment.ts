@@ -3,7 +3,7 @@ import { type AnyValues, createGossip, type Gossip, type GossipOptions, type Tra
 
 /** Provides a `Gossiper`'s node, clock and timers, so simulations can replace them. */
 export interface GossiperEnvironment {
-  /** Called for each start, because a node runs only once. */
+  /** Called for each start, because a node can't be restarted. */
   readonly createNode: (options: GossipOptions, transport: Transport) => Gossip<AnyValues>
   /** The wall clock, in Unix ms. */
   readonly nowMs: () => number

@@ -23,7 +23,7 @@ export interface Lease {
 }
 
 /**
- * Tracks expiring values that were dropped early because their process restarted or was forgotten. To match the old
+ * Tracks values with a TTL that were dropped early because their process restarted or was forgotten. To match the old
  * package, we still emit `expire` at the original time, unless the key is set again first.
  */
 export class LostLeases {

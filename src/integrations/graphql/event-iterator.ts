@@ -19,7 +19,7 @@ export interface ReceivedEvent {
   readonly bytes: number
 }
 
-/** Caps the queue, because servers stop calling `next()` when their client stops reading. */
+/** Caps the queue, because a server stops calling `next()` when the client stops reading. */
 const maxQueuedBytes = 16 * 1024 * 1024
 const done = { done: true, value: undefined } as const
 

@@ -1,6 +1,6 @@
 import { types } from 'node:util'
 
-/** Converts a value while a payload is read, like the second argument of `JSON.parse`. */
+/** Transforms a value during parsing, like the second argument to `JSON.parse`. */
 type Reviver = (this: unknown, key: string, value: unknown) => unknown
 
 /** The prefix of an encoded `Date`. If an ordinary string starts with it, we double the prefix as an escape. */

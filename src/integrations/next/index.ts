@@ -42,8 +42,8 @@ export const shareTags = async <H extends TagHandler>(handler: H, options: Gossi
   shared[nodeKey] ??= startNode(options)
   const sharedTags = shared[nodeKey]
   await sharedTags.connect(handler, await readBuildTime())
-  // Wait briefly. The default handler rounds a revalidation's timestamp, and ignores the revalidation while the rounded
-  // time is still in the future.
+  // Wait briefly, because the default handler rounds timestamps and ignores a revalidation whose rounded time is still
+  // in the future.
   await setTimeout(2)
   const updateTags: TagHandler['updateTags'] = async (tags, durations) => {
     await Promise.all([handler.updateTags(tags, durations), sharedTags.publish(tags, durations)])

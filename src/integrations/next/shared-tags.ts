@@ -14,12 +14,12 @@ export interface Durations {
   readonly expire?: number | undefined
 }
 
-/** The method of a Next.js cache handler that `shareTags` needs. */
+/** The part of a Next.js cache handler that `shareTags` needs. */
 export interface TagHandler {
   updateTags(tags: string[], durations?: Durations): Promise<void>
 }
 
-/** Next.js gives this tag to every entry of the App Router. `revalidatePath('/', 'layout')` revalidates it. */
+/** Next.js adds this tag to every App Router cache entry. `revalidatePath('/', 'layout')` revalidates it. */
 export const everything = '_N_T_/layout'
 
 /** How long a revalidation waits for the other instances. */
@@ -28,7 +28,7 @@ const replicationTimeoutMs = 1000
 /** How far the build machine's clock may be ahead of the instances' clocks. */
 const maxClockErrorMs = 10_000
 
-/** Each entry of the map carries the version of this format. */
+/** The format of the map's entries. Every entry includes the version number. */
 export const nextFormat = new Format('next', 1)
 
 /**
@@ -68,9 +68,9 @@ const noChecksum = -1
  * Shares revalidations between instances through a shared map. If an instance may have missed a revalidation, it
  * expires the `everything` tag.
  *
- * Each instance writes its own keys. If there were only one key per tag, two concurrent revalidations would conflict,
- * and the instance whose write won would never see the other revalidation. That instance might have cached the tag
- * again between the two revalidations.
+ * Each instance writes its own keys. With only one key per tag, two concurrent revalidations would conflict, and the
+ * instance whose write won would never see the other one. Anything it had cached for that tag between the two would
+ * stay stale.
  */
 export class SharedTags {
   readonly #map: SharedMap<Record<string, unknown>>
@@ -94,7 +94,8 @@ export class SharedTags {
     this.#map = createSharedMap(gossip, 'grapevine-rx.next', { schema: t.unknown, delaysReady: false })
     this.#map.changes$.subscribe(({ key, value, previous }) => {
       if (value !== undefined) this.#receive(key, value)
-      // Restore a newer watermark or revalidation if a concurrent write replaced or deleted it.
+      // A concurrent write can replace an entry with an older one, or delete an entry that's newer than the watermark.
+      // In either case, put the entry back.
       if (!isReadable(previous) || (value !== undefined && !isReadable(value))) return
       const keptAt = value?.at ?? this.#watermark?.at ?? 0
       if (previous.at > keptAt) this.#orWarn(() => this.#map.set(key, previous))
@@ -180,7 +181,7 @@ export class SharedTags {
     this.#received.next({ tags: [everything] })
   }
 
-  /** Advances the watermark. We keep our cache only if we had applied every compacted revalidation. */
+  /** Advances the watermark. Expires our whole cache unless we've already applied every compacted revalidation. */
   #receiveWatermark(watermark: Watermark): void {
     if (watermark.at <= (this.#watermark?.at ?? 0)) return
     this.#watermark = watermark

@@ -47,7 +47,7 @@ export class Acknowledgements {
     const end$ = forkJoin([after$(event.flags.timeout), race(after$(defaultTimeoutMs), servers.closed$)])
     const follow = (reports$: Observable<AckProgress>): void => this.#follow(reports$.pipe(takeUntil(end$)), add, ack)
     if (event.flags.local !== true) {
-      missingCounts += 1 // a placeholder until we know the other servers
+      missingCounts += 1 // a placeholder until we've discovered the other servers
       servers.start.whenOpen(() => {
         const peers = routes.selectLive(event.selection)
         missingCounts += peers.length

@@ -33,7 +33,7 @@ export const createParts = (servers: Servers, routeByRoom: boolean) => {
   return { servers, routes, sessions, namespaces, recovery, operations, acknowledgements }
 }
 
-/** `PacketType.EVENT` of the Socket.IO protocol. */
+/** The Socket.IO protocol's `PacketType.EVENT`. */
 const eventType = 2
 /**
  * The maximum length of a client-supplied session id or offset, so that we don't forward junk to every server. Real ids
@@ -186,7 +186,7 @@ export class GossipAdapter extends Adapter implements LocalSockets {
     return super.fetchSockets(this.#optionsOf(selection)) as Promise<IoSocket[]>
   }
 
-  // Connections and their recovery
+  // Connections and recovery
 
   override persistSession({ sid, data }: Pick<RecoverySession, 'sid' | 'data'>): void {
     const session = this.#detach(sid)
@@ -218,7 +218,7 @@ export class GossipAdapter extends Adapter implements LocalSockets {
     next()
   }
 
-  /** Runs before the application's listeners: gives the socket its session, and sends the events that its client has missed. */
+  /** Attaches the socket's session and sends the events the client missed. Runs before the application's listeners. */
   #connect(socket: IoSocket): void {
     const { namespaces, sessions } = this.parts
     namespaces.add(this.#name, this) // the namespace may have been cleaned up while the client was connecting

@@ -3,8 +3,8 @@ export type VersionVector = Readonly<Record<string, number>>
 
 const senderLength = 8
 /**
- * How long a silent sender is remembered. Must be longer than a session transfer. Each transfer starts with a sync that
- * resets this timeout for every live sender.
+ * How long a silent sender is remembered. Must be longer than a session transfer takes. Each transfer starts with a
+ * sync that resets this timeout for every live sender.
  */
 const senderTtlMs = 45_000
 
@@ -28,7 +28,7 @@ export class Positions {
     return { [this.#sender]: this.#events, ...Object.fromEntries(others) }
   }
 
-  /** Returns the id of our event with this number, defaulting to the latest. */
+  /** Returns the id for one of our sequence numbers, by default the latest. */
   idOf(number = this.#events): string {
     return this.#sender + number.toString(36)
   }
@@ -72,7 +72,7 @@ export class Positions {
 export const senderOf = (id: string): string => id.slice(0, senderLength)
 export const numberOf = (id: string): number => parseInt(id.slice(senderLength), 36)
 
-/** Whether `vector` has a lower number than `other` for one of their common senders. */
+/** Whether `vector` is behind `other` for any sender that appears in both. */
 export const isBehind = (vector: VersionVector, other: VersionVector): boolean =>
   Object.entries(other).some(([sender, number]) => (vector[sender] ?? number) < number)
 

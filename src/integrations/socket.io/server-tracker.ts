@@ -10,7 +10,10 @@ export interface ServerProcess {
   readonly sender: string
 }
 
-/** A server that is no longer live and is not known to have left. It may have emitted events that no other server has received. */
+/**
+ * A server that's no longer live but, as far as we know, hasn't left. It may have emitted events that no other server
+ * has received.
+ */
 interface MissingServer extends ServerProcess {
   /** How much longer this server blocks recoveries. */
   readonly remainingMs: number
@@ -112,7 +115,7 @@ export class ServerTracker {
 
   recordSync(process: ServerProcess, isLeaving: boolean): void {
     const { peer, sender } = process
-    if (this.#departures.has(sender)) return // the message was delayed
+    if (this.#departures.has(sender)) return // a late message from a server that has left
     const before = this.#live.get(peer)?.process
     if (before !== undefined && before.sender !== sender) this.recordGone(before, { hasFailed: false })
     const leavingSinceMs = this.#live.get(peer)?.leavingSinceMs ?? (isLeaving ? this.nowMs() : undefined)
@@ -153,8 +156,8 @@ export class ServerTracker {
   }
 
   /**
-   * Records that a server has left, unless we still consider it live. In that case, its last events may be in flight,
-   * and no sync can succeed without its response.
+   * Records that a server has left. Does nothing if we still consider it live: its last events may be in flight, and no
+   * sync can succeed until it responds.
    */
   recordDeparture({ lastId, ageMs, ...process }: Departure): void {
     if (this.#isLive(process) || !this.#isNewDeparture(process, lastId)) return

@@ -3,10 +3,7 @@ import { isDialable, parseAddress } from '../../../lib/pure/address.js'
 import type { Peers } from '../peers.js'
 import { type Answer, heartbeatKey, type Message, type Request, types, type Update } from './messages.js'
 
-/**
- * An entry in a peer's map. Every write increments the peer's version. Heartbeats are entries too, so they also
- * increment the version.
- */
+/** An entry in a peer's map. Every write increments the peer's version, including heartbeats, which are entries too. */
 interface Entry {
   readonly key: string
   readonly value: Json
@@ -100,8 +97,8 @@ export class LegacyNode {
   }
 
   /**
-   * Builds a request for the values of the old process we're replacing. We have to ask instead of waiting for peers to
-   * contact us, because upgraded peers stop using the old protocol with us once they've met us over the new protocol.
+   * Builds a request for the values of the old process we're replacing. We can't just wait for peers to contact us,
+   * because upgraded peers stop using the old protocol with us once they've reached us over the new one.
    */
   inheritanceRequest(): Request {
     return { type: types.request, digest: { [this.#own.name]: { maxVersionSeen: 0 } } }
@@ -163,7 +160,7 @@ export class LegacyNode {
     return name === this.#own.name ? this.#own : this.#others.get(name)
   }
 
-  /** Adds a peer that another node knows, if its name is an address. */
+  /** Adds a peer that we heard about from another node, provided the peer's name is an address we can connect to. */
   #meet(name: string): LegacyPeer | undefined {
     const address = parseAddress(name)
     if (address === undefined || !isDialable(address) || this.#others.size >= maxPeers) return undefined

@@ -12,7 +12,7 @@ export interface Line {
   /** Returns the line's value in a sample, or `undefined` to leave a gap. */
   readonly read: (sample: Sample) => number | undefined
   readonly hasBars?: boolean
-  /** The label links to the page of this peer. */
+  /** If set, the label links to this peer's page. */
   readonly peer?: string
 }
 
@@ -23,7 +23,7 @@ export interface ChartOptions {
   /** The value shown in the legend when the user isn't hovering over a chart. */
   readonly summary: 'now' | 'peak' | 'sum'
   readonly format?: (value: number) => string
-  /** The lowest allowed top of the y-axis, so that small values in a quiet cluster don't look like spikes. */
+  /** The y-axis always goes at least this high, so that small values in a quiet cluster don't look like spikes. */
   readonly minTop: number
   /** Starts the scale just below the lowest value, so losing one node out of 300 is visible. */
   readonly isZoomed?: boolean
@@ -36,7 +36,7 @@ export interface ChartOptions {
 const minuteMs = 60_000
 const tickStepsMs = [0.25, 0.5, 1, 2, 5, 10, 15, 30, 60, 120, 240, 360, 720].map((minutes) => minutes * minuteMs)
 
-/** A chart of the samples in the view. Positions are percentages, so it fits any width without being drawn again. */
+/** A chart of the current view's samples. Positions are percentages, so it fits any width without being redrawn. */
 @Component({
   selector: 'time-chart',
   template: `
@@ -118,7 +118,7 @@ export class Chart {
       .reverse(),
   )
 
-  /** The sample that contains the time under the pointer. */
+  /** The sample that the pointer is hovering over. */
   readonly pointed = computed(() => {
     const cursorAt = this.view.cursorAt()
     if (cursorAt === undefined || cursorAt < this.view.period().from) return undefined

@@ -147,8 +147,8 @@ export class Charts {
 
   /**
    * Returns a line for the selected peer, or one line per peer in a small cluster. In larger clusters, only peers that
-   * reached the threshold are shown by name. Those peers are drawn as bars, because the history only records a peer's
-   * phi while that value is among the highest.
+   * reached the threshold are shown by name. They're drawn as bars because their data has gaps: each sample only
+   * includes the peers with the highest phi.
    */
   #phiLines(suspectPhi: number): readonly Line[] {
     const peaks = highest(this.#view.samples().flatMap(({ phi }) => phi))

@@ -2,7 +2,9 @@ import { Component, computed, inject } from '@angular/core'
 import { byUrgency, conditions, type Node, Nodes } from './nodes.js'
 import { View } from './view.js'
 
-/** In clusters larger than this, nodes are drawn as small squares, and only the most urgent nodes get full tiles. */
+/**
+ * In clusters larger than this, nodes are drawn as small squares. Only those most in need of attention get full tiles.
+ */
 const maxTiles = 40
 const maxUrgentTiles = 8
 

@@ -28,7 +28,7 @@ export const notableLagMs = 5000
 /** A member, with the inspected node's latest measurements. */
 export interface Node extends MemberView {
   readonly condition: Condition
-  /** A short description of the condition, including its age where relevant. */
+  /** A short description of the condition, including how long it has lasted where relevant. */
   readonly summary: string
   readonly phi: number | undefined
   readonly lagMs: number
@@ -84,7 +84,7 @@ export class Nodes {
 export const byUrgency = (one: Node, other: Node): number =>
   conditions.indexOf(one.condition) - conditions.indexOf(other.condition)
 
-/** The label of a node, as a link to its page. */
+/** A node's label, linked to its page. */
 @Component({
   selector: 'node-link',
   template: `<a [href]="view.linkTo('node', name())" [title]="name()">{{ nodes.labelOf(name()) }}</a>`,

@@ -1,4 +1,4 @@
-// The results of requests, by code.
+// Helpers for request counts, grouped by result code.
 import type { Counts } from '../message.js'
 import { formatCount } from '../../../features/common/words.js'
 
