@@ -37,7 +37,10 @@ export class List<M, V> implements PresenceList<M> {
     Object.defineProperty(this, 'items', { enumerable: true, get: () => [...this] })
   }
 
-  /** Returns a superset of the ids that changed. For lists from the same node, the cost depends only on the changes. */
+  /**
+   * Returns a superset of the ids that changed. If both lists come from the same node, the cost depends on how much
+   * changed rather than on their size.
+   */
   static changedIds(before: PresenceList<unknown>, after: PresenceList<unknown>): Iterable<string> {
     if (#byId in before && #byId in after) return SortedMap.changedKeys<unknown>(before.#byId, after.#byId)
     return new Set([...before, ...after].map(({ id }) => id))

@@ -21,7 +21,7 @@ export const isStandardSchema = (entry: unknown): entry is StandardSchema => {
   return typeof standard === 'object' && standard !== null && 'validate' in standard
 }
 
-/** Whether the input is one validator: an io-ts codec or a Standard Schema validator. */
+/** Whether the input is a single validator (io-ts or Standard Schema). */
 export const isCodec = (input: unknown): boolean =>
   isStandardSchema(input) ||
   ['is', 'encode', 'decode'].every((method) => typeof Reflect.get(Object(input) as object, method) === 'function')
@@ -50,7 +50,7 @@ export const bareValidatorMessage =
 // eslint-disable-next-line @typescript-eslint/no-explicit-any -- any codec will do: the value's type is inferred from it
 export type Schema = { readonly [key: string]: t.Type<any, any> | StandardSchema }
 
-/** Returns the validator for a key. If the key doesn't have its own, returns the validator for its key family. */
+/** Returns the validator for a key, falling back to the one for its key family. */
 export const validatorOf = (schema: Schema, key: string): t.Type<unknown> | StandardSchema | undefined => {
   const name = Object.hasOwn(schema, key) ? key : Object.keys(schema).find((family) => matchesKey(family, key))
   return name === undefined ? undefined : schema[name]

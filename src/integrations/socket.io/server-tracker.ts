@@ -46,7 +46,7 @@ interface DepartureRecord {
   readonly leavingSinceMs: number
 }
 
-/** By this time, a missing server has either returned or been reported as a gap by `messages`. */
+/** How long a server counts as missing. After that, it has either returned or `messages` has reported a gap. */
 const missingTtlMs = 45_000
 /**
  * How long departures are remembered. This is long enough for a slow leave, plus the period afterwards in which other

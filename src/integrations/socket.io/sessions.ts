@@ -161,7 +161,7 @@ export class RecoverySessions {
       if (!isLocal || transfer === undefined) events.push(event)
   }
 
-  /** Drops the events up to the offset of a returning client. Returns `false` if the session does not know that offset. */
+  /** Drops the events up to a reconnecting client's offset. Returns `false` if the offset isn't in the session. */
   trimToOffset(session: RecoverySession, offset: string): boolean {
     dropEvents(session, session.events.findLastIndex(({ id }) => id === offset) + 1)
     return session.offset === offset
@@ -203,15 +203,12 @@ const dropEvents = (session: RecoverySession, count: number): void => {
   session.offset = session.events.splice(0, count).at(-1)?.id ?? session.offset
 }
 
-/**
- * `certain` means that this server has missed events. `possible` means that it may have missed events, but the other
- * server may simply have crashed.
- */
+/** Whether this server has missed events. A loss is only `possible` if the other server may simply have crashed. */
 type Loss = 'certain' | 'possible'
 
 /**
- * Emits when we have missed events, or may have. `messages` counts missed broadcasts exactly. However, it can't count
- * the routed packets that a peer never sent us because the peer had considered us failed for a long time.
+ * Emits when we have missed events, or may have. `messages` counts missed broadcasts exactly, but not routed packets: a
+ * peer stops sending us those once it has considered us failed for a long time.
  */
 const losses$ = ({ messages, gossip, tracker, closed$ }: Servers, isRouted: boolean): Observable<Loss> => {
   /** The generation of each peer that stayed failed long enough for `messages` to report a gap. */
@@ -227,7 +224,7 @@ const losses$ = ({ messages, gossip, tracker, closed$ }: Servers, isRouted: bool
     return isRouted && hasReturned ? 'certain' : 'possible'
   }
   const gaps$ = messages.gaps$.pipe(tap(noteLongFailure), map(lossOf))
-  // A client may have connected before the node has joined, and `messages` reports no gap for that time.
+  // A client may connect before the node joins, and `messages` doesn't report a gap for that period.
   const joined$ = from(messages.ready()).pipe(catchError(() => EMPTY))
   const others$ = merge(tracker.losses$, joined$).pipe(map((): Loss => 'certain'))
   return merge(gaps$, others$).pipe(takeUntil(closed$))

@@ -94,8 +94,8 @@ export class Transfers {
   }
 
   /**
-   * Runs steps 2 and 3 on the new server. Also compares positions, since a sender that exits in the meantime won't
-   * answer a sync.
+   * Runs steps 2 and 3 on the new server. Syncing can't reveal missed events from a sender that exits during the
+   * transfer, so we also compare the two servers' positions.
    */
   async #receive(peer: PeerName, offers: readonly SessionOffer[]): Promise<TransferReader | 'incomplete'> {
     const { servers, routes } = this
@@ -108,7 +108,7 @@ export class Transfers {
       .catch((cause: unknown) => {
         const message = `could not move a Socket.IO session from ${peer} to this server: ${messageOf(cause)}`
         if (!isGone(cause)) return servers.gossipNamespace.report({ kind: 'messages-missed', peer, message })
-        received.end ??= {} // it may have handed the sessions to a third server
+        received.end ??= {} // the old server may have handed the sessions to a third one
       })
     const { end } = received
     if (end === undefined || !(await servers.syncWithAll())) return 'incomplete'
@@ -123,8 +123,8 @@ export class Transfers {
     const { servers, sessions } = this
     for (const session of this.#offered(offers)) sessions.disconnect(session)
     if (!(await servers.syncWithAll())) return
-    // Copy the events now. Events that arrive while the stream is waiting for its reader come after the positions we're
-    // about to send, and must be left out.
+    // Copy the events now. More may arrive while the stream waits for its reader, and we must leave those out because
+    // they come after the positions we're about to send.
     const copies = this.#offered(offers).map((session) => ({ ...session, session, events: [...session.events] }))
     yield { kind: 'positions', vector: servers.positions.vector }
     const indexes = new Map<string, number>()
@@ -154,7 +154,7 @@ export class Transfers {
 
 /** Collects the chunks of step 2 on the new server. */
 class TransferReader {
-  /** The positions of the old server. `undefined` until they have arrived. */
+  /** The old server's positions, or `undefined` until they arrive. */
   end: VersionVector | undefined
   /** Sessions by private id. */
   readonly sessions = new Map<string, SessionFields & Pick<RecoverySession, 'expiresMs' | 'events'>>()

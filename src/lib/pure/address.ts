@@ -6,7 +6,7 @@ export interface Address {
   readonly port: number
 }
 
-/** An address through which a node joins. */
+/** An address that a node contacts to join the cluster. */
 export interface SeedAddress extends Address {
   /** Whether the port comes from a range, where some ports are usually unused. */
   readonly isInRange?: boolean
@@ -27,7 +27,7 @@ export interface SeedAddress extends Address {
 const longestHost = 253
 const hostPattern = /^[A-Za-z0-9._:%-]+$/
 
-/** Caches recently parsed addresses, since messages keep repeating the same few addresses. */
+/** Caches recently parsed addresses, since the same few keep appearing in messages. */
 const parsed = new BoundedMap<string, Address>(4096)
 
 /**
@@ -39,9 +39,8 @@ export const formatAddress = ({ host, port }: Address): string =>
   host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 
 /**
- * Parses `host:port` or `[ipv6]:port`. Returns `undefined` if the text has neither form, or if the port is not in
- * 0..65535. Port 0 is valid here, because a node may listen on it. To connect, an address must be dialable
- * (`isDialable`).
+ * Parses `host:port` or `[ipv6]:port`. Returns `undefined` if the text matches neither form or the port is outside
+ * 0..65535. Port 0 is accepted because a node can listen on it, but it can't be dialed (see `isDialable`).
  *
  * The result is frozen, because applications receive the same object that the node dials.
  *

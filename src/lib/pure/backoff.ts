@@ -1,16 +1,16 @@
 import type { Random } from './random.js'
 
-/** The maximum delay after the first failure, and the cap on the delay after later failures. */
+/** The limit on the retry delay starts at `firstMs` and doubles up to `maxMs`. */
 export interface BackoffRange {
   readonly firstMs: number
   readonly maxMs: number
 }
 
 /**
- * Exponential backoff with jitter: the wait after `failures` consecutive failures, in whole milliseconds. The limit begins at
- * `firstMs` and doubles up to `maxMs`. The wait is a random time in the upper half of the limit, so that processes that have failed
- * together do not retry together. This is "equal jitter" in Brooker, "Exponential Backoff And Jitter" (2015).
- * Without `random`, the wait is the limit itself.
+ * Returns how long to wait after `failures` consecutive failures, in whole milliseconds. The limit starts at `firstMs`
+ * and doubles up to `maxMs`. The wait is a random 50% to 100% of the limit, so processes that fail together don't retry
+ * together. This is "equal jitter" in Brooker, "Exponential Backoff And Jitter" (2015). Without `random`, returns the
+ * full limit.
  */
 export const backoffMs = (failures: number, { firstMs, maxMs }: BackoffRange, random: Random = () => 0): number => {
   const limitMs = Math.min(maxMs, firstMs * 2 ** (failures - 1))

@@ -8,9 +8,9 @@ export const fnv = (text: string, from = 0x811c9dc5): number => {
 }
 
 /**
- * The last step of MurmurHash3: related hashes become unrelated numbers from 0 to 2 ** 32 - 1.
+ * Applies MurmurHash3's finalizer, which turns correlated hashes into unrelated numbers from 0 to 2 ** 32 - 1.
  *
- * Mix hashes before you rank or sum them. In a sum of CRCs, or of the values themselves, two changes often cancel out.
+ * Mix hashes before you rank or sum them. If you sum CRCs or raw values instead, two changes often cancel out.
  */
 export const mixed = (hash: number): number => {
   let bits = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b)

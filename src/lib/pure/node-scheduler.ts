@@ -16,9 +16,9 @@ interface NodeTimer {
 /**
  * A node's clock and timers. It uses no real timers: the node advances it on each input, which makes runs reproducible.
  *
- * It runs on awake time, which never gets more than `toleranceMs` past an unfired timer. Time therefore stops while the
- * process is paused or overloaded, so timeouts don't blame peers for our own delays (Lifeguard's local health, Dadgar
- * et al. 2017).
+ * It runs on awake time, which stops advancing once a timer is `toleranceMs` overdue. Time therefore stands still while
+ * the process is paused or overloaded, so timeouts don't blame peers for our own delays (Lifeguard's local health,
+ * Dadgar et al. 2017).
  */
 export class NodeScheduler implements SchedulerLike, NodeInstant {
   monotonicMs: number
@@ -50,12 +50,12 @@ export class NodeScheduler implements SchedulerLike, NodeInstant {
     return (this.#timers.firstCurrent()?.dueMs ?? Infinity) + this.#lostMs
   }
 
-  /** The awake time that `moveTo` would reach. */
+  /** Returns what the awake time would be after calling `moveTo` with this instant. */
   awakeMsAt({ monotonicMs }: Instant): number {
     return Math.max(this.awakeMs, Math.min(monotonicMs, this.dueMs + this.toleranceMs) - this.#lostMs)
   }
 
-  /** Returns how much further awake time would fall behind after `moveTo`. */
+  /** Returns how much of the time since the last `moveTo` counts as a pause rather than as awake time. */
   lostMsAt({ monotonicMs }: Instant): number {
     return Math.max(0, monotonicMs - this.dueMs - this.toleranceMs)
   }
@@ -86,7 +86,7 @@ export class NodeScheduler implements SchedulerLike, NodeInstant {
   schedule<T>(work: (this: SchedulerAction<T>, state?: T) => void, delayMs = 0, state?: T): Subscription {
     let dueMs = this.awakeMs
     const schedule = (state?: T, delayMs = 0): Subscription => {
-      // An interval counts from its last due time, so it does not drift if each tick is a little late.
+      // Measure an interval from its last due time, so it doesn't drift when ticks are slightly late.
       dueMs = (dueMs + delayMs > this.awakeMs ? dueMs : this.awakeMs) + Math.max(0, delayMs)
       this.#timers.push({ dueMs, order: this.#order++, action, run: () => work.call(action, state) })
       return action

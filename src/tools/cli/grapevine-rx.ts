@@ -11,7 +11,7 @@ process.stdout.on('error', ({ code, message }: NodeJS.ErrnoException) => {
   process.exitCode = 1
   interruption.abort()
 })
-process.stderr.on('error', () => undefined) // there is no other place to report it
+process.stderr.on('error', () => undefined) // there's nowhere left to report the error
 
 // The first signal triggers a graceful shutdown. Sending it again kills the process.
 const signals = ['SIGINT', 'SIGTERM'] as const

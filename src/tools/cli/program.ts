@@ -56,7 +56,7 @@ export const runProgram = async (argv: readonly string[], environment: CliEnviro
     await createProgram(environment).parseAsync(argv, { from: 'user' })
     return 0
   } catch (cause) {
-    if (cause instanceof CommanderError) return cause.exitCode === 0 ? 0 : 2 // commander has printed its message
+    if (cause instanceof CommanderError) return cause.exitCode === 0 ? 0 : 2 // commander already printed a message
     environment.stderr.write(`grapevine-rx: ${printable(cause instanceof Error ? cause.message : String(cause))}\n`)
     return cause instanceof UsageError || cause instanceof ConfigError ? 2 : 1
   }

@@ -3,7 +3,7 @@ import type { GossipOptions } from '../../gossip/node/options/options.js'
 import { pickOne, pickSome, randomBelow } from '../../lib/pure/random.js'
 import { SimulatedCluster, simulatedPort } from '../testing/simulated-cluster.js'
 
-/** The options that apply to all nodes alike. The simulator chooses names, addresses and seeds itself. */
+/** The options shared by all nodes. The simulator chooses names, addresses and seeds itself. */
 export const simulatedOptions = ['pauseToleranceMs', 'limits', 'tuning'] as const
 
 /** A simulation's cluster, network and experiments. See the matching `simulate` flags for descriptions. */

@@ -32,7 +32,7 @@ export const checkStore = async (store: Store): Promise<void> => {
   throw new AggregateError(errors, `the store breaks these rules:\n${list}`)
 }
 
-/** Accesses a store under a fresh row type. Returns plain arrays and objects, sorted so they're easy to compare. */
+/** Wraps a store, using a unique row type. Returns plain arrays and objects, sorted so they're easy to compare. */
 class Table {
   readonly type = `check-${randomId(8)}`
 

@@ -58,10 +58,7 @@ export const watch: AddCommand = (program, environment) =>
       })
     })
 
-/**
- * Omits the failure evidence fields, because observers don't collect evidence. The `why` command fetches the evidence
- * from a member instead.
- */
+/** Omits the failure evidence, which observers don't collect. The `why` command fetches it from a member instead. */
 const noEvidence = { phi: undefined, silentForMs: undefined, evidence: undefined }
 
 type WatchedEvent = Update<UnknownValues> | MembershipEvent

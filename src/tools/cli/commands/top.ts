@@ -9,7 +9,7 @@ import { type FilterFlags, memberFilter, membersOf, withFilters } from './member
 import { askMembers$, type TopMember, TopView } from './top-view.js'
 
 const refreshMs = 500
-/** How long to collect events before redrawing, so that a burst of events causes only one redraw. */
+/** How long to collect events before redrawing, so that a burst causes only one redraw. */
 const collectMs = 20
 const minColumns = 30
 const minRows = 6

@@ -49,7 +49,7 @@ export const readSubscription = (marbles: string, columnMs: number): { fromMs: n
   return { fromMs: subscribedFrame === Infinity ? 0 : subscribedFrame, untilMs: unsubscribedFrame }
 }
 
-/** Returns a subclass, so that the frame length of other TestSchedulers does not change. */
+/** Returns a subclass, so that setting the frame length doesn't affect other TestSchedulers. */
 const parserFor = (columnMs: number): typeof TestScheduler =>
   class extends TestScheduler {
     static override frameTimeFactor = columnMs

@@ -3,7 +3,7 @@ import type { Moment } from './diagram.js'
 /** The time axis that diagrams share. */
 export interface Axis {
   readonly columnMs: number
-  /** The diagrams last at least this long. */
+  /** The minimum duration of the diagrams. */
   readonly lengthMs: number
 }
 

@@ -42,7 +42,7 @@ export function replay<S extends object>(
   cluster.advanceBy(Math.max(0, at - cluster.now()))
   return cluster.start('replayed', {
     options: { name, roles, zone, ...setup.options },
-    clockOffsetMs: at - cluster.now(), // virtual time cannot go back to an earlier date
+    clockOffsetMs: at - cluster.now(), // virtual time can't go backward, so offset the clock for older recordings
     createNode: (...parts) => new ReplayedNode(steps, ...parts),
   })
 }
