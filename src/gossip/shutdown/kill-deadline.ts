@@ -3,9 +3,7 @@ import { map, merge, NEVER, type Observable, takeUntil, timer } from 'rxjs'
 import type { Gossip } from '../node/contract/types.js'
 import { maxTimerMs } from '../../lib/arguments.js'
 
-/**
- * The time reserved for the final shutdown steps before the kill. If the kill timeout is shorter, we reserve all of it.
- */
+/** The time reserved for the final shutdown steps before the process is killed. Capped at the kill timeout. */
 const maxReserveMs = 5000
 /** The fraction of the reserve that each step must leave for later steps. */
 const reservedShares = { delay: 0.7, work: 0.55, hooks: 0.45, leave: 0.35, cleanup: 0.1 }
@@ -32,8 +30,8 @@ export class KillDeadline {
   }
 
   /**
-   * Warns when the kill timeout cuts the shutdown short. Other warnings suggest raising `timeoutMs`, which wouldn't be
-   * enough.
+   * Warns when the kill timeout cuts the shutdown short. This case needs its own warning because the others only
+   * suggest raising `timeoutMs`, which wouldn't be enough.
    */
   warning$(): Observable<string> {
     const message = `PM2 kills this process ${this.killTimeoutMs} ms after sending the stop signal, so the shutdown is being cut short; raise --kill-timeout`

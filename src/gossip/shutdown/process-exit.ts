@@ -6,8 +6,10 @@ const flushMs = 500
 
 /**
  * While subscribed, stops uncaught `LifecycleError`s from crashing the process. Shutting down makes `start` and any
- * pending `ready` reject, and applications rarely catch these rejections during startup. Other errors are unaffected,
- * because Node calls the monitor just before it checks for a listener.
+ * pending `ready` reject, and applications rarely catch these rejections during startup.
+ *
+ * Node emits `uncaughtExceptionMonitor` just before it looks for an `uncaughtException` listener, so we can add one for
+ * just these errors without affecting any others.
  */
 export const ignoreUncaughtLifecycleErrors$ = (): Observable<never> =>
   fromEvent(process, 'uncaughtExceptionMonitor', (error: unknown) => error).pipe(

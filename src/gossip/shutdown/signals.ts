@@ -23,9 +23,9 @@ export const signal$ = (signal: string): Observable<string> =>
   )
 
 /**
- * Emits a signal only if nothing else is listening for it. All nodes in a process share one listener. If another
- * listener is registered when the signal arrives, we remove our listener, because libraries like signal-exit only exit
- * if they're the sole listener.
+ * Emits a signal only if nothing else is listening for it. All nodes in a process share one listener. If there's
+ * another listener when the signal arrives, we remove ours, because libraries like signal-exit only exit if theirs is
+ * the only one.
  */
 const unusedSignal$ = (signal: string): Observable<string> =>
   signal$(signal).pipe(
@@ -53,15 +53,18 @@ export const pm2KillTimeoutMs = (env = process.env): number | undefined =>
   env.pm_id === undefined ? undefined : Number(env.kill_timeout ?? env.PM2_KILL_TIMEOUT) || pm2DefaultKillTimeoutMs
 
 /**
- * Returns the signals that platforms send during a deploy. In a terminal, SIGINT comes from a person who doesn't want
- * to wait.
+ * Returns the signals that platforms send during a deploy. SIGINT doesn't count in a terminal (except under PM2), where
+ * it means that someone pressed Ctrl-C and doesn't want to wait.
  */
 export const deploySignals = (): string[] => {
   const hasTerminal = process.platform === 'win32' || [0, 1, 2].some(isatty)
   return hasTerminal && pm2KillTimeoutMs() === undefined ? ['SIGTERM'] : ['SIGTERM', 'SIGINT']
 }
 
-/** Returns the default `delayMs`. A lone local node gets no delay, because file watchers send SIGTERM on every save. */
+/**
+ * Returns the default `delayMs`. There's no delay for a node on loopback with no live peers, because in development,
+ * file watchers send SIGTERM on every save.
+ */
 export const defaultDelayMs = (gossip: Gossip, signal: string, env = process.env): number => {
   if (!deploySignals().includes(signal) || isLoneLocalNode(gossip)) return 0
   const killTimeoutMs = pm2KillTimeoutMs(env)

@@ -3,9 +3,7 @@ import { show } from '../../../lib/show.js'
 
 /** Describes data in a format this node can't read. */
 export interface Unreadable extends Pick<CoreDiagnostic, 'peer' | 'key'> {
-  /**
-   * What the data is, such as `the record of the job "report"`. Shown in the inspector, so it must not quote values.
-   */
+  /** What the data is, such as `the record for job "report"`. Shown in the inspector, so it must not include values. */
   readonly subject: string
   /** The format version that the data declares. See `versionOf`. */
   readonly version: unknown

@@ -28,7 +28,7 @@ export interface Traffic {
   readonly received: MessageCount
   /**
    * The application's finished requests and streams on this node, counted by result. Includes requests made through the
-   * NestJS transport. Excludes requests that the caller cancelled before the first response.
+   * NestJS transport. Excludes requests that the caller canceled before the first response.
    */
   readonly requests: Readonly<Record<RequestResult, number>>
   /**

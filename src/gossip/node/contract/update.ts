@@ -6,8 +6,8 @@ interface UpdateBase<K> {
   readonly peer: PeerName
   readonly key: K
   /**
-   * The peer's version counter, which increases over the life of its process. A deletion or expiry may repeat an
-   * earlier version.
+   * The peer's version counter, which increases over the life of its process. A deletion or expiry may have the same
+   * version as an earlier update.
    */
   readonly version: number
 }

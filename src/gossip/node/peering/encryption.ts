@@ -96,7 +96,7 @@ export class Encryption {
   publish(): void {
     const { driver } = this
     if (this.#keyring === undefined || driver.node === undefined) return
-    driver.queue.run(() => this.streams.change(keyIdsEntry)) // flow control may delay the write, but not `otherKeys$`
+    driver.queue.run(() => this.streams.change(keyIdsEntry)) // update `otherKeys$` even if the write is delayed
     driver.command({ kind: 'set', key: keyIdsEntry, value: this.#ids, expiresInMs: Infinity })
   }
 

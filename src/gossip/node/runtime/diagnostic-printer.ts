@@ -19,8 +19,8 @@ interface Log {
 }
 
 /**
- * Rate-limits logged diagnostics. Each problem is printed at most once a minute, with up to ten problems per kind. When
- * the next one-minute window starts for a kind, we first print how many diagnostics were suppressed, and when.
+ * Rate-limits logged diagnostics. Each minute, we print up to ten distinct problems per kind, once each. A kind's next
+ * one-minute window starts with a summary of how many diagnostics were suppressed, and when.
  */
 export class DiagnosticPrinter {
   readonly #windows = new Map<Diagnostic['kind'], PrintWindow>()
@@ -32,8 +32,8 @@ export class DiagnosticPrinter {
 
   print(diagnostic: Diagnostic): void {
     if (this.log.takes?.(diagnostic) === false) return
-    // Don't read the clock for an internal error, since the clock may have caused the error. The node is stopping, so
-    // the error won't repeat.
+    // Internal errors bypass the rate limit, because checking it reads the clock, which may be what threw. They won't
+    // repeat anyway, since the node is stopping.
     if (diagnostic.kind === 'internal-error' || this.#tryAcquire(diagnostic)) this.log.write(diagnostic)
   }
 
