@@ -15,7 +15,9 @@ export interface Stats {
   readonly roundTripSumMs: number
   /** The total time by which this node's heartbeats were delayed because the process was blocked or suspended. */
   readonly pauseSumMs: number
-  /** The time since the last new heartbeat or ack from whichever live peer has been silent longest. */
+  /**
+   * The time since this node last saw a new heartbeat or ack from a peer. This is the maximum across all live peers.
+   */
   readonly stalenessMs: number
   /**
    * How long this node has been waiting for writes that it has heard about but not received. This is the longest such
@@ -35,7 +37,10 @@ export interface Stats {
 /** Timer delays shorter than this don't count as pauses. */
 const minPauseMs = 50
 
-/** Updates the counters. Pauses are measured on heartbeats, because a separate timer would wake an idle process. */
+/**
+ * Updates the counters. We use the heartbeat timer to measure pauses, because a separate timer would wake an idle
+ * process.
+ */
 export const counting = (
   outcomes$: Observable<Outcome>,
   heartbeats$: Observable<unknown>,

@@ -67,7 +67,7 @@ export class Feed {
     })
   }
 
-  /** Calls the action for each value until the feed ends, in the context of the subscriber. An error ends only this feed. */
+  /** Calls `action` in the subscriber's context for each value until the feed ends. An error ends only this feed. */
   watch<T>(source$: Observable<T>, action: (value: T) => void): Subscription {
     return this.watchWithoutContext(source$, (value) => this.#run(action, value))
   }

@@ -24,7 +24,7 @@ export interface Reading {
 
 /**
  * How a key's value was removed. For member values, we keep the details because the tombstone may be gone by the next
- * message. Shared map keys are marked `'absent'` and aren't read, since that would return their default.
+ * message. Removed shared map keys are marked `'absent'`, since reading them would return their defaults.
  */
 export type KeyEnd = ValueDetails | 'absent'
 

@@ -12,7 +12,7 @@ import type { PeerName } from '../../core/state/messages/message.js'
 export interface Channel {
   readonly peer: PeerName
   /**
-   * Queues a frame, which must not be modified afterwards. Returns `false` if the caller should wait for `drained`
+   * Queues a frame, which must not be modified afterward. Returns `false` if the caller should wait for `drained`
    * before writing more.
    */
   readonly write: (frame: Buffer) => boolean
@@ -58,8 +58,8 @@ export interface ChannelOptions {
 
 export interface Channels {
   /**
-   * Rejects with a `BindError` if the node uses a custom transport and the TCP port with the same number as its gossip
-   * port is already in use.
+   * A node with a custom transport opens a separate TCP port with the same number as its gossip port. This promise
+   * rejects with a `BindError` if that TCP port is already in use.
    */
   readonly listening: Promise<void>
   /**
@@ -130,7 +130,7 @@ export const maxHandshakeBytes = 16 * 1024
 export const ignored: ChannelEvents = { received: () => undefined, drained: () => undefined, closed: () => undefined }
 
 /**
- * Creates a cold, cancellable operation that emits one value or errors. The subscriber takes ownership of the value. We
+ * Creates a cold, cancelable operation that emits one value or errors. The subscriber takes ownership of the value. We
  * can't use a promise, because promises don't run in virtual time.
  *
  * @param start Starts the attempt and returns a function to cancel it. That function isn't called if the attempt
@@ -160,7 +160,7 @@ export interface Answered<L extends Link = FrameConnection> {
 
 /**
  * An `attempt$` that sends the optional greeting and waits for a frame. Destroys the link if the attempt fails or is
- * cancelled.
+ * canceled.
  */
 export const answer$ = <L extends Link>(link: L, greeting?: Buffer): Observable<Answered<L>> =>
   attempt$((succeed, fail) => {

@@ -31,7 +31,7 @@ export class LoadAwareClock {
     return () => (this.load.awakeMs() - startMs) / this.#slowdown
   }
 
-  /** Like `timer`, on this clock. */
+  /** Like RxJS's `timer`, but uses this clock. */
   timer$(delayMs: number): Observable<unknown> {
     return defer(() => {
       const elapsedMs = this.stopwatch()

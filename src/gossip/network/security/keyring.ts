@@ -12,7 +12,7 @@ export type KeyId = string
  */
 export type SecretUse = `${'gossip' | 'channel'} ${'dialler' | 'acceptor'}`
 
-/** A key that all nodes of a cluster share. Printing or serializing this object does not reveal it. */
+/** A key shared by all nodes in a cluster. Printing or serializing this object doesn't reveal the key. */
 export class ClusterKey {
   readonly #secret: KeyObject
   readonly id: KeyId

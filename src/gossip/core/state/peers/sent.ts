@@ -74,7 +74,8 @@ export class PushTarget {
   }
 
   /**
-   * Records a push up to `version`. Returns whether there's enough credit to send the writes, not just announce them.
+   * Records a push up to `version`. Returns whether there's enough credit to send the writes. If there isn't, we can
+   * only announce them.
    */
   tryPush(version: number, bytes: number, nowMs: number): boolean {
     const fits = bytes <= this.creditBytes
@@ -90,8 +91,8 @@ export class PushTarget {
     this.sentVersion = Math.max(this.sentVersion, delta.toVersion)
     this.toldVersion = delta.senderMaxVersion
     this.creditBytes = isCut(delta) ? 0 : windowBytes - entryBytesOf([delta])
-    // Don't assume that the peer will pull again after its first pull. That pull may have been stuck in transit while
-    // the peer got the writes elsewhere.
+    // A single pull doesn't mean that more will follow. It may have been stuck in transit while the peer got the writes
+    // elsewhere.
     if (!isCut(delta) || !this.congestion.awaitsPull(nowMs)) this.announcements.succeeded()
     // After a truncated answer, the peer usually pulls again without an announcement.
     if (isCut(delta)) this.announcements.failed(nowMs)
@@ -121,7 +122,7 @@ export class Congestion {
 
   constructor(private readonly settings: Pick<Settings, 'roundIntervalMs' | 'exchangeTimeoutMs'>) {}
 
-  /** When the congestion ends unless the peer pulls again, or `-Infinity` if there is none. */
+  /** When the congestion will end unless the peer pulls again, or `-Infinity` if the path isn't congested. */
   get untilMs(): number {
     const { roundIntervalMs, exchangeTimeoutMs } = this.settings
     const isCongested = this.#cutMs !== undefined && this.#behindMs >= congestionRounds * roundIntervalMs

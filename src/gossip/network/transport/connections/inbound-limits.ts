@@ -12,7 +12,8 @@ import { realTime } from './timeouts.js'
 const maxUnprovenBytes = 8 * 1024 * 1024
 
 /**
- * The equivalent limit for proven connections. It matters on nodes without keys, where anyone can send a valid message.
+ * Like `maxUnprovenBytes`, but for proven connections. This matters on nodes without keys, where anyone can send a
+ * valid message.
  */
 const maxProvenBytes = 256 * 1024 * 1024
 

@@ -10,7 +10,7 @@ const newRouteGapsMs = [0, 1000, 4000, 10_000]
 /**
  * Tracks connections that the remote machine has accepted but its process hasn't answered yet.
  *
- * Node accepts one connection per event loop turn, so a busy process builds up an accept queue. A dialler that
+ * Node accepts one connection per event loop turn, so a busy process builds up an accept queue. A dialer that
  * reconnects goes to the back of that queue. If all peers did so, the process would only ever see abandoned connections
  * and never catch up. That's why we keep a queued connection even after its messages time out.
  */
@@ -28,7 +28,7 @@ export class QueuedConnections<Connection extends { readonly address: string; re
 
   /**
    * Removes an answered connection, along with older ones to the same address. Connections are accepted in order, so
-   * the older connections must be stuck or connected to another node.
+   * those must be stuck or have reached another node.
    */
   answered(connection: Connection): void {
     if (!this.#sinceMs.has(connection)) return
