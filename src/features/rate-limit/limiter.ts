@@ -58,9 +58,9 @@ const retryBackoff = { firstMs: 10, maxMs: 100 }
 export class Limiter<R> {
   /** An LRU cache. The least recently used key comes first. */
   readonly #cache = new Map<string, Usage>()
-  /** Until this time, a cache miss could be an evicted key that has already used its allowance. */
+  /** Until this time, a key that isn't in the cache may have been evicted after using up its allowance. */
   #evictedUntilMs = -Infinity
-  /** The times at which members have left or failed, oldest first. */
+  /** When members left or failed, oldest first. */
   #departuresMs: number[] = []
   /** The keys with unsent hits. */
   readonly #dirty = new Set<Usage>()
@@ -89,7 +89,7 @@ export class Limiter<R> {
     return this.#dirty.size > 0 || this.#resets.size > 0 || this.#runningCalls > 0
   }
 
-  /** Applies a command to the counter of a client within `timeoutMs`. Only a reset can fail. */
+  /** Applies a command to a client's counter, taking at most `timeoutMs`. Only resets can fail. */
   count(client: string, command: Command): R | Promise<R> {
     const usage = this.#usageOf(keyOf(client), command)
     // The owner still has the count from before the reset.

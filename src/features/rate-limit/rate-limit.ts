@@ -45,9 +45,12 @@ export interface RateLimitOptions {
 
 /** Lifecycle methods common to both rate limit stores. */
 export interface Closable extends AsyncDisposable {
-  /** Resolves when the store knows its peers. Rejects with a `LifecycleError` if it closes before its node has joined. */
+  /**
+   * Resolves once the store has discovered its peers. Rejects with a `LifecycleError` if the store is closed before the
+   * node joins the cluster.
+   */
   ready(): Promise<void>
-  /** Hands the counters over to the peers, and closes. Later requests are counted in this process only. Idempotent. */
+  /** Hands the counters over to peers and closes the store. Later requests are only counted locally. Idempotent. */
   close(): Promise<void>
 }
 

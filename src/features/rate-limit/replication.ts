@@ -10,11 +10,11 @@ import { liveSharesOf, type Slot, type StoredCounter, type Table } from './table
 /** How often changes are replicated. Requests don't wait for the backup, so a crash loses the last interval's hits. */
 const intervalMs = 100
 /**
- * The size of a page of counters. A page is small enough to merge in a few milliseconds, and it must be acknowledged
- * before the next page is sent.
+ * The size of a page of counters, chosen so that merging one takes only a few milliseconds. Each page must be
+ * acknowledged before the next is sent.
  */
 const pageBytes = 16 * 1024
-/** A replica gets at least this long to answer, because its connection may have to open first. */
+/** The minimum time a replica gets to answer, since we may have to connect to it first. */
 const minTimeoutMs = 2500
 
 /** A snapshot of one counter in a page. Once the peer acknowledges the page, the key is removed from `pending`. */

@@ -68,7 +68,7 @@ export class Table {
     return stored === undefined ? [] : liveSharesOf(stored, nowMs)
   }
 
-  /** @param source A peer that has the change already. */
+  /** @param source A peer that already has the change. */
   set(key: string, stored: StoredCounter, source?: PeerName): void {
     const { counters, replicas } = this.slotOf(key)
     if (!counters.has(key)) this.size += 1
@@ -88,8 +88,8 @@ export class Table {
   }
 
   /**
-   * Reassigns slots after a membership change. If none of the members that store a slot have changed, we only need to
-   * compare them with the new or changed members.
+   * Reassigns slots after a membership change. If a slot's holders are unchanged, only a new or changed member could
+   * displace them, so we skip the other members.
    */
   #follow(members: readonly Member[]): void {
     const before = this.#members

@@ -74,8 +74,8 @@ export const slidingWindow: Algorithm = {
 }
 
 /**
- * Returns when the count will drop below the limit. After a partition or a limit change, several hits may have to
- * expire.
+ * Returns the time at which the count will drop below the limit. After a partition or a limit change, several hits may
+ * have to expire first.
  */
 const nextRoomMs = (groups: readonly HitGroup[], { limit, windowMs }: Command): number | undefined => {
   let remaining = hitsOf(groups)

@@ -27,7 +27,8 @@ export class DecodedValues {
   /**
    * Validates an entry and caches the result. Note that this runs application code (the schema).
    *
-   * @param shown The entry currently visible under this key. If its value is equal, we reuse it and skip validation.
+   * @param shown The entry currently visible under this key. If it has the same value as `entry`, we reuse its result
+   * and skip validation.
    */
   add(entry: MapEntry, shown: MapEntry | undefined): void {
     if (entry.value === undefined) return

@@ -70,7 +70,10 @@ export type IdentityVerdict =
 export const ifAccepted$ = <T>(verdict$: Observable<IdentityVerdict>, work$: Observable<T>): Observable<T> =>
   verdict$.pipe(switchMap((verdict) => (verdict.kind === 'accepted' ? work$ : throwError(() => verdict.error))))
 
-/** Sets a store up for one node, checks that it belongs to the node's cluster, and reports if its identity changes later. */
+/**
+ * Sets up a store for one node, checks that it belongs to the node's cluster, and reports any later change to the
+ * store's identity.
+ */
 export class IdentityCheck {
   /** `undefined` until an attempt has succeeded. */
   verdict: IdentityVerdict | undefined

@@ -95,7 +95,7 @@ export class StoreClient {
     return this.#reply$('load', this.#store.load$(...args))
   }
 
-  /** Emits the ids of the rows that are committed. */
+  /** Saves rows and emits the ids of those that were committed. */
   save$(...args: Parameters<GuardedStore['save$']>): Observable<StoreReply<ReadonlySet<string>>> {
     return this.#reply$('save', this.#store.save$(...args))
   }

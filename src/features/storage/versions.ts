@@ -18,7 +18,7 @@ export const versionAfter = (version: number, { random }: Pick<Namespace, 'rando
 /** The table format for the PostgreSQL and SQLite stores. Each database records its version in a view. */
 export const tablesFormat = new Format('store-tables', 1)
 
-/** @throws `ConfigError` naming both versions if this release doesn't support the tables. */
+/** @throws `ConfigError` if this release doesn't support the tables' schema version. */
 export const checkSchemaVersion = (subject: string, version: number | undefined): void => {
   if (version === tablesFormat.version) return
   throw new ConfigError(tablesFormat.explain({ subject, version, consequence: 'this process cannot use the store' }))

@@ -5,11 +5,11 @@
 const maxSingleRowFailures = 2
 
 /**
- * An adaptive limit on the number of rows per store call. The limit halves when a batch fails and doubles when a batch
- * succeeds. This isolates a row that always fails, and adapts to stores that reject large batches.
+ * An adaptive limit on the number of rows per store call. It halves when a batch fails and doubles when one succeeds.
+ * This isolates a row that always fails, and adapts to stores that reject large batches.
  *
- * On its own, that rule would keep the limit near one row if calls failed at random. When smaller batches haven't
- * helped, each success therefore raises the limit to at least twice the size of the largest successful batch.
+ * On its own, that rule would keep the limit near one row if calls failed at random. To avoid this, if smaller batches
+ * haven't helped, each success raises the limit to at least twice the size of the largest successful batch.
  */
 export class BatchLimit {
   #maxRows = Infinity

@@ -20,10 +20,7 @@ import { rowFormat } from '../format.js'
 
 /** Rows to merge per event loop turn. That's about 1 MiB in a 128 MiB map. */
 const rowsPerTurn = 8
-/**
- * How long an expired value may stay in a row. Any save erases the row's expired values, but if the row hasn't been
- * saved by then, we force a save.
- */
+/** How long an expired value may stay in a row before we force a save to erase it. Any earlier save erases it too. */
 const erasureDelayMs = 300_000
 
 /** Entries go in the `meta` column, because `state` can't hold arbitrary strings. */
@@ -106,7 +103,7 @@ export class BucketRows {
         const entries = this.#entriesToStore(bucket)
         return { bucket, entries, write: this.#writeOf(bucket, entries) }
       })
-      // A change during the call makes its bucket dirty again.
+      // If a bucket changes during the save, it's marked dirty again.
       for (const bucket of batch) this.dirty.delete(bucket)
       const recordReply = (reply: StoreReply<ReadonlySet<string>>): void => {
         for (const { bucket, entries, write } of rows) {

@@ -83,7 +83,7 @@ export class MapFile implements DurableStorage {
     return defer(() => this.#trySave())
   }
 
-  /** Resolves when the file holds all changes so far. */
+  /** Resolves once all changes made so far have been written to the file. */
   #save(): Promise<void> {
     const write = (): Promise<void> => this.#write()
     this.#lastSave = this.#lastSave.then(write, write)

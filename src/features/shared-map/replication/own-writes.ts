@@ -29,7 +29,7 @@ export class OwnWrites {
   count = 0
   /** True until at least one replica acknowledges the last `add`. */
   isUnacked = false
-  /** Emits on subscription, after each acknowledgement and whenever the replica set changes. */
+  /** Emits on subscription, after each acknowledgment and whenever the replica set changes. */
   readonly progress$: Observable<unknown>
   /** The keys of recent writes, ending with write number `count`. */
   #log: string[] = []

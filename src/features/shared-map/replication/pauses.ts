@@ -10,10 +10,10 @@ import type { MapContext } from '../context.js'
  * without a correction, the values in a delayed message would live too long.
  */
 export class Pauses {
-  /** Emits after each pause. Must be subscribed for `maxWaitMs` to be accurate. */
+  /** Emits after each pause. `maxWaitMs` is only accurate while this stream has a subscriber. */
   readonly pauses$: Observable<unknown>
   readonly #detector: PauseDetector
-  /** When the first pause since the last catch-up began; `undefined` if there was none. */
+  /** The start time of the first pause since we last caught up, or `undefined` if we haven't paused. */
   #pausedSince: Instant | undefined
   /** Peers that have responded since the last pause. Their delayed messages arrived before that response. */
   readonly #answered = new Set<PeerName>()

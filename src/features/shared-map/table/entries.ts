@@ -17,9 +17,9 @@ export interface MapEntry {
   /** Omitted for deletions and for expired entries loaded from a store. `null` is an ordinary value. */
   readonly value?: Json
   /**
-   * When the entry becomes a tombstone, in Unix ms on the writer's clock. Every replica has the same value, so they all
-   * agree on whether the entry expired before a given horizon. For a deletion, this is the time in its `stamp`. Omitted
-   * if the value never expires.
+   * When the entry becomes a tombstone, in Unix ms on the writer's clock. This time is the same on every replica, so
+   * they all agree on whether the entry expired before a given horizon. For a deletion, it's the time in `stamp`.
+   * Omitted if the value never expires.
    */
   readonly expiresAt?: number
   /** When the value disappears, in Unix ms on our clock, or 0 if it arrived expired. Sent to peers as a duration. */
@@ -40,7 +40,10 @@ export const valueAt = (entry: MapEntry | undefined, wallMs: number): Json | und
 export const isDeletion = ({ value, visibleUntil }: MapEntry): boolean =>
   value === undefined && visibleUntil === undefined
 
-/** Strips an entry's value. The result keeps its hash and still beats older writes, but is expired on any clock. */
+/**
+ * Strips an entry's value. The result has the same hash and still beats older writes, but every node treats it as
+ * expired, whatever its clock says.
+ */
 const erased = ({ key, stamp, writerId, expiresAt = 0 }: MapEntry): MapEntry => ({
   key,
   stamp,

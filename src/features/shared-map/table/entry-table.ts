@@ -124,7 +124,7 @@ export class EntryTable {
     })
   }
 
-  /** Moves the sums' floor to match the purge cutoff, even if that means going backwards after a clock change. */
+  /** Moves `sums.floorMs` to the purge cutoff, even if that means going backward after a clock change. */
   #moveFloor(floorMs: number): void {
     const beforeMs = this.sums.floorMs
     const isBetween = ({ expiresAt = Infinity }: MapEntry): boolean => expiresAt > floorMs && expiresAt <= beforeMs

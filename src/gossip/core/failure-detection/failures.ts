@@ -46,19 +46,20 @@ export const failures = (
   )
 }
 
-/** Gossips each failure, so an overloaded peer can follow suit without waiting for its own rounds. */
+/** Gossips each failure, so an overloaded peer can declare it too instead of waiting to detect it firsthand. */
 export const failureRumors = (failures$: Observable<Replica>): Observable<Rumor> =>
   failures$.pipe(map((peer) => ({ kind: 'rumor', topic: 'status', peer, pushes: declarationQuorum })))
 
 /**
- * Returns when a suspicion expires, in awake time. Each confirmation shortens the timeout (Lifeguard, section IV.B).
+ * Returns the time at which a suspicion expires, in awake time. Each confirmation shortens the timeout (Lifeguard,
+ * section IV.B).
  *
  * We don't use the short crash timeout if an unreachable peer recently refuted a suspicion. That suggests the network
- * is causing false suspicions, and refutations spread more slowly when there are many suspicions.
+ * is causing false suspicions, and the more there are, the more slowly refutations spread.
  *
- * An overloaded node waits longer, because its awake time runs slowly and its round trips are long. Failure
- * declarations from peers only cancel that extra wait, since they may come from the far side of a partition that just
- * healed.
+ * An overloaded node waits longer, because its awake time runs slowly and its round trips are long. It skips that extra
+ * wait if peers have declared the suspect failed. The base timeout still applies, since those peers may have been on
+ * the far side of a partition that just healed.
  */
 const expiresMs = (state: State<'peers' | 'roundTrips'>, peer: Replica): number => {
   const { suspicion, failedProbes, slowestRefutationMs } = peer.liveness

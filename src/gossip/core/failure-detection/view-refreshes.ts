@@ -28,11 +28,11 @@ const askedPeers = 3
  * Stops this node from owning keys after a pause longer than its peers tolerate, since they may have declared it failed
  * and taken over its keys.
  *
- * The view stays stale until we complete an exchange that started after the pause. That exchange shows the responder
- * we're alive, and tells us who joined in the meantime. Emits the requests for these exchanges.
+ * The view stays stale until we complete an exchange that started after the pause. That exchange proves to the
+ * responder that we're alive, and tells us who joined in the meantime. Emits the requests for these exchanges.
  *
- * If the pause might have been short enough, the view is only in doubt and the streams keep their current owners. It
- * turns stale if a peer reports us as failed or the first requests go unanswered.
+ * If we can't tell whether the pause was too long, the view is only marked as in doubt, and the streams keep their
+ * current owners. The view becomes stale if a peer reports us as failed or our first requests go unanswered.
  */
 export const viewRefreshes = (
   delays$: Observable<Delay>,
