@@ -56,10 +56,12 @@ export const authorize = (
 }
 
 /**
- * Returns a request's access level. Browsers send the token using Basic auth, which they also attach to cross-site
- * requests. To prevent CSRF, Basic auth is read-only and writes require `Authorization: Bearer`.
+ * Returns a request's access level. Browsers send the token using Basic auth, and then attach it automatically, even to
+ * requests that another site triggers (CSRF). Basic auth is therefore read-only. Writes require
+ * `Authorization: Bearer`, which browsers never add automatically.
  *
- * Without a token, we only listen on loopback, and check the `Host` header to block DNS rebinding.
+ * Without a token, we only listen on loopback. A malicious site could still reach us by pointing its own domain at
+ * 127.0.0.1 (DNS rebinding), but the `Host` header would name that domain, so we check the header.
  */
 export const accessOf = ({ headers }: IncomingMessage, token: string | undefined): Access => {
   if (token === undefined) return isLoopbackHeader(headers.host) ? 'read' : 'none'
@@ -78,7 +80,7 @@ const passwordOf = (credentials: string): string => {
   return login.slice(login.indexOf(':') + 1)
 }
 
-/** Compares in constant time. Hashing first makes the lengths equal. */
+/** Compares in constant time. `timingSafeEqual` needs inputs of equal length, so we compare hashes. */
 const isEqual = (given: string, token: string): boolean => timingSafeEqual(hash(given), hash(token))
 
 const hash = (text: string): Buffer => createHash('sha256').update(text).digest()

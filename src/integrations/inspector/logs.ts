@@ -75,7 +75,7 @@ const textOf = (diagnostic: Diagnostic): string => {
   const { redacted } = diagnosticKinds[kind]
   const replacement = redacted ? redacted(diagnostic) : undefined
   if (replacement !== undefined) return `${replacement}; its log has the details`
-  // Clone the slice so it doesn't keep the whole message in memory.
+  // In V8, a slice references the original string. Clone it so the full message can be garbage collected.
   return message.length > maxTextLength ? structuredClone(`${message.slice(0, maxTextLength)}…`) : message
 }
 
@@ -84,7 +84,10 @@ const maxRuns = 10
 /** Keeps a short run history for recently active jobs. The cluster itself remembers only one run per job. */
 export class JobLog {
   readonly #scheduled = new BoundedMap<string, LoggedJob>(200)
-  /** One-off jobs have a separate limit, because an application can start any number of them. */
+  /**
+   * One-off jobs have a separate limit. An application can start any number of them, so with a shared limit they could
+   * evict the scheduled jobs.
+   */
   readonly #once = new BoundedMap<string, LoggedJob>(20)
 
   /** Jobs are replaced rather than mutated, so they can be compared by identity. */
@@ -113,7 +116,8 @@ const withRun = (runs: readonly LoggedRun[], run: LoggedRun): readonly LoggedRun
     const isSameRun = other.scheduledAt === run.scheduledAt
     if (isSameRun && other.attempt === run.attempt) return []
     if (other.state !== 'running') return [other]
-    // If we were partitioned when an earlier run finished, we don't know its outcome, so drop it.
+    // This entry still says `running`, but has been superseded. If it's an earlier attempt at the same run, it was
+    // interrupted. If it's a different run, we missed its outcome (during a partition, for example), so drop it.
     return isSameRun ? [{ ...other, state: 'interrupted' }] : []
   })
   return [...others, run].slice(-maxRuns)

@@ -32,7 +32,10 @@ export const checkStore = async (store: Store): Promise<void> => {
   throw new AggregateError(errors, `the store breaks these rules:\n${list}`)
 }
 
-/** Wraps a store, using a unique row type. Returns plain arrays and objects, sorted so they're easy to compare. */
+/**
+ * Wraps a store, using a unique row type so that checks don't see each other's rows. Returns plain arrays and objects,
+ * sorted so they're easy to compare.
+ */
 class Table {
   readonly type = `check-${randomId(8)}`
 
@@ -176,7 +179,7 @@ const rules: Record<string, (table: Table, other: Table) => Promise<void>> = {
     for (let version = 0; version < 5; version++) await saveTogether(table, version)
   },
 
-  // A shared map has this many rows.
+  // A shared map is stored as up to 1,024 rows, one per hash bucket.
   'a single call can handle 1,024 rows': async (table) => {
     const ids = Array.from({ length: 1024 }, (_, i) => String(i)).sort()
     assert.deepEqual(await table.save(...ids.map((id) => write(id))), ids)

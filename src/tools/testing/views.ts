@@ -35,7 +35,10 @@ export const differences = <S extends object>(cluster: SimulatedCluster<S>, most
   return found
 }
 
-/** The differences between an owner's live values and an observer's replica. Both arguments are host names. */
+/**
+ * Compares the live values that `owner` publishes with the replica that `observer` holds. Both arguments are host
+ * names, and `observer` can be any node, not just one in observer mode.
+ */
 export const mapDifferences = <S extends object>(
   cluster: SimulatedCluster<S>,
   observer: string,

@@ -107,7 +107,7 @@ export class Chart {
     this.options().isZoomed ? Math.max(0, Math.min(this.top(), ...this.#values().flatMap(known)) - 1) : 0,
   )
 
-  /** Reversed so that the first line is drawn on top. */
+  /** SVG paints later paths over earlier ones, so the order is reversed to put the first line on top. */
   readonly paths = computed(() =>
     this.options()
       .lines.map(({ color, hasBars = false }, i) => ({

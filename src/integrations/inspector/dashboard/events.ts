@@ -132,8 +132,9 @@ export class Events {
   }
 
   /**
-   * Formats a row's time range. Bursts overlap in a rolling deploy, so a single timestamp would suggest that every node
-   * left before any came back.
+   * Formats a row's time range. A rolling deploy produces one row for the nodes that left and another for those that
+   * came back, and the two overlap in time. Showing only their start times would suggest that every node left before
+   * any came back.
    */
   spanOf({ first, events }: Row): string {
     const lastAt = Math.max(...events.map(lastAtOf))

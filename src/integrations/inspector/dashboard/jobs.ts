@@ -91,7 +91,10 @@ export class Jobs {
     return `${this.timeOf(scheduledAt)}: attempt ${attempt} on ${node}, ${state}`
   }
 
-  /** Shows a run as interrupted if its node is gone, since its record would still say `running`. */
+  /**
+   * Shows a run as interrupted if its node is gone. That node can't report an outcome, so the run's recorded state is
+   * still `running`.
+   */
   #withFateOfNode(run: LoggedRun): LoggedRun {
     const isInterrupted = run.state === 'running' && this.#members().get(run.node)?.status !== 'alive'
     return isInterrupted ? { ...run, state: 'interrupted' } : run

@@ -6,8 +6,8 @@ import { IS_PAGE_ACTIVE } from '../../angular/page-activity.js'
 import { Dashboard } from './dashboard.js'
 
 /**
- * Hidden tabs disconnect, because browsers allow six connections per host and each tab needs two. They reload the
- * history when shown again.
+ * Hidden tabs disconnect, and reload the history when shown again. Browsers allow six connections per host and each tab
+ * holds two open, so three background tabs would otherwise stop a fourth from loading.
  */
 const isVisible$ = fromEvent(document, 'visibilitychange').pipe(
   startWith(undefined),

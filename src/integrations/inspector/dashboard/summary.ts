@@ -30,7 +30,10 @@ export class Summary {
   readonly #view = inject(View)
   readonly #cluster = injectCluster()
 
-  /** Counts the values in the member table. The node's own count would include the library's internal keys. */
+  /**
+   * Counts the values in the member table. We count them in the browser, because the inspected node's total would
+   * include the library's internal keys.
+   */
   readonly #keyCount = computed(() =>
     [...this.#cluster.members().keys()].reduce((sum, name) => sum + this.#cluster.entries(name)().size, 0),
   )

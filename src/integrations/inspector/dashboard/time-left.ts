@@ -15,7 +15,8 @@ export class TimeLeft {
   readonly text = computed(() => {
     const expiresAt = this.#expiresAt()
     if (expiresAt === undefined) return ''
-    // Recompute on each inspector message, so the countdown freezes while we're disconnected.
+    // Reading this signal updates the countdown on each inspector message, about once a second. Unlike a timer, the
+    // messages stop while we're disconnected, so the countdown freezes with the rest of the page.
     this.#history.latest()
     return `${formatDuration(expiresAt - Date.now())} left`
   })

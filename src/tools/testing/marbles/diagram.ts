@@ -49,7 +49,10 @@ export const readSubscription = (marbles: string, columnMs: number): { fromMs: n
   return { fromMs: subscribedFrame === Infinity ? 0 : subscribedFrame, untilMs: unsubscribedFrame }
 }
 
-/** Returns a subclass, so that setting the frame length doesn't affect other TestSchedulers. */
+/**
+ * Returns a parser whose frames last `columnMs`. The frame length is a static property, so we set it on a subclass to
+ * avoid affecting other TestSchedulers.
+ */
 const parserFor = (columnMs: number): typeof TestScheduler =>
   class extends TestScheduler {
     static override frameTimeFactor = columnMs

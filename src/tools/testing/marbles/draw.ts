@@ -72,5 +72,8 @@ const drawRow = (row: Row, other: Row, { columnMs, lengthMs }: Axis): string => 
   return (text + gap(Math.ceil(lengthMs / columnMs) - nextColumn)).trimEnd()
 }
 
-/** Uses milliseconds for fractional seconds, which RxJS would parse with a rounding error. */
+/**
+ * Formats a duration in marble syntax. Anything but whole seconds is written in milliseconds, because RxJS can
+ * introduce a rounding error when it parses fractional seconds.
+ */
 const duration = (ms: number): string => (ms % 1000 === 0 ? `${ms / 1000}s` : `${ms}ms`)
