@@ -15,8 +15,10 @@ interface PeerTimes {
 
 /**
  * The clock that jobs run on. Cluster time is the median of the live nodes' wall clocks, so it doesn't depend on any
- * one of them. We use the local clock as long as it's close to cluster time. Otherwise, a job that reads `Date.now()`
- * could appear to have started a few milliseconds early.
+ * one of them.
+ *
+ * We use the local clock as long as it's close to cluster time. If we always used cluster time and it was slightly
+ * ahead of ours, a job that reads `Date.now()` would appear to have started early.
  */
 export class ClusterClock {
   /** Whether the latest reading found the local clock to be wrong and used cluster time instead. */
@@ -33,7 +35,8 @@ export class ClusterClock {
   nowMs(): number {
     const { monotonicMs, wallMs } = this.node.clock()
     const expectedMs = this.#offsetMs === undefined ? undefined : Math.round(monotonicMs + this.#offsetMs)
-    // After a pause, the peers' times are stale because their responses have been sitting in a buffer.
+    // After a pause, our peers' clocks would seem to be behind, because their responses have been sitting in a buffer.
+    // Extrapolate from our previous reading instead.
     if (!this.peers.isCurrent()) return expectedMs ?? Math.floor(wallMs)
     const { lowMs, highMs } = this.#medians(monotonicMs, wallMs)
     // An even number of clocks has two medians. Between those two, pick the time that best matches our previous

@@ -15,8 +15,8 @@ import type { Gossip, Namespace, PeerName } from '../../gossip/index.js'
 import { afterSteps$ } from './waits.js'
 
 /**
- * Limits the wait for peers to 5 s, so an unreachable cluster can't block startup. The wait takes longer if the process
- * is starved of CPU.
+ * Limits the wait for peers to 5 s, so an unreachable cluster can't block startup. It counts timer ticks rather than
+ * elapsed time, so the wait takes longer if the process is starved of CPU.
  */
 export const startTimeout$ = ({ scheduler }: Namespace): Observable<unknown> => afterSteps$(20, 250, scheduler)
 

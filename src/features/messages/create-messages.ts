@@ -71,8 +71,8 @@ export const createFeatureMessages = ((gossip: Gossip, options: MessagesOptions 
 /**
  * Like `createFeatureMessages`, but for adapters that can't afford to miss a peer's first broadcast.
  *
- * If a peer doesn't appear to have broadcast yet, `ready` also waits for a gossip exchange with that peer. Each
- * exchange costs one connection.
+ * A peer only broadcasts to the endpoints it knows about. If it doesn't appear to have broadcast yet, `ready` also
+ * waits for a gossip exchange with it, which tells it about our endpoint. Each exchange costs one connection.
  */
 export const createAdapterMessages = ((gossip: Gossip, options: MessagesOptions = {}): object =>
   openMessages(gossip, options, { asksSilentPeers: true })) as typeof createMessages

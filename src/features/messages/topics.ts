@@ -65,8 +65,10 @@ export interface TypedMessages<T, W = T> extends AsyncDisposable, Pick<Plain.Mes
 }
 
 /**
- * A reserved topic that a node uses to announce that it's draining. It isn't checked against the schema. A peer doesn't
- * reply until it sees the node's new status, so its reply arrives after any requests it routed there.
+ * A reserved topic that a node uses to announce that it's draining. It isn't checked against the schema.
+ *
+ * A peer doesn't reply until it has seen the new status and stopped routing requests to the node. Envelopes arrive in
+ * order, so once the node has the reply, it also has every request that the peer routed to it.
  */
 export const drainTopic = '\0drain'
 

@@ -88,7 +88,8 @@ export class Cluster {
       ({ name }) => this.node.value(name, this.channel) !== undefined,
     )
     const live = registered.filter(({ status }) => status === 'alive')
-    // Ignore failures from before the latest join: the new process probably replaced a crashed one.
+    // Failed processes may still be counting on the other side of a partition. Ignore those that failed before the
+    // latest join, since they probably crashed and have been replaced.
     const lastJoinMs = Math.max(...live.map(({ since }) => since))
     const failed = registered.filter(({ status, since }) => status === 'failed' && since >= lastJoinMs)
     this.splitReason = failed.length >= live.length ? 'at least half of the processes are unreachable' : undefined

@@ -10,8 +10,9 @@ export type Counter = Share[]
 export interface Share {
   readonly writerId: number
   /**
-   * The share's version. The writer only uses even numbers, and `clear` advances to the next odd number. That way, a
-   * cleared share can't overwrite newer hits that `clear` didn't see.
+   * The share's version. When copies are merged, the higher version wins. The writer only uses even numbers, and
+   * `clear` advances to the next odd number. A cleared share therefore beats the version it cleared, but loses to the
+   * writer's next one, which has hits that `clear` didn't see.
    */
   version: number
   /** When the share expires. Even an empty share is kept until then, as a tombstone that overrides older copies. */
@@ -30,7 +31,8 @@ export interface HitGroup {
 
 /**
  * The identity under which a process writes shares. A process gets a new writer ID whenever it takes over keys, because
- * it may have lost the shares that it wrote earlier.
+ * it may have lost the shares that it wrote earlier. With the same ID, a merge would keep only the old share or the new
+ * one instead of counting both.
  */
 export interface Writer {
   readonly id: number
@@ -78,8 +80,8 @@ export const sinceOf = (counter: Counter): number =>
   counter.reduce((ms, { sinceMs }) => Math.max(ms, sinceMs), -Infinity)
 
 /**
- * Adds a group of hits and drops any that are at least `windowMs` older. Merging groups can make a hit expire late, but
- * never early.
+ * Adds a group of hits and drops any that are at least `windowMs` older. When two groups are combined, they take the
+ * later time, so a hit can expire late but never early.
  */
 export const withGroup = (groups: readonly HitGroup[], added: HitGroup, windowMs: number): HitGroup[] => {
   const live = groups.filter(({ atMs }) => atMs > added.atMs - windowMs)
@@ -115,8 +117,9 @@ const lastResetOf = (counter: Counter): Pick<Share, 'version' | 'expiresMs'> =>
   counter.find(({ writerId }) => writerId === resetWriterId) ?? { version: 0, expiresMs: -Infinity }
 
 /**
- * Resets a counter. A new owner may have missed earlier resets if the processes that knew about them were unresponsive.
- * To supersede those too, we base the version on the time at which the owner claimed its keys.
+ * Resets a counter. The reset needs a higher version than all earlier resets, or a merge would undo it. A new owner may
+ * not know those versions if the processes that had them were unresponsive, so we also use the time at which it claimed
+ * its keys as a lower bound.
  */
 export const reset = (counter: Counter, { claimedAtMs = 0 }: Writer, nowMs: number): void => {
   const version = Math.max(lastResetOf(counter).version, 2 * Math.floor(claimedAtMs))
@@ -133,12 +136,12 @@ export const extendExpiry = (counter: Counter, { windowMs, blockMs }: Command): 
 }
 
 /**
- * Merges two copies, keeping the newer version of each share. If one copy is already up to date, returns that same
- * object, preferring `ours`. A copy that missed a reset is discarded, so an owner recovering from a hang can't restore
- * old hits.
+ * Merges two copies of a counter, keeping the newer version of each share. If one copy is already up to date, returns
+ * that same object, preferring `ours`. A copy that missed a reset is discarded, so an owner recovering from a hang
+ * can't restore old hits.
  *
- * Network delay skews the times between copies, so we take shares from a single copy where possible. That way, shares
- * in the same fixed window still expire together.
+ * Times are sent relative to the moment of sending, so network delay shifts each copy's times by a different amount. We
+ * take shares from a single copy where possible, so that shares in the same fixed window still expire together.
  */
 export const merge = (ours: Counter, theirs: Counter, nowMs: number): Counter => {
   const resetOrder = lastResetOf(ours).version - lastResetOf(theirs).version

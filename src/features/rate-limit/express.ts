@@ -51,7 +51,8 @@ export const fixedWindow: Algorithm = {
     if (atMs < sinceMs || (open.length === 0 && hits <= 0)) return
     if (open.length === 0)
       sinceMs = Math.max(sinceMs, latestOf(groupsAfter(counter, -Infinity)) + windowMs, atMs - windowMs)
-    // A hit that is reported late may be older than the hit that opened the window.
+    // A hit that was admitted locally and reported later may be older than the hit that opened the window. If so, move
+    // the window's start back to it.
     for (const group of open) group.atMs = Math.min(group.atMs, atMs)
     const startMs = open.length === 0 ? atMs : latestOf(open)
     const share = write(counter, writer, sinceMs)
@@ -70,7 +71,8 @@ export const fixedWindow: Algorithm = {
 const present: Present<ClientInfo | undefined> = ({ counter, addedHits, nowMs }, { windowMs }) => {
   const open = groupsAfter(counter, nowMs - windowMs)
   if (open.length === 0) return undefined
-  // The sum can be too low if both sides of a partition decremented the same hit.
+  // The sum can be too low if both sides of a partition decremented the same hit, so make sure that the total at least
+  // includes the current request.
   const totalHits = Math.max(hitsOf(open), addedHits)
   return { totalHits, resetTime: new Date(Date.now() + latestOf(open) + windowMs - nowMs) }
 }

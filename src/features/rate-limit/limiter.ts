@@ -58,7 +58,10 @@ const retryBackoff = { firstMs: 10, maxMs: 100 }
 export class Limiter<R> {
   /** An LRU cache. The least recently used key comes first. */
   readonly #cache = new Map<string, Usage>()
-  /** Until this time, a key that isn't in the cache may have been evicted after using up its allowance. */
+  /**
+   * When the last hit of any evicted key expires. Until then, a key that looks new may really be an evicted one that
+   * has reached its limit, so we ask the owner before admitting any of its hits locally.
+   */
   #evictedUntilMs = -Infinity
   /** When members left or failed, oldest first. */
   #departuresMs: number[] = []
@@ -92,7 +95,8 @@ export class Limiter<R> {
   /** Applies a command to a client's counter, taking at most `timeoutMs`. Only resets can fail. */
   count(client: string, command: Command): R | Promise<R> {
     const usage = this.#usageOf(keyOf(client), command)
-    // The owner still has the count from before the reset.
+    // While a reset is pending, the owner may still have the old count, so use our estimate. Don't report these hits,
+    // since the reset would erase them anyway.
     if (this.#resets.has(usage.key)) return this.#countLocally(usage, command, { sendsLater: false })
     if (this.router.isCircuitOpen(usage.key)) this.#giveUpOnOwner(usage)
     else if (!this.#isWithinAllowance(usage, command)) return this.#askOwner(usage, command)
@@ -151,7 +155,8 @@ export class Limiter<R> {
       if (outcome !== 'later') return this.#countLocally(usage, command, { sendsLater: false })
       const nowMs = cluster.nowMs()
       const pauseMs = backoffMs(attempts, retryBackoff, cluster.node.random)
-      // Only retry if there's enough time left for a round trip, because we'd lose the hits if the request timed out.
+      // Only retry if there's enough time left for a round trip. After a timeout, we can't tell whether the hits
+      // arrived and can't resend them. If we stop now, we can still report them later.
       const roundTripMs = Math.min(2 * (nowMs - sentMs), cluster.timeoutMs / 4)
       if (nowMs + pauseMs + roundTripMs >= deadlineMs) break
       this.#runningCalls += 1
@@ -186,7 +191,8 @@ export class Limiter<R> {
 
     const nowMs = cluster.nowMs()
     const counter = decode(outcome.counter, nowMs)
-    // Replies arrive in order, so this reply includes all our hits except the unacknowledged ones. Add those back.
+    // The reply replaces our estimate. Replies arrive in order, so it includes all our hits except those that are still
+    // in flight or unsent. Add those back.
     for (const group of [...usage.inFlight, ...usage.unsent]) this.algorithm.add(counter, this.#writer, group, command)
     usage.estimate = counter
     usage.hasAnswer = true

@@ -63,8 +63,8 @@ interface StoreKind<R> {
 }
 
 /**
- * Clusters larger than this skip the catch-up, because connecting every pair of processes would make startup too
- * expensive.
+ * In clusters larger than this, a starting process doesn't prefetch its counters. `catchUp$` asks every member, and
+ * connecting every pair of processes would make startup too expensive.
  */
 const maxCatchUpMembers = 16
 const catchUpTimeoutMs = 5000

@@ -113,7 +113,8 @@ export class Replication {
     let page: PageEntry[] = []
     let bytes = 0
     for (const { counters, replicas } of slots) {
-      // This process may not know yet that the peer is a replica.
+      // Our view of the members may be behind the peer's, so it may not be in `replicas` yet. In that case, assume that
+      // it's missing every key.
       const replica = replicas.find(({ name }) => name === peer)
       const pending = replica?.pending ?? new Set(counters.keys())
       if (replica !== undefined) replica.pending = pending
@@ -135,7 +136,8 @@ export class Replication {
     const timeoutMs = Math.max(this.cluster.timeoutMs, minTimeoutMs)
     const response$ = this.cluster.messages.request(peer, 'replicate', this.#copiesOf(page), { timeoutMs })
     const { isLeaving } = await firstValueFrom(response$, { defaultValue: { isLeaving: true } })
-    // A leaving peer may have finished its handover, so keep these counters pending or they could be lost.
+    // A leaving peer may have already finished its handover, in which case it would exit without passing these counters
+    // on. Keep them pending.
     if (isLeaving) return
     for (const { key, stored, pending } of page)
       if (this.table.slotOf(key).counters.get(key) === stored) pending.delete(key)

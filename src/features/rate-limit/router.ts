@@ -16,7 +16,10 @@ interface Call {
 }
 
 const maxBatchSize = 250
-/** The pause between probes. Each probe waits up to `timeoutMs`, so we notice a recovery almost immediately. */
+/**
+ * The pause between probes. Each probe waits up to `timeoutMs` for a reply, so there's nearly always one in flight and
+ * we notice quickly when the owner recovers.
+ */
 const probePauseMs = 50
 
 /** Batches updates and sends them to their keys' owners, with one circuit breaker per owner. */
@@ -79,7 +82,8 @@ export class Router {
     this.cluster.messages.request(owner, 'update', updates, { timeoutMs }).subscribe({
       next: (answers) => batch.forEach((call, i) => this.#settle(call, owner, answers[i] ?? 'unknown')),
       error: (error: unknown) => {
-        // An owner replies before it replicates. If it exited without replying, we can safely resend these hits.
+        // An owner replies before it replicates. If it exited without replying, its backup never got these hits, so
+        // resending them won't count them twice.
         const { isRetrySafe, code } = error as RequestError
         for (const { resolve } of batch) resolve(isRetrySafe || code === 'UNAVAILABLE' ? 'later' : 'unknown')
       },

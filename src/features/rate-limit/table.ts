@@ -32,7 +32,10 @@ export interface Replica {
   pending?: Set<string>
 }
 
-/** How long expired shares are kept, so that hits reported late don't count toward the next window. */
+/**
+ * How long expired shares are kept. A hit that was admitted locally may reach the owner after its window has ended.
+ * Without the old share, that hit would open a new window instead of counting toward the old one.
+ */
 const graceMs = 2000
 const sweepPauseMs = 30_000
 
@@ -88,8 +91,8 @@ export class Table {
   }
 
   /**
-   * Reassigns slots after a membership change. If a slot's holders are unchanged, only a new or changed member could
-   * displace them, so we skip the other members.
+   * Reassigns slots after a membership change. If a slot's holders are unchanged, they still outscore the members they
+   * beat last time, so we only compare them with new or changed members.
    */
   #follow(members: readonly Member[]): void {
     const before = this.#members

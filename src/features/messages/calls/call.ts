@@ -34,7 +34,10 @@ export interface Routing {
  */
 export class Call {
   readonly #context = captureContext()
-  /** The latest outcome. Also set by `next`, because callers often unsubscribe as soon as they get a response. */
+  /**
+   * The latest outcome, for the request stats. `next` sets it too, because callers often unsubscribe as soon as they
+   * get a response, and the result is counted at that point, before `complete` runs.
+   */
   result: RequestResult | undefined
 
   // These describe the current attempt.

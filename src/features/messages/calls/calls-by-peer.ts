@@ -27,7 +27,7 @@ export class CallsByPeer<T extends { readonly id: number }> {
     else calls.set(call.id, call)
   }
 
-  /** Removes this exact call. Matching by ID isn't enough, because a restarted peer reuses IDs. */
+  /** Removes this exact call. A restarted peer reuses IDs, so matching by ID alone could remove a newer call. */
   delete(peer: PeerName, call: T): void {
     const calls = this.#byPeer.get(peer)
     if (calls?.get(call.id) === call) calls.delete(call.id)

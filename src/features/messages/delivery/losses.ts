@@ -61,7 +61,8 @@ export class Losses {
   /** Reports an envelope that we dropped. Calls are ignored, because they fail with their own error. */
   lost(peer: PeerName, { topic, isMulticast }: OutgoingEnvelope, cause: LossCause): void {
     if (topic === undefined) return
-    // Don't call subscribers during a `send`, because they may send again.
+    // Notify subscribers in a later turn. We may be in the middle of a `send`, and a subscriber that sends again would
+    // re-enter the queues.
     if (this.#unreported.length === 0) this.scheduler.schedule(() => this.#emitLost())
     this.#unreported.push({ peer, topic, ...cause })
     // Skip the diagnostic, since every deploy has broadcasts in flight to processes that are exiting.
@@ -77,7 +78,7 @@ export class Losses {
 
   /**
    * Reports a message that failed validation. We count the loss before notifying subscribers, because one of them may
-   * call `close`.
+   * call `close`, and losses counted after that are never reported.
    */
   invalid(peer: PeerName, topic: string, detail: string): void {
     this.#count('messages-missed', peer, 1, `a value on topic ${show(topic)} is invalid (${detail}); ${advice.invalid}`)

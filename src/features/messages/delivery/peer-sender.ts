@@ -108,8 +108,8 @@ export class PeerSender {
     if (now.isAlive) this.isSuspended = false
     else if (this.queue.isFullyAcked) this.#stop()
     this.endpoint = now
-    // Reconnect when the peer's address or status changes. If it has failed, the old socket must not deliver requests
-    // whose callers have already received an error. If it has recovered, we want to dial it immediately.
+    // Reconnect when the peer's address or status changes. If the peer has failed, we're about to fail its calls, so
+    // the old socket must not deliver them later. If it has recovered, we don't want to wait out the backoff.
     const isSameRoute = before?.isAlive === now.isAlive && isSameAddress(before.address, now.address)
     if (this.#ticks !== undefined && !isSameRoute) this.#dial()
     if (before?.isAlive !== false && !now.isAlive) this.#reportInterruption(causes.failed.detail)
@@ -201,8 +201,8 @@ export class PeerSender {
     return new Observable((subscriber) => {
       const closed = (detail: string): void => {
         this.#lastFailure = detail
-        // If the connection was working, reconnect even if there's nothing to send, because connecting through a relay
-        // can take seconds.
+        // With nothing to send, only give up if the handshake never finished. Otherwise, reconnect now so the next
+        // message doesn't have to wait, since connecting through a relay can take seconds.
         if (this.queue.isFullyAcked && connection.state === 'handshake') this.#stop()
         subscriber.complete()
         this.#reportDisconnection()
@@ -272,7 +272,7 @@ export class PeerSender {
   #countIdleTick(elapsedMs: number): void {
     this.#idleMs += elapsedMs
     if (this.#idleMs < idleTimeoutMs) return
-    // Unlike `destroy`, this lets later channels use the same connection.
+    // Close the channel with `end` before `#stop` destroys it, so later channels can reuse the shared connection.
     if (this.#connection?.isMultiplexed === true) this.#connection.channel.end()
     this.#stop()
   }

@@ -4,7 +4,10 @@ import { type Directory, maxRememberedEndpoints } from './directory.js'
 
 /** How far we've read in a sender's queue. Persists across connections. */
 export interface ReceiveProgress {
-  /** Identifies the sending endpoint. Includes the peer's name, because the endpoint ID isn't authenticated. */
+  /**
+   * Identifies the sending endpoint. Endpoint IDs aren't authenticated, so the key includes the peer's name. Otherwise,
+   * one peer could overwrite another's progress by claiming its ID.
+   */
   readonly key: string
   queueId: number
   nextNumber: number

@@ -29,9 +29,10 @@ const overheadBytes = 100
 /**
  * Holds the envelopes that an endpoint hasn't acknowledged yet.
  *
- * Every envelope uses up a sequence number, even if it's dropped. We send a `skip` in place of missing numbers, so the
- * receiver can work out how many messages it missed. The broadcast count covers the sender's whole lifetime. That way,
- * the receiver can also detect broadcasts that were never queued for it.
+ * Every envelope uses up a sequence number, even if it's dropped. In place of missing numbers, we send a `skip` that
+ * says how many messages and broadcasts came before. The receiver compares those counts with its own to work out how
+ * many it missed. The broadcast count covers the sender's whole lifetime, not just this queue, so it also reveals
+ * broadcasts that were never queued for this receiver.
  */
 export class SendQueue {
   bytes = 0
@@ -134,8 +135,8 @@ export class SendQueue {
     while (this.#writtenNumber < this.nextNumber && bytes < fullFrameBytes) {
       const entry = this.#entries[this.#writtenEntries]
       if (entry === undefined) {
-        // A gap at the end of the queue may still grow. Wait for the receiver to catch up before sending the skip, so
-        // the gap is reported only once.
+        // The newest envelopes were dropped, and more may follow. The receiver reports each skip as a separate gap, so
+        // wait until it has acknowledged everything we've written, then cover them all with one skip.
         if (this.#writtenNumber <= this.ackedNumber) push(skipTo(this.#nextPosition), this.nextNumber)
         break
       }
