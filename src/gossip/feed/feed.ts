@@ -55,8 +55,8 @@ export class Feed {
     const { queue } = this.#services
     const begin = (): void => {
       this.#run(follow, undefined)
-      // The snapshot covers everything `follow` added. Cancel the pending flush so the first change gets its full
-      // delay.
+      // By filling the backlog, `follow` scheduled a flush, but the snapshot covers everything it added. Cancel that
+      // flush, or it would send the first real change before the change's batching delay is up.
       queue.delete(this.#sendChanges)
       this.#run(this.#sendPart, 'all')
     }
@@ -89,8 +89,9 @@ export class Feed {
   }
 
   /**
-   * Runs an application filter. If it throws, returns `false` to hide the entry, so one user's data can't break other
-   * users' feeds. Only the feed's first error is reported, since a filter may throw for every entry.
+   * Runs an application filter. If it throws, we return `false` to hide the entry. Failing the feed instead would let
+   * one user's bad entry end the feed of everyone who watches it. Only the feed's first error is reported, since a
+   * filter may throw for every entry.
    */
   guard<T>(runFilter: () => T): T | false {
     try {
@@ -112,8 +113,8 @@ export class Feed {
 
   readonly #keepAlive = (): void => {
     this.#schedule('keepAlive', this.#keepAlive)
-    // Catch up even if there's nothing to send. Otherwise, a quiet feed would keep an outdated presence list in memory
-    // for each topic.
+    // Run the `betweenMessages` callbacks even if there's nothing to send. Each presence topic holds on to its last
+    // list until they run, so a quiet feed would otherwise keep outdated lists in memory.
     if (this.#unfinished === undefined && this.backlog.isEmpty) this.#run(this.#catchUp, undefined)
     this.#run((message) => this.subscriber.next(message), { ...keepAliveAfter[this.#lastSent] })
   }

@@ -15,8 +15,8 @@ const maxQueuedMs = 120_000
  */
 const redialBackoff = { firstMs: 10_000, maxMs: 40_000 }
 /**
- * How long we keep an answered connection for a future attempt. This is longer than a service's backoff, but shorter
- * than the peer's handshake timeout.
+ * How long we keep an answered connection for a future attempt. This is longer than a service's backoff, so its next
+ * retry can use the connection. It's shorter than the handshake timeout, after which the peer would close it.
  */
 const spareMs = 2000
 
@@ -48,11 +48,12 @@ interface Dial {
 const isOverdue = ({ isAccepted, elapsedMs }: Dial): boolean => isAccepted && elapsedMs() >= overdueMs
 
 /**
- * Manages outgoing channel connections to one peer, until the peer replies to our salt.
+ * Manages outgoing channel connections to one peer, until the peer answers the first handshake record (our salt). An
+ * attempt is one caller's wait for an answered connection, and a dial is a connection that hasn't been answered yet.
  *
  * A busy process accepts one connection per event loop turn. If every timed-out attempt abandoned a connection in that
- * process's accept queue, the queue would keep growing and block gossip too. Instead, connections outlive the attempts
- * that opened them, and each answered connection goes to the longest-waiting attempt.
+ * process's accept queue, the queue would keep growing and block gossip, which uses the same port. Instead, connections
+ * outlive the attempts that opened them, and each answered connection goes to the longest-waiting attempt.
  */
 export class DirectDials {
   /** Attempts, dials and spares are all ordered oldest first. */
@@ -132,7 +133,10 @@ export class DirectDials {
     )
   }
 
-  /** Handles an answer. Connections are accepted in order, so any older connection that's overdue must be stuck. */
+  /**
+   * Handles an answer. The peer accepts connections in order, so an older one can't still be in its accept queue. If
+   * such a connection is overdue, it must be stuck, and we cancel it.
+   */
   #answered(dial: Dial, greeted: Greeted): void {
     const dials = [...this.#dials]
     for (const stuck of dials.slice(0, dials.indexOf(dial)).filter(isOverdue)) this.#cancel(stuck)

@@ -16,8 +16,8 @@ interface Load {
  * A clock for timing peers' responses. It stops while this process is paused or overloaded, and slows down when round
  * trips are long.
  *
- * A late response may just be waiting for CPU time. Reconnecting or using a relay would add load and cause more
- * timeouts.
+ * Under load, a late response may just be waiting for CPU time. Timing out would make us reconnect or use a relay,
+ * which would add load and cause more timeouts.
  */
 export class LoadAwareClock {
   constructor(
@@ -36,7 +36,7 @@ export class LoadAwareClock {
     return defer(() => {
       const elapsedMs = this.stopwatch()
       const remainingMs = (): number => Math.round((delayMs - elapsedMs()) * this.#slowdown)
-      // Cap each wait at `delayMs`, since round trips may speed up in the meantime.
+      // Recheck at least every `delayMs`. If round trips speed up while we wait, the deadline moves closer.
       return defer(() => timer(Math.min(delayMs, remainingMs()), this.scheduler)).pipe(
         repeat(),
         filter(() => remainingMs() < precisionMs),

@@ -11,9 +11,10 @@ import {
 } from './channel.js'
 
 /**
- * The maximum number of bytes in flight on a multiplexed channel. This bounds head-of-line blocking without flow
- * control: a service with more to send opens its own connection. Opening a connection costs a handshake, so the limit
- * must be large enough for the RPCs sent during a deploy, even on slow links.
+ * The maximum number of bytes in flight on a multiplexed channel. Channels on a shared connection wait behind each
+ * other's frames, so a service with more to send switches to its own connection. That bounds the wait without flow
+ * control. Switching costs a handshake, so the limit must be large enough for the RPCs sent during a deploy, even on
+ * slow links.
  */
 export const maxMultiplexedBytes = 128 * 1024
 
@@ -39,7 +40,10 @@ export class Multiplexer {
   readonly #connections = new Set<SharedConnection>()
   /** The connection to use for new channels, keyed by address and peer. */
   readonly #dialled = new Map<string, SharedConnection>()
-  /** The underlying channels. They stay open while at least one service is registered. */
+  /**
+   * The underlying channels, each of which carries one shared connection. They stay open while at least one service is
+   * registered.
+   */
   #carriers: Channels | undefined
 
   constructor(

@@ -26,8 +26,9 @@ export class ClusterKey {
   }
 
   /**
-   * Derives a secret for a specific purpose (HKDF, RFC 5869). No two connections share a secret, so a counter is a safe
-   * nonce. With a single key, random nonces would collide within days in a large cluster.
+   * Derives a secret for a specific purpose (HKDF, RFC 5869). AES-GCM is only secure if a nonce is never reused with
+   * the same secret. Each connection has its own secrets, so a counter guarantees that. Encrypting with the shared key
+   * directly would require random nonces, which risk colliding at a large cluster's message volume.
    *
    * @param salt Hex-encoded.
    */

@@ -6,8 +6,8 @@ import { QueuedConnections } from './queued-connections.js'
 import { minBurst, perSecond, UnknownAddresses } from './unknown-addresses.js'
 
 /**
- * How many of the most recently used connections we watch even while they're idle. In a small cluster, this lets us
- * notice right away when a peer's process exits.
+ * How many of the most recently used connections report a disconnect even while they're idle. In a small cluster, that
+ * covers every connection, so we notice right away when a peer's process exits.
  */
 const maxWatched = 8
 
@@ -35,7 +35,8 @@ export class ConnectionPool<Connection extends Pooled> {
   readonly #unknown: UnknownAddresses
 
   constructor(private readonly limits: Limits) {
-    // Don't let dials that never connect crowd out the connections to real peers.
+    // Pending dials count toward the connection limit. Scale the burst to half that limit, so dials that never connect
+    // don't crowd out the connections to real peers.
     this.#unknown = new UnknownAddresses(Math.max(minBurst, limits.maxOutboundConnections / 2))
   }
 

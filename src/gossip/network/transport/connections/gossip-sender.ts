@@ -125,7 +125,8 @@ class Outbound<Frame> implements Pooled {
       },
       closed: () => pool.remove(this),
     })
-    // Close the connection if there's nothing to send. Otherwise, the peer would report it as stalled.
+    // A slow TLS handshake may have made us drop every queued message. If so, close the connection, or the peer would
+    // time out waiting for a first message and report it as stalled.
     if (this.#waiting.length === 0) connection.end('listening')
     for (const message of this.#waiting.splice(0)) gossip.send(message)
   }

@@ -6,20 +6,20 @@ import type { PortLimits } from './port.js'
 import { realTime } from './timeouts.js'
 
 /**
- * Limits the total size of incomplete frames across a port's unproven connections. A member's first frame is usually a
- * digest of a few kilobytes, but it can be a rumor with a 4 MiB entry.
+ * Limits the total size of incomplete frames across a port's unproven (not yet authenticated) connections. A member's
+ * first frame has to fit. It's usually a digest of a few kilobytes, but it can be a rumor with a 4 MiB entry.
  */
 const maxUnprovenBytes = 8 * 1024 * 1024
 
 /**
- * Like `maxUnprovenBytes`, but for proven connections. This matters on nodes without keys, where anyone can send a
- * valid message.
+ * Like `maxUnprovenBytes`, but for proven connections. This matters on nodes without encryption keys, where anyone can
+ * get a connection marked as proven by sending a valid message.
  */
 const maxProvenBytes = 256 * 1024 * 1024
 
 /**
- * A handshake takes several round trips, so we allow it at least this many event loop turns, no matter how long those
- * turns take.
+ * The minimum number of event loop turns before an unproven connection times out. Each round trip of a handshake needs
+ * another turn, so an overloaded process with long turns could otherwise time out a healthy peer.
  */
 const handshakeTurns = 20
 
@@ -91,7 +91,8 @@ export class InboundLimits {
     if (inbound === undefined) return
     group.bytes += bytes - inbound.bytes
     inbound.bytes = bytes
-    // Drop the largest frame, so a member's digest always gets through.
+    // Drop the connection with the largest incomplete frame. A member usually starts with a small digest, so it still
+    // gets through.
     while (this.#unproven.bytes > maxUnprovenBytes) {
       const largest = oldestWithMost(this.#unproven, (other) => other.bytes)
       this.#drop(
@@ -99,7 +100,8 @@ export class InboundLimits {
         `connections that have not yet sent a valid message are buffering more than ${maxUnprovenBytes} bytes`,
       )
     }
-    // Drop the smallest frame, so at least some of the members' large frames complete.
+    // Drop the connection with the smallest incomplete frame. Dropping the largest would keep discarding the frames
+    // that have made the most progress, so members' large frames might never complete.
     while (this.#proven.bytes > maxProvenBytes) {
       const smallest = oldestWithMost(this.#proven, (other) => (other.bytes === 0 ? -Infinity : -other.bytes))
       this.#drop(smallest, `incomplete messages are using more than ${maxProvenBytes} bytes`)

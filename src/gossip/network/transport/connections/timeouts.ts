@@ -57,7 +57,8 @@ export const isSettledIn = (ms: number, work: Promise<unknown>, signal?: AbortSi
 
 /**
  * A single timer for all connections' deadlines. It's only reset when a new deadline is earlier than all the others.
- * Postponing a deadline on every message therefore costs nothing. The timer doesn't keep the process alive.
+ * Postponing a deadline on every message therefore costs nothing: the timer fires at the old time, finds nothing due,
+ * and is set for the next deadline. It doesn't keep the process alive.
  */
 export class Watchdog {
   #cancelTimeout: (() => void) | undefined

@@ -42,8 +42,8 @@ export class UnknownAddresses {
   }
 
   /**
-   * Refunds the token for an address that turned out to be a member. This lets the features on a new node contact any
-   * number of members.
+   * Refunds the token for an address that turned out to be a member. To a new node, every address is unknown, so
+   * without refunds, a feature that contacts all members of a large cluster would hit the rate limit.
    */
   refund(address: string): void {
     if (this.#charged.delete(address)) this.#tokens += 1

@@ -12,8 +12,8 @@ const probeTimeoutMs = 100
  * Rejects with `EADDRINUSE` if another program is accepting connections on this loopback address.
  *
  * macOS and Windows let us bind `127.0.0.1` on a port that another server has bound on all interfaces. Doing so would
- * steal that server's local traffic. We don't probe other addresses, because a sidecar accepts connections on every
- * port.
+ * steal that server's local traffic. We don't probe other addresses, because a sidecar proxy accepts connections on
+ * every port, which would make a free port look taken.
  */
 export const checkPortIsFree = async (bind: Address): Promise<void> => {
   if (bind.port === 0 || !isLoopback(bind.host)) return
