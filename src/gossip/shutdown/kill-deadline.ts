@@ -30,8 +30,8 @@ export class KillDeadline {
   }
 
   /**
-   * Warns when the kill timeout cuts the shutdown short. This case needs its own warning because the others only
-   * suggest raising `timeoutMs`, which wouldn't be enough.
+   * Warns when PM2's kill timeout cuts the shutdown short. The other shutdown warnings only suggest raising
+   * `timeoutMs`, which wouldn't be enough because the kill timeout caps it.
    */
   warning$(): Observable<string> {
     const message = `PM2 kills this process ${this.killTimeoutMs} ms after sending the stop signal, so the shutdown is being cut short; raise --kill-timeout`

@@ -18,7 +18,10 @@ export const ignoreUncaughtLifecycleErrors$ = (): Observable<never> =>
     ignoreElements(),
   )
 
-/** Flushes output and exits with `process.exitCode`. Re-raising the signal wouldn't work for PID 1 in a container. */
+/**
+ * Flushes output and exits with `process.exitCode`. We can't exit by re-raising the signal, because in a container we
+ * may be PID 1, which ignores signals that it has no handler for.
+ */
 export const exitAfterOutput = async (): Promise<void> => {
   const flushes = [process.stdout, process.stderr]
     .filter(({ writableLength }) => writableLength > 0)

@@ -6,8 +6,8 @@ import type { Gossip } from '../node/contract/types.js'
 
 const loadBalancerDelayMs = 3000
 /**
- * Node's timeout for idle connections. After this long, every keep-alive client has either disconnected or been told to
- * disconnect.
+ * Node's timeout for idle connections, and the longest default delay under PM2. After this long, every keep-alive
+ * client has either timed out or sent another request and been told to disconnect.
  */
 const keepAliveMs = 6000
 const pm2DefaultKillTimeoutMs = 1600
@@ -23,9 +23,11 @@ export const signal$ = (signal: string): Observable<string> =>
   )
 
 /**
- * Emits a signal only if nothing else is listening for it. All nodes in a process share one listener. If there's
- * another listener when the signal arrives, we remove ours, because libraries like signal-exit only exit if theirs is
- * the only one.
+ * Emits a signal only if nothing else is listening for it. All nodes in a process share one listener, so that they
+ * don't count each other.
+ *
+ * If there's another listener when the signal arrives, we remove ours before that one runs. Libraries like signal-exit
+ * also defer to other listeners, so otherwise neither of us would exit the process.
  */
 const unusedSignal$ = (signal: string): Observable<string> =>
   signal$(signal).pipe(
@@ -62,8 +64,8 @@ export const deploySignals = (): string[] => {
 }
 
 /**
- * Returns the default `delayMs`. There's no delay for a node on loopback with no live peers, because in development,
- * file watchers send SIGTERM on every save.
+ * Returns the default `delayMs`. A node on loopback with no live peers is probably in development, so it gets no delay.
+ * File watchers send SIGTERM on every save, and a delay would slow down each restart.
  */
 export const defaultDelayMs = (gossip: Gossip, signal: string, env = process.env): number => {
   if (!deploySignals().includes(signal) || isLoneLocalNode(gossip)) return 0

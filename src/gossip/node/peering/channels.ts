@@ -101,7 +101,10 @@ export class NodeChannels {
     }
   }
 
-  /** Called when the node stops. Services close their own channels after sending their last frames. */
+  /**
+   * Called when the node stops. Leaves the services' channels open, because each service closes its own after sending
+   * its last frames.
+   */
   async close(): Promise<void> {
     this.#context.services.clear()
     this.#relay.close()

@@ -15,8 +15,8 @@ import { changes, type Streams } from '../runtime/streams.js'
 import type { TrafficCounter } from '../contract/traffic.js'
 
 /**
- * The reserved key that holds a node's ordered list of key IDs. It's one byte long so that it fits any key length
- * limit.
+ * The reserved gossip key under which a node publishes the IDs of its encryption keys, in order. The name is a single
+ * byte so that it's valid however low `maxKeyBytes` is set.
  */
 const keyIdsEntry = '\0'
 const keyIds = t.array(t.string)

@@ -16,7 +16,8 @@ export const admitted = (received: Received, admit?: Admit): Received => {
   const fault = admissionFault(content.right.sender.name, remote, names, admit)
   if (fault === undefined) return received
   const { kind, detail } = fault
-  // Never reply to a refusal: the sender may belong to another cluster, and would report an error.
+  // If the rejected message is itself a refusal, don't send one back. Its sender may be a healthy node in another
+  // cluster that we contacted by mistake, and our refusal would make it report an error.
   return { ...received, content: left(content.right.type === 'refusal' ? { kind, detail } : fault) }
 }
 

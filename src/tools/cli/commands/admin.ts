@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import type { Json } from '../../../gossip/index.js'
 import { type AddCommand, type CliEnvironment, integerIn, parseAssignment, readSecret, UsageError } from '../command.js'
 
-/** Must exceed the 10 s that a node waits for a shared map write to replicate. */
+/** A node waits up to 10 s for a shared map write to replicate before it responds, so we have to wait longer. */
 const timeoutMs = 15_000
 
 interface AdminFlags {

@@ -56,7 +56,10 @@ const publish = (gossip: Gossip, assignment: string): void => {
   gossip.set(key, value)
 }
 
-/** Publishes each input line. The node leaves when the input closes, so that it doesn't outlive its parent process. */
+/**
+ * Publishes each input line, and leaves the cluster when the input closes. A pipe from the parent process closes when
+ * the parent exits, so the agent doesn't outlive it.
+ */
 const publishLines = (gossip: Gossip, input: NodeJS.ReadableStream, stderr: Output): void => {
   const lines = createInterface({ input })
   lines.on('close', () => void gossip.leave())

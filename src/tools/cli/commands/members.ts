@@ -64,7 +64,8 @@ const noEvidence = { phi: undefined, silentForMs: undefined, evidence: undefined
 type WatchedEvent = Update<UnknownValues> | MembershipEvent
 
 function selectedEvents$(gossip: Gossip, isSelected: MemberFilter): Observable<WatchedEvent> {
-  // Keep our own copy, because `gossip.members` drops a member before its `forgotten` event is emitted.
+  // Keep our own member list. We need a member's details to filter its `forgotten` event, but `gossip.members` has
+  // already dropped the member by then.
   const members = new Map(gossip.members)
   const changes$ = gossip.updates$.pipe(filter(({ isInitial }) => !isInitial))
   return merge(changes$, gossip.membership$).pipe(
@@ -121,7 +122,7 @@ export const memberFilter = ({ name = '*', role, status, where = [] }: FilterFla
     })
 }
 
-/** A member as printed by the CLI. Derived from `Peer`, so new fields can't be overlooked. */
+/** A member as printed by the CLI. Derived from `Peer`, so the compiler complains if we overlook a new field. */
 export interface Member extends Omit<Required<Peer>, 'address' | 'generation' | 'since' | 'lastFailure'> {
   /** `host:port` */
   readonly address: string
