@@ -47,8 +47,8 @@ export const attempt$ = (job: Job, claim: RunRecord, controller: AbortController
   return backend.claim$(job, claim).pipe(
     switchMap((lease) => {
       // Check again that we may run the job. While the claim was in progress, we may have started draining or had our
-      // clock corrected by peers. We have to win the claim before releasing it, or the release could overwrite another
-      // node's winning claim.
+      // clock corrected by peers. If so, we release the claim by writing a `pending` record. We can't release it any
+      // earlier, because `pending` supersedes `claimed`, so the write could overwrite another node's winning claim.
       if (job.mayRunHere && claim.atMs <= clock.nowMs() + clockToleranceMs) return run$(job, started, lease, controller)
       return job.write$(started, { ...claim, state: 'pending', attempt: claim.attempt - 1 })
     }),
@@ -68,8 +68,9 @@ const run$ = (job: Job, started: RunRecord, lease: Lease, controller: AbortContr
     attempt,
   }
 
-  // We only abort an attempt to make way for the next one. The final attempt therefore keeps running after losing its
-  // lease, unless another node has claimed the same run or may reopen it.
+  // We abort an attempt that loses its lease so that it doesn't overlap the next attempt. The final attempt has no
+  // successor, so it keeps running, unless another node has claimed the same run or could restart it (see `mayReopen`
+  // in once.ts).
   const isLast = !job.hasAttemptAfter(interrupted(started, { isGraceful: false }))
   const mayBeReopened = job.schedule === undefined && job.hasAttemptAfter(reopened(started))
   const expired$ = lease.expired$.pipe(filter(() => !isLast || mayBeReopened))
@@ -92,7 +93,8 @@ const run$ = (job: Job, started: RunRecord, lease: Lease, controller: AbortContr
 
   const record$ = ({ kind, error }: AttemptOutcome): Observable<never> => {
     if (gossip.status === 'stopped') return EMPTY
-    // If the final attempt succeeds, also overwrite any failure that a peer recorded when our lease expired.
+    // If our lease expired during the final attempt, a peer may have recorded the run as failed. A store write is
+    // dropped if the row is newer than `previous`, so we pass that failure as `previous` to let a success replace it.
     const previous: RunRecord = isLast ? { ...started, state: 'failed' } : started
     if (kind === 'completed') return job.write$(previous, { ...started, state: 'completed' })
     if (kind === 'failed') return job.failAttempt$(started, messageOf(error), stackOf(error))
@@ -148,9 +150,9 @@ const outcome$ = (run: JobRun, work: JobWork, scheduler: SchedulerLike): Observa
 }
 
 /**
- * Fails a test that advances virtual time synchronously while a job is waiting on a promise, since the job would
- * silently hang. We throw from a timer, so the error surfaces in the call that advances time. In real time, the
- * microtask always cancels the timer first.
+ * Fails a test that advances virtual time synchronously while a job is waiting on a promise. Promise callbacks can't
+ * run during a synchronous call, so the job would silently hang. We throw from a timer, so the error surfaces in the
+ * call that advances time. In real time, the microtask always cancels the timer first.
  */
 const refuseStall$ = ({ name }: JobRun, scheduler: SchedulerLike): Observable<never> =>
   new Observable((subscriber) => {

@@ -23,7 +23,8 @@ export class CallQueue {
       const start = (): void => {
         waiting.delete(start)
         this.#running += 1
-        // Release the slot in a later turn, so the subscriber can enqueue its next step first.
+        // Release the slot in a later turn, so the subscriber can enqueue its next call first. If that call has high
+        // priority, it then runs ahead of the low-priority calls that were already waiting.
         subscriber.add(() => this.scheduler.schedule(() => this.#release()))
         call$.subscribe(subscriber)
       }

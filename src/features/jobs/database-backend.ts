@@ -1,6 +1,7 @@
 // The backend for jobs with a store. Every record update is a compare-and-set on its row, and a claim is a lease that
-// the runner keeps renewing. The replicated records act as a cache, so nobody has to poll between runs. We only publish
-// a record after saving it ourselves, because a row we've merely read could still be lost in a database failover.
+// the runner (the process running the job) keeps renewing. We also publish each record to peers through a shared map,
+// which acts as a cache, so nobody has to poll between runs. We only publish a record after saving it ourselves: a row
+// we've merely read could still be lost in a database failover, whereas a successful save proves that it's durable.
 import {
   catchError,
   defer,
@@ -52,11 +53,11 @@ const leaseMs = 20_000
 /** The lease age at which another process may take over, well after the runner has noticed the expiry. */
 const takeoverAgeMs = 1.5 * leaseMs
 /**
- * How long a process must have been up before it may take over a lease. This doesn't apply if the lease had already
- * expired when the process first polled it.
+ * How long a process must have been up before it may take over a lease.
  *
- * Without a minimum, a process in a restart loop could start every attempt just before being killed. We don't know how
- * long such a process lives, so the minimum doubles with each interruption.
+ * A process in a restart loop could spend most of its life waiting for the lease to expire, then start the attempt just
+ * before being killed. We don't know how long such a process lives, so the minimum doubles with each interruption. It
+ * doesn't apply if the lease had already expired at our first poll, because then we've lost no time waiting.
  */
 const minUptime = { firstMs: 15_000, maxMs: 960_000 }
 /**
@@ -65,8 +66,8 @@ const minUptime = { firstMs: 15_000, maxMs: 960_000 }
  */
 const overdueMs = 1.5 * renewalIntervalMs
 /**
- * How often to poll another process's lease. This is a little under `maxAgeStepMs`, so the whole interval counts toward
- * the lease's age even if a poll is slightly late.
+ * How often to poll another process's lease. Each poll adds at most `maxAgeStepMs` to the lease's age. We poll a little
+ * more often than that, so no time goes uncounted if a poll is slightly late.
  */
 const pollIntervalMs = maxAgeStepMs - 400
 const retryBackoff = { firstMs: 100, maxMs: 3000 }
@@ -77,9 +78,12 @@ const concurrentImports = 4
 /**
  * Claims, renews and finishes job runs using rows in a store.
  *
- * Renewals and outcomes bypass the call queue, because the lease could expire while they wait. Claims take priority
- * over refreshes. The higher we rank for a job, the sooner its refresh is queued, so we handle our own runs before
- * competing for those that peers have been slow to claim.
+ * Lease renewals and saves of an attempt's outcome bypass the call queue, because the lease could expire while they
+ * wait. Starting a run takes two queued calls: a refresh, which reloads the job's row, and then a claim. Claims have
+ * priority, so they don't wait behind other jobs' refreshes.
+ *
+ * Each job has a preferred node, and the other nodes wait before queuing their refresh (see claims.ts). When many jobs
+ * are due together, we therefore handle the ones that prefer us before competing with peers for the rest.
  */
 export class DatabaseJobBackend implements JobBackend {
   readonly #rows: JobRows
@@ -130,7 +134,8 @@ export class DatabaseJobBackend implements JobBackend {
   }
 
   failover$(job: Job, running: RunRecord): Observable<never> {
-    // During a rolling deploy that introduces a store, the old processes still run jobs without a lease.
+    // During a rolling deploy that introduces a store, the old processes still run jobs without a lease. There's
+    // nothing to poll in that case, so we rely on the failure detector instead.
     if (!this.isCommitted(running)) return replicatedBackend.failover$(job, running)
     const { namespace, replica } = this.context
     const watch = new LeaseWatch(this.client, namespace.clock, recordsName, job.key)
@@ -179,8 +184,8 @@ export class DatabaseJobBackend implements JobBackend {
   }
 
   /**
-   * Renews the lease, and emits if it expires or is superseded. Renewals continue after expiry, so a job that's slow to
-   * abort doesn't overlap the next attempt.
+   * Renews the lease, and emits if it expires or is superseded. We keep renewing after expiry, because the job may be
+   * slow to abort. A late renewal can still stop a peer from starting the next attempt while ours is running.
    */
   #leaseExpired$(claimedMs: number, renewal$: Observable<number>): Observable<unknown> {
     const { scheduler } = this.context.namespace
@@ -273,8 +278,8 @@ export class DatabaseJobBackend implements JobBackend {
   }
 
   /**
-   * Returns the record if it needs importing. Running attempts are skipped until they finish, because their rows would
-   * look like leases that nobody renews.
+   * Returns the record if it needs importing. Running attempts are skipped until they finish. Their runner has no store
+   * and would never renew the row, so peers would see an expired lease and repeat the run.
    */
   #importable(key: string): StoredRecord | undefined {
     const entry = this.context.replica.table.get(key)

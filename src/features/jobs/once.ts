@@ -27,7 +27,8 @@ export const completion$ = (job: Job, registry: JobRegistry): Observable<unknown
   let hasWaited = false
 
   const afterFailure$ = (failed: RunRecord): Observable<never> => {
-    // Peers may have given up on our attempt even though it can still succeed.
+    // A peer may have recorded this failure because our lease expired. If our attempt is still running, it can still
+    // succeed, so wait for its outcome.
     if (registry.hasAttempt(job)) return EMPTY
     if (!hasWaited && mayReopen(job, failed)) return reopen$(job, failed)
     const message = `job ${show(job.name)} failed on ${failed.node}: ${failed.error}`

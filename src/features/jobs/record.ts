@@ -37,7 +37,10 @@ export const runRecord = t.intersection([
     /** The runner, meaning the node and process that made the latest claim. */
     node: t.string,
     processId: t.number,
-    /** Previous runners and their last runs, newest first. Used to detect runs duplicated by a partition. */
+    /**
+     * Previous runners and their last runs, newest first. If a run we know about isn't covered by this list, the
+     * record's writer never saw it, which suggests that both sides of a partition ran the job.
+     */
     predecessors: t.array(t.type({ processId: t.number, atMs: unixMs })),
   }),
   t.partial({
@@ -134,7 +137,7 @@ export const envelopeOf = (entry: MapEntry | undefined): { readonly epoch: numbe
 
 /**
  * Orders entries by progress rather than timestamp, so a late write about an older run has no effect. Within an epoch,
- * a record we can't read beats any that we could write.
+ * a record we can't read beats any that we could write, so we never overwrite a newer release's record.
  */
 export const byProgress = (one: MapEntry, other: MapEntry): number => {
   const first = envelopeOf(one)

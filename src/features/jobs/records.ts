@@ -34,7 +34,8 @@ export class Records {
       filter(({ now, before }) => !isDeepStrictEqual(now, before)),
       map(({ now }) => now),
     )
-    // A job may change before its slice is emitted, in which case the slice just repeats the new status.
+    // Current statuses are emitted in slices, over several turns. If a job changes before we reach it, `changed$` emits
+    // the new status and the slice just repeats it.
     const current$ = defer(() => slices$(replica.table.entries(), replica.namespace.scheduler)).pipe(
       concatMap((entries) => entries.map(this.#statusOf)),
     )
@@ -112,7 +113,8 @@ export class Records {
     const last = this.#unlessExpired(previous)
     if (next === undefined || last === undefined) return
     if (next.epoch > last.epoch) {
-      // An isolated node with a slow clock may have reset a valid record. If so, restore it.
+      // To an isolated node with a slow clock, a valid record looks future-dated, so that node resets it to an earlier
+      // time in a new epoch. Undo the reset by writing the valid record again with an even higher epoch.
       const isValid = next.atMs < last.atMs && !this.clock.isInFuture(last.atMs)
       if (isValid) this.write(key, { ...last, epoch: next.epoch + 1 }, this.expiryOf(last))
       return

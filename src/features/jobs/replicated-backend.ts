@@ -1,6 +1,7 @@
 // The backend for jobs without a store. We send our claim to every live replica, and each replies with the best claim
-// it has seen. If two nodes compete, at least one finds out about the other, and all nodes rank claims the same way.
-// This works at any latency, but it isn't consensus: each side of a partition accepts its own claim.
+// it has seen. If two nodes compete, at least one finds out about the other. All nodes order claims the same way (see
+// `compareRecords`), so they agree on which one must back off. This works at any latency, but it isn't consensus: each
+// side of a partition accepts its own claim.
 import {
   combineLatest,
   concat,
@@ -46,7 +47,8 @@ export const replicatedBackend: JobBackend = {
     )
   },
 
-  // Watch the runner even if we aren't accepting work, because nodes that joined later may never have heard of it.
+  // Watch the runner even if we aren't accepting work. Nodes that joined after it crashed may never have heard of it,
+  // so they can't tell a crash from a blocked event loop and would wait out the whole grace period.
   failover$: (job, running) =>
     lostRunner$(job, running).pipe(
       take(1),
@@ -85,7 +87,8 @@ const runnerStatus$ = (job: Job, { node, processId }: RunRecord): Observable<Run
     map(([peers, isCurrent]): RunnerStatus => {
       const { status, lastFailure } = peers.get(node) ?? {}
       if (status === 'left') return 'left'
-      // The runner's registration may still be in flight. Only conclude that it restarted once we're up to date.
+      // The node is alive, but the runner's process isn't in our replica set. Either the node has restarted, or its
+      // registration hasn't reached us yet. We can rule out the latter once we're up to date with that node.
       if (status === 'alive') return isCurrent ? 'crashed' : 'running'
       const { refused = 0, unreachableFrom = [] } = lastFailure?.evidence ?? {}
       return node === gossip.name || refused + unreachableFrom.length > 0 ? 'crashed' : 'unresponsive'
@@ -94,7 +97,7 @@ const runnerStatus$ = (job: Job, { node, processId }: RunRecord): Observable<Run
   const isRegistered = (): boolean => replica.replicaSet.live.get(node)?.id === processId
   return replica.replicaSet.changed$.pipe(
     switchMap(() => (job.hasRole && !isRegistered() ? byMembership$ : of('running' as const))),
-    debounceTime(0, namespace.scheduler), // the streams can disagree partway through a node step
+    debounceTime(0, namespace.scheduler), // membership and the replica set emit separately, so wait for both
     distinctUntilChanged(),
   )
 }

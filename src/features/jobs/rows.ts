@@ -12,7 +12,9 @@ export interface StoredRecord {
   /** In Unix ms, or `Infinity`. */
   readonly expiresAt: number
   /**
-   * The row version at which the running attempt's lease was last renewed. To renew the lease, save without this field.
+   * Identifies the lease's latest renewal by the row version that the renewal wrote. If a row is saved without this
+   * field, it defaults to the row's new version on load, so that save counts as a renewal. A peer that re-saves the row
+   * includes the field, so it doesn't extend the runner's lease.
    */
   readonly renewal?: number | undefined
 }
@@ -47,8 +49,8 @@ export class JobRows {
   }
 
   /**
-   * Replaces the row using compare-and-set. Emits the monotonic time at which the write was sent, because leases are
-   * measured from that moment.
+   * Replaces the row using compare-and-set, and emits the monotonic time at which the write was sent. The runner
+   * measures its lease from that moment, since peers may see the write and start counting before the reply arrives.
    */
   save$({ key, version: expectedVersion }: JobRow, { record, expiresAt, renewal }: StoredRecord): Observable<number> {
     return defer(() => {

@@ -7,8 +7,9 @@ import { takeSlice, stringifyEntries } from './table/entries.js'
 export const readerService = (name: string): string => `map-reader:${name}`
 
 /**
- * Serves the map's entries to observers, such as the CLI, until unsubscribed. Members can't connect to an observer, so
- * this uses a channel rather than messages. We answer each frame with the next slice, and an empty slice marks the end.
+ * Serves the map's entries to observers, such as the CLI, until unsubscribed. Members can't connect to an observer to
+ * send it messages, so the observer opens a channel and we reply on that. We answer each frame with the next slice of
+ * entries, and an empty slice marks the end.
  *
  * Throws a `ConfigError` if this node is itself an observer.
  */

@@ -102,7 +102,8 @@ export class IdentityCheck {
       tap((verdict) => this.#settle(verdict)),
       takeUntil(this.#stopped$),
       throwIfEmpty(() => new Error('the node has stopped')),
-      // Keep going if a caller times out, since an attempt takes several store calls.
+      // Keep going if a caller times out. An attempt takes several store calls, so on a slow store it might never
+      // finish if every timeout restarted it.
       share({ resetOnRefCountZero: false }),
     )
   }
@@ -125,13 +126,15 @@ export class IdentityCheck {
     const { shareWith, adoptFrom } = this.options
     if (stored !== undefined && [cluster, shareWith].includes(stored.cluster)) return stored
     if (stored !== undefined && stored.cluster !== adoptFrom) throw otherClusterError(stored.cluster, cluster)
-    // An adopted store gets a new id, because it may be a copy.
+    // An adopted store gets a new id, because it may be a copy of a database that's still in use. If both had the same
+    // id, nodes would mistake them for the same store.
     return { format: identityFormat.version, storeId: randomId(8), cluster: shareWith ?? cluster, isDurable: false }
   }
 
   /**
-   * Saves the identity and emits the store id, or completes without emitting on a conflict. A second save marks the
-   * identity as durable, so that later nodes don't have to save it again.
+   * Saves the identity and emits the store id, or completes without emitting on a conflict. We only know that the row
+   * is durable once that save succeeds, so setting `isDurable` takes a second save. Later nodes that see the flag don't
+   * have to save the row themselves.
    */
   #commit$(identity: Identity, expectedVersion: number): Observable<string> {
     const version = versionAfter(expectedVersion, this.#node)

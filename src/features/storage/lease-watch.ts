@@ -1,18 +1,23 @@
 // Tracks the age of stored leases, such as job claims and seed entries. A lease is identified by the row version that
 // last renewed it.
 //
-// If neither a lease nor its age has changed since our last poll, we add the elapsed time to the age and save the
-// result with compare-and-set. Ages therefore survive restarts, no time is counted twice, and clocks are never
-// compared. While the database is rejecting writes, a lease can't be renewed, but it doesn't age either.
+// If neither a lease nor its stored age has changed since our last poll, we add the elapsed time to the age and save it
+// with compare-and-set. If the age has changed, another process is already counting, so we add nothing. Storing ages
+// rather than timestamps means that clocks are never compared, and a restarted process can continue the count. While
+// the database is rejecting writes, a lease can't be renewed, but it doesn't age either.
 //
-// Ages are stored in a separate row, so that saving them doesn't conflict with a slow process renewing its lease.
+// Ages are stored in a separate row. Saving them in the lease's row would change its version, so a slow process could
+// keep failing the compare-and-set that renews its lease.
 import * as t from 'io-ts'
 import { defer, EMPTY, filter, map, type Observable, of, switchMap, tap } from 'rxjs'
 import type { Clock } from '../../lib/pure/clock.js'
 import { parseJson } from '../../lib/pure/json.js'
 import type { StoreClient } from './store-client.js'
 
-/** The most a lease can age in one poll. A longer gap between polls could be hiding an outage. */
+/**
+ * The most a lease can age in one poll. A longer gap between polls may mean that the database was down, and the holder
+ * couldn't have renewed its lease during that time.
+ */
 export const maxAgeStepMs = 3000
 
 const agesMeta = t.type({ agesMs: t.array(t.tuple([t.number, t.number])) })

@@ -58,7 +58,8 @@ END $$;`
 
 /**
  * Loads rows, omitting `state` and `meta` for known versions. The lateral subquery forces one index lookup per id. With
- * a join, the planner would scan all rows of any type that isn't in its statistics yet.
+ * a plain join, the planner would assume that a `type` missing from its statistics has very few rows, and scan them
+ * all.
  */
 const load = (table: string): string => `
   SELECT stored.id, version::text,
@@ -76,8 +77,8 @@ const given = `
   AS given (id, expected_version, version, state, meta)`
 
 /**
- * Inserts new rows. An insert has to wait for any open transaction that wrote the same id, so we set a lock timeout and
- * sort the rows to avoid deadlocks.
+ * Inserts new rows. An insert has to wait for any open transaction that wrote the same id, so we limit that wait with a
+ * lock timeout. Sorting makes concurrent inserts take their locks in the same order, which avoids deadlocks.
  */
 const insert = (table: string): string => `
   INSERT INTO ${table} (type, id, version, state, meta)

@@ -9,8 +9,8 @@ export const seedsFormat = new Format('store-seeds', 1)
 export const seedsType = 'grapevine-rx:seeds'
 
 /**
- * A member adds itself to the row unless this many of its live peers are already listed. Only live peers count, so that
- * each side of a partition gets its own entries.
+ * A member adds itself to the row unless this many of its live peers are already listed. During a partition, peers on
+ * the other side don't count as live, so each side lists its own members and the two sides can find each other again.
  */
 const wantedEntries = 5
 /** Replaces `wantedEntries` while a process is waiting to join, to improve its chances of reaching a member. */
@@ -61,9 +61,9 @@ export type SeedRule = (view: SeedView) => readonly SeedEntry[] | undefined
 export const asObserver: SeedRule = () => undefined
 
 /**
- * A joining node lists itself as a member only if no other member is listed. That way, compare-and-set picks a single
- * node to bootstrap the cluster. If the node can't reach the listed members, it adds a waiting entry in case they can
- * connect to it instead.
+ * A joining node lists itself as a member only if no other member is listed, and then bootstraps the cluster. If
+ * several nodes try at once, only one wins the compare-and-set, and the rest join it. If a node can't reach the listed
+ * members, it adds a waiting entry in case they can connect to it instead.
  */
 export const whileJoining: SeedRule = ({ own, listed, others, hasSeeds, peers }) => {
   if (!others.some(isOfMember)) return [...others, own].slice(-maxEntries)
@@ -86,9 +86,10 @@ export const asMember: SeedRule = (view) => {
 }
 
 /**
- * The last member to leave empties the row, so the next startup doesn't have to wait. If peers remain but none of them
- * is listed, we keep our entry until a peer lists itself. We don't add an entry on a peer's behalf, because that peer
- * may have just started leaving too.
+ * The last member to leave empties the row, so the next startup doesn't have to wait for entries to expire. If peers
+ * remain but none of them is listed, we keep our entry until one lists itself. Otherwise, a new node could find the row
+ * empty and bootstrap a second cluster. We don't add an entry on a peer's behalf, because that peer may have just
+ * started leaving too.
  */
 export const whenLeaving: SeedRule = (view) => {
   const entries = withoutLeftPeers(view)

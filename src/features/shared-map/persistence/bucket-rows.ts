@@ -60,8 +60,8 @@ export class BucketRows {
   ) {
     this.#type = rowTypeOf(context.name)
     context.table.changes$.subscribe(({ entry, previous }) => {
-      // When a process starts, its peers send it expired values that have already been erased from the rows. There's no
-      // need to save the row for those.
+      // A new process loads expired entries from the store without their values, then gets the same entries from peers
+      // with the values still attached. Saving would just erase those values again, so the row isn't dirty.
       const isSameWrite = entry.stamp === previous?.stamp && entry.writerId === previous.writerId
       if (isSameWrite && valueAt(entry, context.namespace.clock().wallMs) === undefined) return
       this.dirty.add(bucketOf(entry.key))
@@ -138,7 +138,8 @@ export class BucketRows {
 
   /**
    * Records a row's version, and schedules the save that will erase its expired values. If a value has already expired,
-   * the delay is measured from now, so that nodes with skewed clocks don't keep undoing each other's saves.
+   * the delay is measured from now. A node with a slower clock may have just restored that value, and erasing it right
+   * away would make the two nodes undo each other's saves on every poll.
    */
   #remember(bucket: number, version: number, entries: readonly MapEntry[]): void {
     const firstExpiryMs = entries
@@ -177,7 +178,8 @@ export class BucketRows {
     for (const entry of entries) table.put(entry)
 
     const storedByKey = new Map(entries.map((entry) => [entry.key, entry]))
-    // Don't treat a tombstone as missing if another replica purged it, or we'd keep undoing each other's saves.
+    // The row may lack one of our tombstones because its writer has already purged it. Count that tombstone as stored.
+    // Otherwise, we'd keep adding it back, and the other replica would keep removing it.
     const horizonMs = limitedHorizon(purgedUntilMs, namespace.clock().wallMs)
     const isStored = (entry: MapEntry): boolean => {
       const stored = storedByKey.get(entry.key)

@@ -44,7 +44,10 @@ const maxBatchBytes = 8 * 2 ** 20
 /** In a 128 MiB map, this many rows add up to about `maxBatchBytes`. */
 const rowsPerBatch = 64
 const outageBackoff = { firstMs: 100, maxMs: 1000 }
-/** Keep the backoff after a conflict short, because a writer that waits longer than the others keeps losing. */
+/**
+ * The backoff after a save conflict. It stays short because other writers keep saving in the meantime, so a writer that
+ * backs off for longer gets fewer attempts and keeps losing.
+ */
 const conflictBackoff = { firstMs: 10, maxMs: 100 }
 
 /** The sequence numbers of our first and last uncommitted writes to a bucket. */
@@ -204,8 +207,9 @@ export class StoreSync implements DurableStorage {
   }
 
   /**
-   * Syncs one batch and emits the buckets that had a save conflict. Always loads first, even on the first attempt,
-   * because back-to-back saves would leave other writers no time to load and save in between.
+   * Syncs one batch and emits the buckets that had a save conflict. Always loads first, even if we already know the
+   * rows' versions. Another writer can only succeed if a row stays unchanged between its load and its save, and saving
+   * back-to-back would never leave it that much time.
    */
   #syncNextBatch$(worker: Worker): Observable<readonly number[]> {
     const batch = takeBatch(worker, Math.min(this.#batchSize, worker.batchLimit.maxRows))
@@ -223,8 +227,8 @@ export class StoreSync implements DurableStorage {
   }
 
   /**
-   * The number of rows per batch. When everything is saved, we can estimate row sizes from the table, which lets us
-   * poll a small map with a single load.
+   * The number of rows per batch. Once everything is loaded and saved, the rows should match our in-memory table, so we
+   * can estimate their size and fill a batch up to `maxBatchBytes`. That lets us poll a small map with a single load.
    */
   get #batchSize(): number {
     if (!this.isLoaded || !this.isSaved) return rowsPerBatch

@@ -69,8 +69,9 @@ export class OwnWrites {
   }
 
   /**
-   * Treats the whole table as a single write and returns its sequence number. Used for handovers, because we may hold
-   * the last copy of another node's write.
+   * Treats the whole table as a single write and returns its sequence number. Clearing the log makes every replica
+   * compare with us and pull what it's missing. Handovers need this because the log only lists our own writes, and we
+   * may be the last replica that has another node's write.
    */
   addWholeTable(): number {
     this.#log = []

@@ -6,8 +6,8 @@ import { msBetween, PauseDetector } from '../../common/pause-detector.js'
 import type { MapContext } from '../context.js'
 
 /**
- * Tracks process pauses and how long they may have delayed incoming messages. Expiries are sent as durations, so
- * without a correction, the values in a delayed message would live too long.
+ * Tracks process pauses and how long they may have delayed incoming messages. Expiries are sent as TTLs, which we count
+ * from when we read the message. Without a correction, values that arrived during a pause would live too long.
  */
 export class Pauses {
   /** Emits after each pause. `maxWaitMs` is only accurate while this stream has a subscriber. */
@@ -15,7 +15,10 @@ export class Pauses {
   readonly #detector: PauseDetector
   /** The start time of the first pause since we last caught up, or `undefined` if we haven't paused. */
   #pausedSince: Instant | undefined
-  /** Peers that have responded since the last pause. Their delayed messages arrived before that response. */
+  /**
+   * Peers that have responded since the last pause. Anything they sent during the pause arrived before that response,
+   * so their later messages need no correction.
+   */
   readonly #answered = new Set<PeerName>()
 
   constructor(private readonly context: MapContext) {

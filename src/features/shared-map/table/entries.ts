@@ -56,8 +56,9 @@ export const withoutExpiredValue = (entry: MapEntry, wallMs: number): MapEntry =
   (entry.visibleUntil ?? Infinity) <= wallMs ? erased(entry) : entry
 
 /**
- * Shortens an entry's TTL to make up for a possibly delayed message, so it expires at the time its writer intended. The
- * writer's clock may be behind, so we never take off more than `maxWaitMs`.
+ * Shortens an entry's TTL to make up for a possibly delayed message, so it expires at `expiresAt`, as its writer
+ * intended. If the writer's clock is behind ours, `expiresAt` is too early, so we never take off more than `maxWaitMs`,
+ * the longest the message could have been delayed.
  */
 export const afterWait = (entry: MapEntry, maxWaitMs: number): MapEntry => {
   const { expiresAt = Infinity, visibleUntil = 0 } = entry
@@ -103,8 +104,8 @@ const decodeEntry = (
   if (value === undefined) return deletionOf(key, stamp, writerId)
   if (expiresAt === undefined) return { key, stamp, writerId, value }
   if (visibleForMs === undefined) return erased({ key, stamp, writerId, expiresAt })
-  // Don't treat a value that arrives expired as if it had only just expired. Otherwise, each replica that received it
-  // would keep it for another hour.
+  // Use 0 rather than the current time for a value that arrives expired. Entries are kept for an hour after
+  // `visibleUntil`, so the current time would restart that hour on each replica that received the entry.
   const visibleUntil = visibleForMs === 0 ? 0 : Math.min(Math.floor(fromMs) + visibleForMs, Number.MAX_SAFE_INTEGER)
   return { key, stamp, writerId, value, expiresAt, visibleUntil }
 }

@@ -13,7 +13,10 @@ const gcGraceMs = 3_600_000
  */
 export const horizonAt = (wallMs: number): number => wholeMinuteOf(wallMs) - gcGraceMs
 
-/** Caps a requested horizon at the current minute, so a peer whose clock is hours ahead can't hide live values. */
+/**
+ * Caps a requested horizon at the current minute. A peer whose clock is hours ahead asks for a horizon in our future.
+ * That would leave unexpired values out of the hashes, so comparisons wouldn't notice if they were missing.
+ */
 export const limitedHorizon = (wantedMs: number, wallMs: number): number => Math.min(wantedMs, wholeMinuteOf(wallMs))
 
 const wholeMinuteOf = (ms: number): number => Math.floor(ms / minuteMs) * minuteMs

@@ -13,8 +13,8 @@ const bucketsPerTurn = 64
 export const bucketOf = (key: string): number => mixed(fnv(key)) % bucketCount
 
 /**
- * How many small tombstones of each kind (deleted and expired) a bucket keeps beyond the horizon, so an old file can't
- * resurrect their keys.
+ * How many small tombstones of each kind (deleted and expired) a bucket keeps after they're old enough to purge. If a
+ * node restarts from an outdated file, these tombstones stop its old values from coming back.
  */
 const keptPerBucket = 10
 const maxKeptBytes = 4096
@@ -76,8 +76,8 @@ export class EntryTable {
 
   wins(entry: MapEntry, current: MapEntry): boolean {
     const lead = this.order?.(entry, current) || entry.stamp - current.stamp || entry.writerId - current.writerId
-    // An entry wins over a copy of itself whose value was erased. This restores values that a node with a skewed clock
-    // erased too early.
+    // A tie means that both entries are the same write, so prefer the one that still has its value. Values are erased
+    // from the store once they expire, and this restores any that a node with a fast clock erased too early.
     return lead === 0 ? entry.value !== undefined && current.value === undefined : lead > 0
   }
 
@@ -98,8 +98,9 @@ export class EntryTable {
     entries.set(entry.key, entry)
     if (previous !== undefined) this.sums.remove(bucket, previous)
     this.sums.add(bucket, entry)
-    // The store or a peer may send back a tombstone that we've already purged. With a custom order, that tombstone
-    // could win over a new write. In that case, keep it until the next sweep so that the writer can see it.
+    // The store or a peer may send back a tombstone that we've already purged, and normally we purge it again right
+    // away. With a custom order (used by jobs), even an old tombstone can beat a new write. We then keep it until the
+    // next sweep, because the writer has to read it in order to write an entry that wins.
     if (this.order === undefined && hasEndedBy(entry, this.#purgeLimitMs())) this.#purgeSurplus(bucket)
     if (previous !== undefined || entries.has(entry.key)) this.#changes.next({ entry, previous, isFromFile })
     return entries.get(entry.key) ?? entry
