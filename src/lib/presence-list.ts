@@ -32,8 +32,8 @@ export class List<M, V> implements PresenceList<M> {
     this.size = byId.size
     this.#byId = byId
     this.#metasOf = metasOf
-    // Use an own property so assertions and `JSON.stringify` see it. The getter has to be a closure, because Jest
-    // copies it.
+    // Use an own property so assertions and `JSON.stringify` see it. The getter has to be a closure over this list,
+    // because Jest copies it to another object, which lacks our private fields.
     Object.defineProperty(this, 'items', { enumerable: true, get: () => [...this] })
   }
 

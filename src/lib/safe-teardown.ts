@@ -3,7 +3,8 @@ import { Observable } from 'rxjs'
 /** Wraps an application's stream so that teardown errors go to `failed` instead of stopping the node. */
 export const withSafeTeardown$ = <T>(source$: Observable<T>, failed: (cause: unknown) => void): Observable<T> =>
   new Observable((subscriber) => {
-    // Use a separate subscriber, so we can catch its teardown errors below.
+    // Don't pass `subscriber` directly. RxJS would attach the source's teardown to it and run it outside the `try`
+    // below.
     const subscription = source$.subscribe({
       next: (value) => subscriber.next(value),
       error: (cause: unknown) => subscriber.error(cause),

@@ -3,8 +3,9 @@ import { inEmptyContext } from './async-context.js'
 type Task = () => void
 
 /**
- * Runs one task at a time, so a subscriber can safely write back to its stream's source. Without the queue, a second
- * subscriber would see that write before the event that caused it.
+ * Runs one task at a time, so a subscriber can safely write back to its stream's source. Without the queue, that write
+ * would be emitted while the original event was still being delivered, so later subscribers would see the write before
+ * the event that caused it.
  *
  * We avoid RxJS's `queueScheduler` because its queue is global, so the application or other nodes could delay our
  * tasks.

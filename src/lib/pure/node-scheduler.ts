@@ -73,15 +73,16 @@ export class NodeScheduler implements SchedulerLike, NodeInstant {
   runDue(): void {
     while (this.dueMs <= this.monotonicMs + roundingMs) {
       const { dueMs, run } = this.#timers.pop() as NodeTimer
-      // Never let a timer see a time before its deadline, or it could keep rescheduling itself forever.
+      // Rounding can leave the clock just short of the deadline. A timer that saw this would conclude that it fired
+      // early, and could keep rescheduling itself forever.
       this.awakeMs = Math.max(this.awakeMs, dueMs)
       run()
     }
   }
 
   /**
-   * Schedules work in awake time. RxJS only reschedules an action while it's running, so each action has at most one
-   * timer.
+   * Schedules work in awake time. Rescheduling doesn't have to cancel the previous timer, because RxJS only reschedules
+   * an action while it's running, by which time that timer has fired.
    */
   schedule<T>(work: (this: SchedulerAction<T>, state?: T) => void, delayMs = 0, state?: T): Subscription {
     let dueMs = this.awakeMs

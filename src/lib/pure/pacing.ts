@@ -22,7 +22,8 @@ export class Backoff {
   failed(nowMs: number, limitMs = Infinity): void {
     const range = { firstMs: this.firstMs, maxMs: Math.min(this.maxMs, limitMs) }
     const waitMs = backoffMs(this.#failures + 1, range)
-    // Stop counting at the cap, so the delay doesn't jump when a temporary cap is lifted.
+    // Stop counting failures at the cap. Otherwise, the uncapped delay would keep doubling, and the wait would jump as
+    // soon as `limitMs` was lifted.
     if (waitMs < range.maxMs) this.#failures += 1
     this.endsMs = nowMs + waitMs
   }

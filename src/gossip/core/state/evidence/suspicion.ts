@@ -2,7 +2,10 @@ import type { NodeInstant } from '../../../../lib/pure/clock.js'
 import type { PeerName, SuspicionReport } from '../messages/message.js'
 import { maxReporters } from '../tuning.js'
 
-/** If this many nodes can't connect to a peer, it isn't just paused. */
+/**
+ * If this many nodes can't connect to a peer, it isn't just paused, because the kernel still accepts connections for a
+ * paused process.
+ */
 const unreachableQuorum = 2
 
 /**
@@ -47,8 +50,8 @@ export class Suspicion {
   }
 
   /**
-   * Merges a report and returns whether it added anything. A report with a higher heartbeat restarts the timeout, since
-   * the peer may already have refuted the earlier one.
+   * Merges a report and returns whether it added anything. A report with a higher heartbeat restarts the timeout: the
+   * peer's refutation of the earlier report may be too low to refute this one, so it needs time to send another.
    */
   merge(report: Omit<SuspicionReport, 'name' | 'generation'>, now: NodeInstant): boolean {
     const { heartbeat, unansweredBy, unreachableFrom } = this

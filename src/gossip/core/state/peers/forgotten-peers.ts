@@ -8,7 +8,10 @@ import type { Settings } from '../settings.js'
  */
 const goneGossipRounds = 30
 
-/** We keep this many records (50 kB) regardless of age, to reject stale gossip from a machine suspended for days. */
+/**
+ * We keep this many records (50 kB) regardless of age. A machine that was suspended for days wakes up gossiping about
+ * peers that are long gone, and without the records we'd add them as new.
+ */
 const minForgottenPeers = 256
 
 /**

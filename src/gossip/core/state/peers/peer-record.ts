@@ -61,7 +61,8 @@ export class PeerRecord {
 
   /**
    * Merges another node's report of when the peer failed or left. Among reports with the same heartbeat, the earliest
-   * time wins, so that the grace period doesn't restart with every new node.
+   * time wins. We forget the peer a grace period after that time, so accepting later times would let each new node
+   * restart the countdown.
    */
   reportedGone(sinceMs: number, hasNewerHeartbeat = false): void {
     this.statusSinceMs = hasNewerHeartbeat ? sinceMs : Math.min(this.statusSinceMs, sinceMs)

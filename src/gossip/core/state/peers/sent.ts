@@ -91,10 +91,11 @@ export class PushTarget {
     this.sentVersion = Math.max(this.sentVersion, delta.toVersion)
     this.toldVersion = delta.senderMaxVersion
     this.creditBytes = isCut(delta) ? 0 : windowBytes - entryBytesOf([delta])
-    // A single pull doesn't mean that more will follow. It may have been stuck in transit while the peer got the writes
-    // elsewhere.
+    // Reset the announcement backoff when the peer catches up, and also on its first pull. That pull may have been
+    // stuck in transit while the peer got the writes elsewhere. In that case, it won't pull again until we announce
+    // more.
     if (!isCut(delta) || !this.congestion.awaitsPull(nowMs)) this.announcements.succeeded()
-    // After a truncated answer, the peer usually pulls again without an announcement.
+    // After a truncated answer, the peer usually pulls the rest unprompted, so delay the next announcement.
     if (isCut(delta)) this.announcements.failed(nowMs)
     this.congestion.pulled(delta.entries.length, isCut(delta), nowMs)
   }
