@@ -21,7 +21,7 @@ interface PeerDependency {
 const nestjs = { entryPoint: 'nestjs', version: '11 or later', install: '@nestjs/common@latest @nestjs/core@latest' }
 
 const peerDependencies = {
-  // The other NestJS packages require a matching major version of this one.
+  // Only this NestJS package needs a marker, because the others require it to have the same major version as they do.
   '@nestjs/common': { ...nestjs, marker: 'IntrinsicException' },
   '@nestjs/core': nestjs,
   '@nestjs/microservices': {

@@ -44,7 +44,8 @@ export const decoderOf = (schema: Schema, report: (error: Error) => void): Decod
   const reported = new Set<unknown>()
   return (key, json) => {
     const validator = validatorOf(schema, key)
-    // The server sent the validator's output, which isn't necessarily valid as input.
+    // Don't validate again. The server sent the validator's output, and a validator that transforms its input may
+    // reject its own output.
     if (isStandardSchema(validator)) return json
     try {
       const decoded = validator?.decode(json)

@@ -23,8 +23,8 @@ export interface Lease {
 }
 
 /**
- * Tracks values with a TTL that were dropped early because their process restarted or was forgotten. To match the old
- * package, we still emit `expire` at the original time, unless the key is set again first.
+ * Tracks leases (values with a TTL) that were dropped early because their process restarted or was forgotten. To match
+ * npm `grapevine` 1.x, we still emit `expire` at the original time, unless the key is set again first.
  */
 export class LostLeases {
   readonly #byPeer = new Map<string, Map<string, Lease>>()
@@ -45,8 +45,8 @@ export class LostLeases {
   }
 
   /**
-   * Expires leases while the node runs. Waits for the initial values first, since they may include renewals made before
-   * we started.
+   * Expires leases while the node runs. Waits for the peers' initial values first. Otherwise, we could emit `expire`
+   * for a lease that its owner renewed while this process's node was stopped.
    */
   follow(gossip: Gossip<AnyValues>): Subscription {
     const { scheduler, clock } = gossip.namespace('gossiper')

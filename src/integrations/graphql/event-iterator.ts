@@ -19,7 +19,10 @@ export interface ReceivedEvent {
   readonly bytes: number
 }
 
-/** Caps the queue, because a server stops calling `next()` when the client stops reading. */
+/**
+ * Limits the queue's size. When a client stops reading, the GraphQL server stops calling `next()`, but events keep
+ * arriving.
+ */
 const maxQueuedBytes = 16 * 1024 * 1024
 const done = { done: true, value: undefined } as const
 

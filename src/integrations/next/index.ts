@@ -42,8 +42,8 @@ export const shareTags = async <H extends TagHandler>(handler: H, options: Gossi
   shared[nodeKey] ??= startNode(options)
   const sharedTags = shared[nodeKey]
   await sharedTags.connect(handler, await readBuildTime())
-  // Wait briefly, because the default handler rounds timestamps and ignores a revalidation whose rounded time is still
-  // in the future.
+  // Wait for the replayed revalidations to take effect. Next.js's default handler rounds their timestamps, which can
+  // put them slightly in the future, and it ignores a revalidation until its time has come.
   await setTimeout(2)
   const updateTags: TagHandler['updateTags'] = async (tags, durations) => {
     await Promise.all([handler.updateTags(tags, durations), sharedTags.publish(tags, durations)])

@@ -43,7 +43,8 @@ type Revalidation = t.TypeOf<typeof revalidationCodec>
 
 /**
  * Marks how far the map has been compacted: revalidations up to `at` may have been removed. The checksum covers the
- * revalidations that the last compaction removed.
+ * revalidations that the last compaction removed. Each instance compares it with a checksum of the ones it has applied,
+ * to find out whether it missed any.
  */
 const watermarkCodec = t.type({ at: t.number, checksum: t.number })
 type Watermark = t.TypeOf<typeof watermarkCodec>
@@ -124,8 +125,9 @@ export class SharedTags {
       }
     }
     this.#received.subscribe((received) => void update(received))
-    // The handler stamps these tags with the current time. The original times wouldn't work: Next.js compares them with
-    // file timestamps, which are newer than the data and change when files are copied.
+    // The handler records these tags as revalidated now, rather than at their original times. That's what we need,
+    // because Next.js judges a cached file's age by its modification time. That time is later than when the data was
+    // fetched, and changes when the file is copied, so a stale file could look newer than the original revalidation.
     await update({ tags: this.#revalidatedSince((builtAt ?? 0) - maxClockErrorMs) })
   }
 
@@ -151,8 +153,9 @@ export class SharedTags {
   /** Reads the initial entries, which `changes$` does not emit. */
   #readMap(): void {
     for (const [key, value] of this.#map.entries()) this.#receive(key, value)
-    // The map may be incomplete. A new cluster has no record of earlier revalidations, and a peer that went away while
-    // we were starting may have sent us only some of them.
+    // The map may be incomplete. A new cluster, which has no watermark yet, has no record of earlier revalidations. A
+    // peer that went away while we were starting may have sent us only some of them. In both cases, we move the
+    // watermark to the present, so that `connect` expires everything instead of relying on the map.
     if (this.#watermark === undefined) this.#expireEverywhere()
     else if (this.#hasLostPeer) this.#orWarn(() => this.#compactUpTo(this.#takeTime()))
   }

@@ -29,9 +29,9 @@ export function observe(gossip: Gossip, meter: Meter): AsyncDisposable & { close
     for (const [instrument, { read }] of instruments) {
       for (const { attributes, value } of read()) result.observe(instrument, finite(value), attributes)
     }
-    // After a callback is removed, the SDK repeats its last values forever. We therefore report one more time after
-    // stopping, when `grapevine.ready` is 0. The removal is deferred because the SDK is still iterating over its
-    // callbacks.
+    // After a callback is removed, the SDK repeats its last values forever, so a stopped node could keep looking ready.
+    // We therefore report one more time after stopping, when `grapevine.ready` is 0, and only then remove the callback.
+    // The removal is deferred because the SDK is still iterating over its callbacks.
     if (hasEnded) queueMicrotask(() => meter.removeBatchObservableCallback(report, [...instruments.keys()]))
   }
   meter.addBatchObservableCallback(report, [...instruments.keys()])

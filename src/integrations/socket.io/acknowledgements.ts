@@ -22,7 +22,8 @@ export class Acknowledgements {
   ) {
     this.#askClients$ = servers.defineStream('ask-clients', (event) =>
       this.#askLocalClients$(event).pipe(
-        // Drop invalid acknowledgements, which would fail the stream for the other clients too.
+        // Drop acknowledgements that can't be sent. All of this server's acknowledgements for the event share one
+        // stream, so a bad one would fail the stream and lose the others too.
         filter((report) => servers.canSend(report, 'an acknowledgement from a Socket.IO client')),
         map((report) => asJson(report) as AckProgress),
       ),
@@ -31,8 +32,9 @@ export class Acknowledgements {
 
   emit(event: Broadcast, count: CountCallback, ack: AckCallback): void {
     const { servers, routes } = this
-    // Socket.IO expects `count` to be called exactly `serverCount()` times. Report 0 for each peer now, and report the
-    // cluster-wide total in the last call.
+    // Socket.IO expects `count` to be called exactly `serverCount()` times, but we may end up asking a different number
+    // of servers. It only uses the sum of the counts, so we report 0 for each peer now, and the cluster-wide total in
+    // the last call.
     servers.live.forEach(() => count(0))
     let missingCounts = 1 // our own
     let allClients = 0
@@ -42,8 +44,9 @@ export class Acknowledgements {
       if (missingCounts === 0) servers.guard(() => count(allClients))
     }
     const after$ = (ms = 0): Observable<0> => timer(ms, servers.gossipNamespace.scheduler)
-    // Keep the event queued for at least the default timeout, even if the caller's timeout is shorter. This is safe
-    // because Socket.IO ignores late acknowledgements. Closing the adapter cancels the extra wait.
+    // Ending a stream also discards the event if it's still queued for that server. To keep a short timeout from losing
+    // the event, we wait for at least the default timeout. This is safe because Socket.IO ignores late
+    // acknowledgements. Closing the adapter cancels the extra wait.
     const end$ = forkJoin([after$(event.flags.timeout), race(after$(defaultTimeoutMs), servers.closed$)])
     const follow = (reports$: Observable<AckProgress>): void => this.#follow(reports$.pipe(takeUntil(end$)), add, ack)
     if (event.flags.local !== true) {

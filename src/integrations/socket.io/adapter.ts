@@ -40,7 +40,10 @@ const eventType = 2
  * and offsets are much shorter.
  */
 const maxIdLength = 64
-/** A placeholder room that no socket can join. It's needed because an empty set of rooms would select all sockets. */
+/**
+ * Stands in for a hashed room name that doesn't match any local room. No socket can join it. We can't just omit such a
+ * name, because that could leave an empty set of rooms, which selects all sockets.
+ */
 const emptyRoom = Symbol('empty room') as unknown as Room
 
 /**
@@ -79,7 +82,8 @@ export class GossipAdapter extends Adapter implements LocalSockets {
       this.#hashedRooms.delete(shorten(room))
       parts.routes.release(this.#name, shorten(room))
     })
-    // `io.adapter()` replaces an adapter without closing it.
+    // `io.adapter()` replaces an adapter without closing it, and these callbacks stay registered. They therefore check
+    // that this is still the namespace's adapter.
     nsp.use((socket, next) => {
       if (nsp.adapter === this) void this.#admit(socket, next)
       else next()
@@ -113,8 +117,8 @@ export class GossipAdapter extends Adapter implements LocalSockets {
   }
 
   /**
-   * Removes a socket from all rooms. If the socket still has a session at this point, it was disconnected on purpose,
-   * so the session is dropped too.
+   * Removes a socket from all rooms. After a recoverable disconnect, `persistSession` has already detached the session.
+   * If the socket still has one, it was disconnected on purpose, so the session is dropped too.
    */
   override delAll(id: string): void {
     const session = this.#detach(id)
@@ -202,8 +206,8 @@ export class GossipAdapter extends Adapter implements LocalSockets {
   override async restoreSession(pid: string, offset: string) {
     const isPlausible = pid.length <= maxIdLength && offset.length <= maxIdLength
     const session = isPlausible ? await this.parts.recovery.restore({ namespace: this.#name, pid, offset }) : undefined
-    // Don't restore the session while the client's previous connection attempt is still in middleware. Cleaning up that
-    // attempt would remove the new socket from all rooms.
+    // Don't restore the session while the client's previous connection attempt is still in middleware. Both attempts
+    // would have the same socket id, so cleaning up the old one would remove the new socket from all rooms.
     if (session === undefined || this.sids.has(session.sid)) return null as never // as the base class does
     return { sid: session.sid, pid, rooms: [...session.rooms], data: session.data, missedPackets: [] }
   }
@@ -213,7 +217,7 @@ export class GossipAdapter extends Adapter implements LocalSockets {
     const { servers, routes } = this.parts
     const routed = routes.isEnabled ? socket.join(socket.id) : undefined
     await Promise.all([servers.started, routed])
-    // The client keeps its session id and retries on another server.
+    // We're handing our sessions over, so turn the client away. It keeps its session id and retries on another server.
     if (servers.isLeaving && this.#lifetimeMs !== undefined) interrupt(socket)
     next()
   }
@@ -241,8 +245,9 @@ export class GossipAdapter extends Adapter implements LocalSockets {
   }
 
   /**
-   * Creates a session that starts at the client's old offset. The client keeps reconnecting with that offset until it
-   * receives its first event.
+   * Creates a session that starts at the client's old offset (the id of the last event it received). The client keeps
+   * that offset until it receives another event. If it reconnects before then, the new session has to recognize the old
+   * offset, or recovery would fail.
    */
   #createSession({ pid, id, handshake }: IoSocket): RecoverySession {
     const { offset } = handshake.auth
@@ -253,8 +258,8 @@ export class GossipAdapter extends Adapter implements LocalSockets {
 
   /**
    * Rejects a socket whose session ended or moved while middleware was running. The socket must not receive events,
-   * because they would advance the client's offset. The disconnect is deferred so the application can add its listeners
-   * first.
+   * because they would advance the client's offset past the missed events that we haven't sent. The disconnect is
+   * deferred so the application can add its listeners first.
    */
   #refuse(socket: IoSocket): void {
     this.delAll(socket.id)

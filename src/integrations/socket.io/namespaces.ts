@@ -49,10 +49,10 @@ export interface LocalSockets {
 }
 
 /**
- * This server's open namespaces.
+ * This server's open Socket.IO namespaces.
  *
- * Namespaces aren't advertised, because clients can create any number of dynamic ones. Instead, servers respond even
- * for namespaces they don't have.
+ * Servers don't tell each other which namespaces they have, because clients can create any number of dynamic ones. A
+ * server can therefore be asked about a namespace that it doesn't have, and responds with an empty result.
  */
 export class Namespaces {
   readonly #byName = new Map<string, readonly LocalSockets[]>()
@@ -62,8 +62,9 @@ export class Namespaces {
   }
 
   /**
-   * Returns the open namespaces with this name. There are two of them if `cleanupEmptyChildNamespaces` removed the
-   * namespace while a client was connecting to it.
+   * Returns the open namespaces with this name. There can be two if `cleanupEmptyChildNamespaces` removed the namespace
+   * while a client was connecting to it. That client ends up in the removed namespace, while Socket.IO creates a new
+   * one for later clients.
    */
   get(name: string): readonly LocalSockets[] {
     return this.#byName.get(name) ?? []

@@ -3,16 +3,17 @@ export type VersionVector = Readonly<Record<string, number>>
 
 const senderLength = 8
 /**
- * How long a silent sender is remembered. Must be longer than a session transfer takes. Each transfer starts with a
- * sync that resets this timeout for every live sender.
+ * How long we remember the position of a sender that we don't hear from. A session transfer compares positions, so they
+ * must not expire while it's running. Each transfer starts with a sync that resets this timeout for every live sender,
+ * so the timeout only has to outlast one transfer.
  */
 const senderTtlMs = 45_000
 
 /**
  * Assigns sequence numbers to our events, and tracks the last event we've received from each of the other servers.
  *
- * An event id is a sender id followed by a sequence number. Sender ids are random, because a restarted process may
- * reuse its name.
+ * An event id is a sender id followed by a sequence number. Sender ids are random rather than based on node names. A
+ * restarted process may reuse its name and starts counting again, so it would otherwise repeat earlier event ids.
  */
 export class Positions {
   readonly #sender = Buffer.from(crypto.getRandomValues(new Uint8Array(6))).toString('base64url')
@@ -33,7 +34,10 @@ export class Positions {
     return this.#sender + number.toString(36)
   }
 
-  /** Allocates an event id. Local-only events get negative numbers, so they don't affect positions. */
+  /**
+   * Allocates an event id. Local-only events are counted separately, with negative numbers. Other servers never receive
+   * them, so they must not advance our position.
+   */
   nextId(isLocal: boolean): string {
     if (isLocal) this.#localEvents += 1
     else this.#events += 1

@@ -62,15 +62,17 @@ export const returnTimeoutMs = 20_000
  * Accounts for events from servers that we can no longer sync with.
  *
  * Every sync response lists missing servers and recent departures. That's how we learn about processes that we never
- * met because we were paused, partitioned or not yet started. A missing server blocks all recoveries. A departure
- * includes the server's last event id, which tells us whether we lost any events.
+ * met because we were paused, partitioned or not yet started. A missing server blocks all session recoveries, because
+ * it may have undelivered events for any client. A departure includes the server's last event id, which tells us
+ * whether we lost any events.
  */
 export class ServerTracker {
   /** The live servers that have synced with this one. */
   readonly #live = new Map<PeerName, LiveRecord>()
   /**
-   * `#missing` and `#departures` are keyed by sender id. Expired records are kept as tombstones, because otherwise the
-   * servers would keep passing them back and forth.
+   * `#missing` and `#departures` are keyed by sender id. Expired records are kept for a while as tombstones. Otherwise,
+   * we'd accept the same record as new from a server where it hasn't quite expired yet, and the servers would keep
+   * passing it back and forth.
    */
   readonly #missing = new Map<string, MissingRecord>()
   readonly #departures = new Map<string, DepartureRecord>()
@@ -156,8 +158,9 @@ export class ServerTracker {
   }
 
   /**
-   * Records that a server has left. Does nothing if we still consider it live: its last events may be in flight, and no
-   * sync can succeed until it responds.
+   * Records that a server has left. Does nothing if we still consider it live, because its last events may be in flight
+   * and we'd wrongly count them as lost. Waiting is safe: a recovery needs a successful sync, and a sync needs a
+   * response from every live server.
    */
   recordDeparture({ lastId, ageMs, ...process }: Departure): void {
     if (this.#isLive(process) || !this.#isNewDeparture(process, lastId)) return
@@ -167,7 +170,8 @@ export class ServerTracker {
       if (isSameProcess(record.process, process)) this.#missing.delete(sender)
 
     const hasAllEvents = lastId !== undefined && this.positions.hasReached(lastId)
-    // A stale position would make all later session transfers fail.
+    // Session transfers fail if one server's position for a sender stays behind the other's. This sender is gone, so
+    // we'd never catch up. Skip to its last event, or forget the sender if that event is unknown.
     if (lastId === undefined) this.positions.forget(process.sender)
     else this.positions.advance(lastId)
     if (!hasAllEvents && leavingSinceMs >= this.#servingSinceMs) this.#losses.next()
@@ -203,8 +207,9 @@ export class ServerTracker {
 }
 
 /**
- * Compares by sender id. Falls back to the generation only if an id is unknown, since a running process can bump its
- * generation.
+ * Whether two records describe the same process. Prefers the sender id, which never changes, whereas a running process
+ * can bump its generation. Compares generations only if a sender id is unknown, in which case `sender` holds the
+ * server's name.
  */
 const isSameProcess = (a: ServerProcess, b: ServerProcess): boolean => {
   if (a.peer !== b.peer) return false

@@ -66,8 +66,9 @@ export class RecoverySessions {
     private readonly servers: Servers,
     private readonly routes: RoomRoutes,
   ) {
-    // Keep the sessions of connected clients unless we're certain that events were lost. Otherwise, every crash would
-    // also disconnect the clients of the surviving servers.
+    // Dropping a session disconnects its client, so keep the sessions of connected clients unless we're certain that
+    // events were lost. Every crash counts as a possible loss, and would otherwise disconnect the clients of all the
+    // surviving servers.
     losses$(servers, routes.isEnabled).subscribe((loss) => {
       for (const session of this.all) if (loss === 'certain' || session.socket === undefined) this.remove(session)
     })
@@ -196,8 +197,8 @@ export class RecoverySessions {
 }
 
 /**
- * Drops a session's oldest events. The session remembers the id of the last dropped event, so a client in a quiet room
- * can still recover.
+ * Drops a session's oldest events, but remembers the last dropped id as the session's offset. In a quiet room, that may
+ * still be the last event the client received, and we have to recognize its id for the client to recover.
  */
 const dropEvents = (session: RecoverySession, count: number): void => {
   session.offset = session.events.splice(0, count).at(-1)?.id ?? session.offset
@@ -207,8 +208,9 @@ const dropEvents = (session: RecoverySession, count: number): void => {
 type Loss = 'certain' | 'possible'
 
 /**
- * Emits when we have missed events, or may have. `messages` counts missed broadcasts exactly, but not routed packets: a
- * peer stops sending us those once it has considered us failed for a long time.
+ * Emits when we have missed events, or may have. `messages` counts missed broadcasts exactly, but can't count packets
+ * that `routeByRoom` never addressed to us. A peer stops sending us those once it has considered us failed for a long
+ * time. With routing on, we therefore treat the loss as certain when the same process returns after a long failure.
  */
 const losses$ = ({ messages, gossip, tracker, closed$ }: Servers, isRouted: boolean): Observable<Loss> => {
   /** The generation of each peer that stayed failed long enough for `messages` to report a gap. */
@@ -224,7 +226,8 @@ const losses$ = ({ messages, gossip, tracker, closed$ }: Servers, isRouted: bool
     return isRouted && hasReturned ? 'certain' : 'possible'
   }
   const gaps$ = messages.gaps$.pipe(tap(noteLongFailure), map(lossOf))
-  // A client may connect before the node joins, and `messages` doesn't report a gap for that period.
+  // Joining also counts as a loss. A client that connected before the node joined has missed the other servers' events,
+  // and `messages` doesn't report a gap for that period.
   const joined$ = from(messages.ready()).pipe(catchError(() => EMPTY))
   const others$ = merge(tracker.losses$, joined$).pipe(map((): Loss => 'certain'))
   return merge(gaps$, others$).pipe(takeUntil(closed$))

@@ -94,8 +94,9 @@ export class Transfers {
   }
 
   /**
-   * Runs steps 2 and 3 on the new server. Syncing can't reveal missed events from a sender that exits during the
-   * transfer, so we also compare the two servers' positions.
+   * Runs steps 2 and 3 on the new server. A third server may exit during the transfer, after its last events reached
+   * only one of the two servers. Syncing can't deliver those events anymore, so we also compare positions to check that
+   * each server really caught up with the other.
    */
   async #receive(peer: PeerName, offers: readonly SessionOffer[]): Promise<TransferReader | 'incomplete'> {
     const { servers, routes } = this
@@ -123,8 +124,8 @@ export class Transfers {
     const { servers, sessions } = this
     for (const session of this.#offered(offers)) sessions.disconnect(session)
     if (!(await servers.syncWithAll())) return
-    // Copy the events now. More may arrive while the stream waits for its reader, and we must leave those out because
-    // they come after the positions we're about to send.
+    // Copy the events now, so that they match the positions we're about to send. More may arrive while the stream waits
+    // for its reader. The new server collects those itself, so sending them too would duplicate them.
     const copies = this.#offered(offers).map((session) => ({ ...session, session, events: [...session.events] }))
     yield { kind: 'positions', vector: servers.positions.vector }
     const indexes = new Map<string, number>()

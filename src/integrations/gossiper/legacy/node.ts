@@ -13,9 +13,10 @@ interface Entry {
 }
 
 /**
- * The threshold that separates old nodes from new nodes. Old nodes count versions and heartbeats from 0, while new
- * nodes count from their start time in Unix ms. This keeps versions increasing across restarts, and lets us tell from a
- * heartbeat whether a process speaks the new protocol.
+ * The threshold that separates old nodes (npm `grapevine` 1.x) from new nodes (this library). Old nodes count versions
+ * and heartbeats from 0. New nodes count from their start time in Unix ms, which keeps versions increasing across
+ * restarts. An old node never counts this high, so a heartbeat that reaches the threshold must come from a process that
+ * speaks the new protocol.
  */
 const minNewVersion = 1e12
 
@@ -75,8 +76,8 @@ export class LegacyNode {
   }
 
   /**
-   * Advances by one second. Silence is measured in ticks so that a pause in this process doesn't make peers look
-   * failed.
+   * Advances by one second. We measure a peer's silence in ticks rather than clock time. Ticks stop while this process
+   * is paused, so our own pause doesn't make peers look failed.
    */
   tick(nowMs: number): void {
     this.#ticks += 1
@@ -127,7 +128,8 @@ export class LegacyNode {
       if (map === undefined) continue
       if (map === this.#own) {
         if (this.#ticks < inheritingTicks && maxVersionSeen > 0) requests.push([name, 0])
-        // Our predecessor's clock was ahead. Skip past its versions, or peers would ignore our writes.
+        // Versions start at the process's start time, so the previous process at this address may have used higher ones
+        // if its clock was ahead. Skip past them, or peers would ignore our writes as outdated.
         if (maxVersionSeen > map.maxVersion) map.raiseAbove(maxVersionSeen)
       } else if (maxVersionSeen > map.maxVersion) requests.push([name, map.maxVersion])
       updates.push(map.after(maxVersionSeen))

@@ -40,8 +40,9 @@ export class GossipIoAdapter extends IoAdapter {
   }
 
   /**
-   * Derives a server's name from its path. The port is added only if that name is already taken, because processes on
-   * the same machine use different ports.
+   * Derives a server's name from its path. Servers only share rooms if they have the same name, and processes on the
+   * same machine use different ports. We therefore leave the port out, unless another server in this process already
+   * has the name.
    */
   #nameFor(port = 0, path = '/socket.io'): string {
     const ofPath = path === '/socket.io' ? 'main' : path.replace(/[^\w-]/g, '.').slice(-58)
