@@ -32,7 +32,8 @@ export const failures = (
 ): Observable<Replica> => {
   const { peers, settings } = state
   const remainingMs = (peer: Replica): number => expiresMs(state, peer) - scheduler.now()
-  // An unconfirmed suspicion may never have reached the peer, so also require its heartbeats to have stopped.
+  // An unconfirmed suspicion may never have reached the peer, so the lack of a refutation proves little. In that case,
+  // also require the peer's heartbeats to have stopped.
   const isCredible = (peer: Replica): boolean =>
     (peer.liveness.suspicion?.reporters.length ?? 0) >= Math.min(2, peers.live.size) || isSilent(state, peer)
   const expiringSoon$ = evaluations$.pipe(
@@ -55,16 +56,18 @@ export const failureRumors = (failures$: Observable<Replica>): Observable<Rumor>
  * section IV.B).
  *
  * We don't use the short crash timeout if an unreachable peer recently refuted a suspicion. That suggests the network
- * is causing false suspicions, and the more there are, the more slowly refutations spread.
+ * is causing false suspicions. Many of those at once slow down refutations, so a live peer could miss the short
+ * timeout.
  *
  * An overloaded node waits longer, because its awake time runs slowly and its round trips are long. It skips that extra
- * wait if peers have declared the suspect failed. The base timeout still applies, since those peers may have been on
- * the far side of a partition that just healed.
+ * wait if peers have declared the suspect failed. The base timeout still applies: those peers may have been cut off
+ * from the suspect by a partition that just healed, so the suspect needs a chance to refute.
  */
 const expiresMs = (state: State<'peers' | 'roundTrips'>, peer: Replica): number => {
   const { suspicion, failedProbes, slowestRefutationMs } = peer.liveness
   if (suspicion === undefined) return Infinity
-  // `live` includes the suspect but not us, so its size is the number of possible reporters.
+  // Any live node except the suspect can report it. `live` counts the suspect but not us, which cancels out, so
+  // `live.size` is the number of possible reporters.
   const { live, refutedMs } = state.peers
   const { roundIntervalMs, pauseToleranceMs } = state.settings
   const declarations = failedProbes?.reportedFailedBy.size ?? 0
@@ -73,7 +76,8 @@ const expiresMs = (state: State<'peers' | 'roundTrips'>, peer: Replica): number 
   if (suspicion.isCrash(live.size)) {
     const isRecent = suspicion.sinceMs - refutedMs < recentRefutationRounds * roundIntervalMs
     const time = isRecent ? timeToRefute.crashAfterRefutation : timeToRefute.crash
-    // We can't measure the round trip to a peer whose port is blocked, and it may be much farther away than the rest.
+    // A peer whose port is blocked may be much farther away than the rest, and probes can't measure the round trip to
+    // it. Use its slowest refutation so far to estimate how much time it needs.
     const distanceMs = refutationMargin * slowestRefutationMs
     const crashMs = Math.max(time.rounds * roundIntervalMs, distanceMs)
     if (isDeclared && ageMs >= crashMs) return suspicion.sinceMs

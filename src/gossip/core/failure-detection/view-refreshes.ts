@@ -28,11 +28,12 @@ const askedPeers = 3
  * Stops this node from owning keys after a pause longer than its peers tolerate, since they may have declared it failed
  * and taken over its keys.
  *
- * The view stays stale until we complete an exchange that started after the pause. That exchange proves to the
- * responder that we're alive, and tells us who joined in the meantime. Emits the requests for these exchanges.
+ * Our view of the cluster stays stale until we complete an exchange that started after the pause. That exchange proves
+ * to the responder that we're alive, and tells us who joined in the meantime. Emits the requests for these exchanges.
  *
- * If we can't tell whether the pause was too long, the view is only marked as in doubt, and the streams keep their
- * current owners. The view becomes stale if a peer reports us as failed or our first requests go unanswered.
+ * If we can't tell whether the pause was too long, the view is only marked as in doubt, and the application's ownership
+ * streams don't report a change. The view becomes stale if a peer reports us as failed or our first requests go
+ * unanswered.
  */
 export const viewRefreshes = (
   delays$: Observable<Delay>,
@@ -46,7 +47,9 @@ export const viewRefreshes = (
     const refreshed$ = control$.pipe(
       filter(({ message, hasAllPeers }) => hasAllPeers && message.type === 'reply' && message.exchange > lastBefore),
     )
-    // Use a timer even for the first requests. Otherwise, every late input would add load to an overloaded process.
+    // Even the first requests wait for a timer. In a badly overloaded process, every message or command can follow a
+    // long pause and restart this refresh. Sending immediately would add load on each restart, whereas a restart
+    // cancels the pending timer.
     return timer(0, settings.heartbeatIntervalMs, scheduler).pipe(
       takeWhile(() => peers.live.size > 0),
       tap((attempt) => {

@@ -96,8 +96,8 @@ export const seedResults = (outcomes$: Observable<Outcome>, state: SeedState): O
       if (seed === undefined) return
       const problem = recordResult(state, seed, outcome)
       if (problem !== undefined && isSearching(state)) emit(problem)
-      // Only count a seed's silence once we're alone. Until then we don't need the seed, and DNS may list nodes that
-      // have left.
+      // Keep resetting the seed's failure timer while we know a member, so it only measures the time we've been alone.
+      // Until then, a silent seed isn't a problem: we don't need it, and DNS may still list nodes that have left.
       if (state.joining.hasJoined && !isSearching(state)) seed.failingSinceMs = Infinity
     }),
   )

@@ -7,8 +7,8 @@ import { emitUpdates, evictGone } from '../state/peers/status-changes.js'
 
 /**
  * Frees space for a delta and returns the remaining shortfall in bytes. Evicts in this order: collected tombstones,
- * peers that left, a resync's old tombstones and unconfirmed values, and finally failed peers, which may just be
- * partitioned. Only a live peer can displace others.
+ * peers that left, old tombstones and values that a resync hasn't received again, and finally failed peers. Failed
+ * peers go last because they may just be partitioned. Only a live peer can displace others.
  */
 export const makeRoom = (state: State<'peers'>, replica: Replica, delta: Delta): { readonly missingBytes: number } => {
   const { peers, settings } = state
@@ -29,8 +29,9 @@ export const makeRoom = (state: State<'peers'>, replica: Replica, delta: Delta):
   const mayDisplace = (): boolean => replica.status === 'alive' && replica.announced && missingBytes() > 0
   if (mayDisplace()) evictGone(state, missingBytes(), peers.left)
   evictOld(state, replica, { bytes: missingBytes(), count: entries.size + fresh.length - maxEntries, added })
-  // Evict from the copies we've stopped waiting for, because deleted values pile up in a copy that never completes.
-  // Leave other resyncs alone, since they need the space for rewritten keys.
+  // Also evict old entries from resyncs we've stopped waiting for. A resync only removes deleted values when it
+  // completes, so they pile up if it never does. Leave other resyncs alone: their old entries may belong to rewritten
+  // keys whose new values are on the way and will need the space.
   for (const other of peers.live.filter((peer) => peer.copy.hasStoppedWaiting)) {
     if (mayDisplace()) evictOld(state, other, { bytes: missingBytes(), count: 0, added: [] })
   }
