@@ -156,7 +156,7 @@ export class DatabaseJobBackend implements JobBackend {
           return EMPTY
         }
         return watch.poll$([renewal]).pipe(
-          throwIfEmpty(() => new RetryableError('could not save the lease age')),
+          throwIfEmpty(() => new RetryableError('could not record how long the lease has gone without renewal')),
           switchMap(takeOverIfExpired$),
         )
       }),

@@ -136,7 +136,9 @@ test('while the database is down, no write is confirmed and no job starts, and t
   const run = call('run', 'outage')
   expect(await call('write', 'during the outage', 1000)).toBe('REPLICATION')
   await firstValueFrom(
-    notices.pipe(filter((notice) => notice.kind === 'store-failed' && notice.message.startsWith(`the jobs: the store's "load"`))),
+    notices.pipe(
+      filter((notice) => notice.kind === 'store-failed' && notice.message.startsWith(`the jobs: the store's "load"`)),
+    ),
   )
   expect(attemptsOf('outage')).toEqual([])
   await server.start()

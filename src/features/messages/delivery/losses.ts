@@ -30,7 +30,7 @@ const advice: Readonly<Record<LossCause['reason'], string>> = {
   gone: 'messages.peers$ lists the peers that accept messages',
   full: 'use sendPaced or broadcastPaced, or raise the limit',
   unreachable:
-    'the peer may be down, paused or short of CPU; otherwise, check that this node can open TCP connections to it and that the path MTU allows large packets',
+    'the peer may be down, paused or short of CPU; if it is healthy, check that this node can open TCP connections to it and that the path MTU allows large packets',
   invalid: 'use compatible schemas and releases on all nodes',
 }
 const gapAdvice = 'the peer could not reach this node in time; subscribe to gaps$ to recover from missed messages'
