@@ -137,7 +137,7 @@ export const envelopeOf = (entry: MapEntry | undefined): { readonly epoch: numbe
 
 /**
  * Orders entries by progress rather than timestamp, so a late write about an older run has no effect. Within an epoch,
- * a record we can't read beats any that we could write, so we never overwrite a newer release's record.
+ * a record we can't read beats any that we could write, so we can't replace it until it expires and a new epoch begins.
  */
 export const byProgress = (one: MapEntry, other: MapEntry): number => {
   const first = envelopeOf(one)

@@ -95,8 +95,8 @@ export class Limiter<R> {
   /** Applies a command to a client's counter, taking at most `timeoutMs`. Only resets can fail. */
   count(client: string, command: Command): R | Promise<R> {
     const usage = this.#usageOf(keyOf(client), command)
-    // While a reset is pending, the owner may still have the old count, so use our estimate. Don't report these hits,
-    // since the reset would erase them anyway.
+    // While a reset is pending, the owner may still have the old count, so use our estimate. These hits are never
+    // reported to the owner.
     if (this.#resets.has(usage.key)) return this.#countLocally(usage, command, { sendsLater: false })
     if (this.router.isCircuitOpen(usage.key)) this.#giveUpOnOwner(usage)
     else if (!this.#isWithinAllowance(usage, command)) return this.#askOwner(usage, command)

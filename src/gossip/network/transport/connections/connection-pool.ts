@@ -6,8 +6,8 @@ import { QueuedConnections } from './queued-connections.js'
 import { minBurst, perSecond, UnknownAddresses } from './unknown-addresses.js'
 
 /**
- * How many of the most recently used connections report a disconnect even while they're idle. In a small cluster, that
- * covers every connection, so we notice right away when a peer's process exits.
+ * How many of the most recently used connections report a disconnect even while they're idle. With up to this many
+ * peers, that covers every connection, so we notice right away when a peer's process exits.
  */
 const maxWatched = 8
 
