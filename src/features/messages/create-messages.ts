@@ -3,7 +3,7 @@ import { unreserved } from '../../gossip/for-features.js'
 import { type Gossip, ValueError } from '../../gossip/index.js'
 import { checkNode, checkOptions, stringLike, schemaWhere, wholeNumberIn } from '../../lib/arguments.js'
 import { inEmptyContext } from '../../lib/async-context.js'
-import { showRedacted } from '../../lib/show.js'
+import { showUnquoted } from '../../lib/show.js'
 import type { Handler } from './calls/answers.js'
 import { anyNode } from './calls/call.js'
 import type { Requests } from './calls/requests.js'
@@ -141,5 +141,5 @@ const checked = <O extends object>(options: O | undefined, other?: keyof O & str
   if (Object(options) === options && Object.keys(options).every((key) => key === 'headers' || key === other))
     return options
   const names = other === undefined ? 'headers' : `headers, ${other}`
-  throw new ValueError(`this method takes the options { ${names} }, not ${showRedacted(options)}`)
+  throw new ValueError(`this method takes the options { ${names} }, not ${showUnquoted(options)}`)
 }

@@ -1,6 +1,6 @@
 import { dirname, join } from 'node:path'
 import { ConfigError } from '../../gossip/index.js'
-import { reasonOf, showRedacted } from '../../lib/show.js'
+import { reasonOf, show, showRedacted } from '../../lib/show.js'
 
 /** A `node:sqlite` `DatabaseSync` or a better-sqlite3 `Database`. Only the methods the store uses are listed. */
 export interface SqliteDatabase {
@@ -19,7 +19,8 @@ export const openSqlite = (path: string): SqliteFile => {
   try {
     return new Database(path)
   } catch (cause) {
-    throw new ConfigError(`sqliteStore cannot open ${showRedacted(path)}: ${reasonOf(cause)}`, { cause })
+    const shown = /^[./]/.test(path) ? show(path) : showRedacted(path) // anything else may be a connection string
+    throw new ConfigError(`sqliteStore cannot open ${shown}: ${reasonOf(cause)}`, { cause })
   }
 }
 

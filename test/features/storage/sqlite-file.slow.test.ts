@@ -49,6 +49,7 @@ test('the store closes its file when the node has stopped, and opens it again fo
 
 test('the store names a file that it cannot open', () => {
   expect(run('missing/app.db').stderr).toMatch(/sqliteStore cannot open .*missing.*: unable to open/)
+  expect(run('/missing/env=prod/app.db').stderr).toContain('cannot open "/missing/env=prod/app.db"')
 })
 
 test('without node:sqlite, the store says what to install, and then loads the better-sqlite3 of the application', () => {

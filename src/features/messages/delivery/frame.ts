@@ -4,7 +4,7 @@
  */
 import { types } from 'node:util'
 import { copyJson } from '../../../lib/pure/json.js'
-import { showRedacted } from '../../../lib/show.js'
+import { showUnquoted } from '../../../lib/show.js'
 import { isCount } from '../../common/guards.js'
 import type { MessageHeaders } from '../types.js'
 import {
@@ -55,7 +55,7 @@ const maxDepth = 1000
 /** Copies a value for sending. Throws if the value or headers wouldn't survive serialization. */
 export const payloadOf = (original: unknown, headers?: MessageHeaders): Payload => {
   if (headers !== undefined && !isHeaders(headers))
-    throw new Error(`headers must be an object with string values, not ${showRedacted(headers)}`)
+    throw new Error(`headers must be an object with string values, not ${showUnquoted(headers)}`)
   let binaries: Binaries | undefined
   const detach = (instance: object): string | undefined => {
     const view = types.isArrayBuffer(instance) ? new Uint8Array(instance) : instance

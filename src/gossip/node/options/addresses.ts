@@ -94,7 +94,8 @@ const parseSeedSource = (seeds: AllOptions['seeds']): Parsed<SeedSource | undefi
   if (!isSrv(only) || others.length > 0) return E.right(undefined)
   const srv = parseSrv(only)
   if (srv !== undefined) return unlessUnset('seeds', only, srv.name, srv)
-  return E.left(`option "seeds": ${showRedacted(only)} is neither "srv:NAME" nor "srv://SERVER_IP:PORT/NAME"`)
+  const shown = /[@=]/.test(only) ? showRedacted(only) : show(only) // redacting every URL would hide the mistake
+  return E.left(`option "seeds": ${shown} is neither "srv:NAME" nor "srv://SERVER_IP:PORT/NAME"`)
 }
 
 /** Whether the text is an SRV name. `srv:7820` isn't one: it's a host and port. */
