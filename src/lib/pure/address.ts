@@ -8,7 +8,10 @@ export interface Address {
 
 /** An address that a node contacts to join the cluster. */
 export interface SeedAddress extends Address {
-  /** Whether the port comes from a range, where some ports are usually unused. */
+  /**
+   * Whether this address comes from a seed with a port range, such as `localhost:7820-7829`. Some of the ports in a
+   * range are usually unused.
+   */
   readonly isInRange?: boolean
   /** Whether this is one of our own addresses. */
   readonly isOwn?: boolean

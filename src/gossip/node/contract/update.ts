@@ -47,8 +47,8 @@ export interface GoneUpdate<K, V, Kind = 'deleted' | 'expired'> extends UpdateBa
    * - `restarted` (with `expired`): the peer restarted, and `peers` now lists the new process.
    * - `forgotten` (with `expired`): the peer was removed from `peers`.
    * - `invalid` (with `deleted`): the value was replaced by one that this node's schema rejects.
-   * - `missed` (with `deleted`): the value was removed while the browser was disconnected, and the server has no record
-   *   of it expiring.
+   * - `missed` (with `deleted`): the value was removed while the browser was disconnected or far behind, and the server
+   *   has no record of it expiring.
    */
   readonly reason?: 'restarted' | 'forgotten' | 'invalid' | 'missed'
 }
