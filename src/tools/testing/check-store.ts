@@ -163,7 +163,7 @@ const rules: Record<string, (table: Table, other: Table) => Promise<void>> = {
     assert.deepEqual(await table.load(...expected.map(({ id }) => id)), expected.map(fieldsOf))
   },
 
-  'save may replace a version with a lower one': async (table) => {
+  'save accepts a new version that is lower than the current one': async (table) => {
     const lower = write('a', { expectedVersion: 5, version: 3 })
     await table.save(write('a', { version: 5 }))
     assert.deepEqual(await table.save(lower), ['a'])

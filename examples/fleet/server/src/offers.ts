@@ -11,7 +11,7 @@ export const offers$ = (gateway: Gossip<Values>, jobs$: Observable<string>) =>
       // Pick again every second, because the worker may die before it takes the job.
       return timer(0, 1000).pipe(
         map(() => gateway.owner(job, { role: 'worker' })),
-        // The TTL makes each repeat a renewal. Without it, the worker would see the offer only once.
+        // Without a TTL, repeating the same offer would emit nothing, so the worker would see it only once.
         map((worker) => (worker === undefined ? { key, value: undefined } : { key, value: { worker }, ttlMs: 5000 })),
         takeUntil(leased$),
         endWith({ key, value: undefined }),

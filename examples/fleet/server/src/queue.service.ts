@@ -31,7 +31,7 @@ export class QueueService implements OnModuleDestroy {
 
   @OnUpdate('lease:*')
   onLease({ kind, key, reason }: Update<Values>) {
-    // A deletion with a reason didn't come from the worker.
+    // If there's a reason, the worker didn't delete the lease itself.
     if (kind === 'deleted' && !reason) this.open.delete(jobOf(key))
   }
 
