@@ -7,6 +7,7 @@ import { execa } from 'execa'
 import { createGossip } from '../../../src/gossip/index.js'
 import { SharedTags } from '../../../src/integrations/next/shared-tags.js'
 import { isPackageBuilt } from '../../support/ci.js'
+import { until } from '../../support/polling.js'
 import { reservePorts } from '../../support/ports.js'
 import { type RunningProcess, startNode } from '../../support/processes.js'
 
@@ -130,7 +131,7 @@ describe('two builds during a deploy', () => {
     const before = await priceAt(reader, path)
     expect(await priceAt(reader, path)).toBe(before)
     expect((await act(writer)).status).toBe(200)
-    while ((await priceAt(reader, path)) === before) await setTimeout(20)
+    await until(async () => (await priceAt(reader, path)) !== before, { intervalMs: 20 })
   })
 })
 
@@ -153,7 +154,7 @@ describe('after all earlier instances have been replaced one by one', () => {
     const before = await priceAt(reader, '/')
     expect(await priceAt(reader, '/')).toBe(before)
     expect((await submit(running.components)).status).toBe(200)
-    while ((await priceAt(reader, '/')) === before) await setTimeout(20)
+    await until(async () => (await priceAt(reader, '/')) !== before, { intervalMs: 20 })
   })
 })
 

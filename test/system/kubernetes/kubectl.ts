@@ -1,6 +1,6 @@
 /** What an operator does with the pods of the guide. */
-import { setTimeout as delay } from 'node:timers/promises'
 import type { V1Pod, V1PodList } from '@kubernetes/client-node'
+import { until } from '../../support/polling.js'
 import { databaseUrl, machines } from './machines.js'
 import { shell } from './programs.js'
 
@@ -28,7 +28,7 @@ export const listPods = async (): Promise<Pod[]> =>
 /** Resolves when all new pods are ready, and all old ones have ended. */
 export const rolledOut = async (workload = 'deploy/orders'): Promise<void> => {
   await shell(`kubectl rollout status ${workload} --timeout=180s`)
-  while ((await listPods()).some(({ isTerminating }) => isTerminating)) await delay(1000)
+  await until(async () => !(await listPods()).some(({ isTerminating }) => isTerminating), { intervalMs: 1000 })
 }
 
 export const restart = async (workload = 'deploy/orders'): Promise<void> => {

@@ -3,7 +3,6 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { setTimeout as delay } from 'node:timers/promises'
 import { PassThrough } from 'node:stream'
 import { filter, firstValueFrom, merge } from 'rxjs'
 import { z } from 'zod'
@@ -16,6 +15,7 @@ import { mapNamespaceOf } from '../../../../src/features/shared-map/context.js'
 import { replicaKey, mapRegistrationOf } from '../../../../src/features/shared-map/format.js'
 import { createSharedMap } from '../../../../src/features/shared-map/index.js'
 import { inspect } from '../../../../src/integrations/inspector/index.js'
+import { until } from '../../../support/polling.js'
 
 const running: { stop(): Promise<void> }[] = []
 afterEach(async () => {
@@ -31,7 +31,7 @@ const startNode = async (name: string, options: object = {}): Promise<Gossip> =>
 
 interface RunOptions {
   /** Ends the command with Ctrl-C as soon as its output fits. */
-  readonly until?: RegExp
+  readonly stopAt?: RegExp
   /** The width of the terminal. Without it the output is a pipe. */
   readonly columns?: number
   readonly stdin?: PassThrough
@@ -46,13 +46,13 @@ const fileWith = (name: string, text: string): string => {
   return join(folder, name)
 }
 
-const run = async (argv: readonly string[], { until, columns = 0, stdin, onStdout, onStderr }: RunOptions = {}) => {
+const run = async (argv: readonly string[], { stopAt, columns = 0, stdin, onStdout, onStderr }: RunOptions = {}) => {
   const written = { out: '', err: '' }
   const interruption = new AbortController()
   const write = (text: string): void => {
     written.out += text
     onStdout?.()
-    if (until?.test(written.out) === true) interruption.abort()
+    if (stopAt?.test(written.out) === true) interruption.abort()
   }
   const status = await runProgram(argv, {
     version: '1.2.3',
@@ -76,7 +76,7 @@ const twoNodes = async () => {
   await bob.joined()
   ada.set('load', 0.5)
   bob.set('role', 'api')
-  while (ada.value('bob', 'role') === undefined) await delay(10)
+  await until(() => ada.value('bob', 'role') !== undefined)
   return { ada, bob, flags: ['-c', 'shop', '-s', seed] }
 }
 
@@ -115,9 +115,9 @@ test('get prints one value or all, and reports an unknown member or key', async 
 
 test('watch prints events until Ctrl-C', async () => {
   const { ada, bob, flags } = await twoNodes()
-  const text = await run(['watch', ...flags], { onStderr: () => ada.set('load', 1), until: /ada set load = 1\n/ })
+  const text = await run(['watch', ...flags], { onStderr: () => ada.set('load', 1), stopAt: /ada set load = 1\n/ })
   expect(text).toMatchObject({ status: 0, err: 'watching 2 members through ada\n' })
-  const watching = run(['watch', '--json', ...flags], { onStderr: () => void bob.leave(), until: /"left"/ })
+  const watching = run(['watch', '--json', ...flags], { onStderr: () => void bob.leave(), stopAt: /"left"/ })
   expect(JSON.parse((await watching).out.trim().split('\n').at(-1) ?? '')).toMatchObject({ kind: 'left', peer: 'bob' })
 })
 
@@ -125,7 +125,7 @@ test('record prints the named keys until Ctrl-C, and marbles draws that recordin
   const { bob, flags } = await twoNodes()
   const { status, out, err } = await run(['record', 'lo*', ...flags], {
     onStderr: () => void bob.leave(),
-    until: /"left"/,
+    stopAt: /"left"/,
   })
   expect({ status, err }).toEqual({ status: 0, err: 'recording through ada\n' })
   const drawn = await run(['marbles', fileWith('incident.jsonl', out), '--column-ms', '600000'])
@@ -186,7 +186,7 @@ test('members and top show only the members that fit all filters', async () => {
     expect([filters, await namesWith(filters)]).toEqual([filters, names])
   const { out } = await run(['members', '--role', 'web', ...flags])
   expect(out).toMatch(/ZONE +STATUS +ROLES .*\nweb-1 .* east +ready +web,cache .*\nweb-2 .* draining +web .*\n$/)
-  const screen = await run(['top', '--status', 'failed', ...flags], { columns: 80, until: /q quit/ })
+  const screen = await run(['top', '--status', 'failed', ...flags], { columns: 80, stopAt: /q quit/ })
   expect(screen.out.match(/(web|worker)-\d/g)).toEqual(['worker-1'])
 })
 
@@ -197,7 +197,7 @@ test('watch prints only the chosen keys of the chosen members', async () => {
     web1.set('load', 2)
     web1.set('queue:mail', 3)
   }
-  const { out, err } = await run(['watch', 'queue:*', '--role', 'web', ...flags], { onStderr: write, until: /= 3/ })
+  const { out, err } = await run(['watch', 'queue:*', '--role', 'web', ...flags], { onStderr: write, stopAt: /= 3/ })
   expect(err).toBe('watching 2 members through ada\n')
   expect(out).toMatch(/^\S+ {2}web-1 set queue:mail = 3\n$/)
 })
@@ -212,7 +212,7 @@ test('watch with a role follows a new member until it is forgotten', async () =>
       web ??= startNode('web', { seeds, roles: ['web'] })
     },
     onStdout: () => void web?.then((node) => node.leave()),
-    until: /forgotten/,
+    stopAt: /forgotten/,
   })
   expect(out).toMatch(/^\S+ {2}web joined\n(\S+ {2}web \w+\n)+$/)
 })
@@ -267,7 +267,7 @@ describe('with the format of a later release', () => {
     for (const name of ['flags', recordsName]) mapNamespaceOf(ada, name).set(replicaKey, { format: 2 })
     const flags = ['-c', 'shop', '-s', `127.0.0.1:${ada.address.port}`]
     await expectSentence(['map', 'flags', ...flags], 'uses version 2 of the "shared-map" format')
-    expect((await run(['top', ...flags], { columns: 200, until: bothVersions })).out).toMatch(bothVersions)
+    expect((await run(['top', ...flags], { columns: 200, stopAt: bothVersions })).out).toMatch(bothVersions)
   })
 
   test('top names both versions of the record of a job', async () => {
@@ -276,14 +276,14 @@ describe('with the format of a later release', () => {
     await records.ready()
     records.set('once:import', { format: 2 })
     const flags = ['-c', 'shop', '-s', `127.0.0.1:${ada.address.port}`]
-    const { out } = await run(['top', ...flags], { columns: 200, until: bothVersions })
+    const { out } = await run(['top', ...flags], { columns: 200, stopAt: bothVersions })
     expect(out).toContain('once:import uses version 2 of the "jobs" format')
   })
 })
 
 test('top fits the terminal and restores it', async () => {
   const { flags } = await twoNodes()
-  const { status, out } = await run(['top', ...flags], { columns: 60, until: /bob .*ready/ })
+  const { status, out } = await run(['top', ...flags], { columns: 60, stopAt: /bob .*ready/ })
   expect(status).toBe(0)
   expect(out).toContain('shop: 2 ready, as seen by ada')
   expect(out.startsWith('\u001b[?1049h') && out.endsWith('\u001b[?1049l')).toBe(true)
@@ -300,7 +300,7 @@ test('top shows the lag, traffic, requests and errors of each member, their shar
   merge(ada.diagnostics$, ada.membership$).subscribe((event) => events.push(event))
   const screen =
     /LAG +MSG\/S +REQ\/S +ERRORS +OWNS[^]*ada .* 0 s +[\d.]+ +50 %[^]*bob .* 0 s +[\d.]+ +0 +1 +50 %[^]*report +in \d.* none yet/
-  expect(await run(['top', ...flags], { columns: 120, until: screen })).toMatchObject({ status: 0, err: '' })
+  expect(await run(['top', ...flags], { columns: 120, stopAt: screen })).toMatchObject({ status: 0, err: '' })
   expect(events).toEqual([])
 })
 
@@ -316,9 +316,9 @@ test('agent is a member that owns no key until Ctrl-C, then leaves', async () =>
   const { ada, flags } = await twoNodes()
   const left = new Promise((resolve) => ada.membership$.subscribe(({ kind }) => kind === 'left' && resolve(kind)))
   const running = run(['agent', '--name', 'legacy', '--set', 'port=8080', '--set', 'role=mail', ...flags], {
-    until: /ping/,
+    stopAt: /ping/,
   })
-  while (ada.entries('legacy').size < 2) await delay(10)
+  await until(() => ada.entries('legacy').size >= 2)
   expect(Object.fromEntries(ada.entries('legacy'))).toEqual({ port: 8080, role: 'mail' })
   expect(ada.owners('job')).not.toContain('legacy')
   ada.set('ping', 1)
