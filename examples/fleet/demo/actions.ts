@@ -1,8 +1,8 @@
 // What the demo's server and its control panel agree on.
 
-/** The actions available in each state of a worker's process. */
+/** The actions available in each state of a worker's process, ordered so that Resume replaces Freeze. */
 export const actions = {
-  running: ['crash', 'freeze', 'restart'],
+  running: ['crash', 'restart', 'freeze'],
   frozen: ['crash', 'resume'],
   restarting: [],
   stopped: ['start'],
