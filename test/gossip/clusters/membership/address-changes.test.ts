@@ -1,5 +1,6 @@
 import { Subject } from 'rxjs'
 import type { Address } from '../../../../src/lib/pure/address.js'
+import type * as AddressMoves from '../../../../src/gossip/node/peering/address-moves.js'
 import type * as LocalAddress from '../../../../src/gossip/node/peering/local-address.js'
 import type { FlatOptions } from '../../../../src/gossip/node/options/config.js'
 import { RecordedCluster, type RecordedNode } from '../recorded-cluster.js'
@@ -12,6 +13,8 @@ const mockMoves = new Map<string, Subject<Address>>()
 jest.mock('../../../../src/gossip/node/peering/local-address.js', (): typeof LocalAddress => ({
   ...jest.requireActual<typeof LocalAddress>('../../../../src/gossip/node/peering/local-address.js'),
   isDiscovered: () => true,
+}))
+jest.mock('../../../../src/gossip/node/peering/address-moves.js', (): typeof AddressMoves => ({
   addressMoves$: (_current, { host }) => mockMoves.get(host)!,
 }))
 

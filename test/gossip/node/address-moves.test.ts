@@ -1,0 +1,89 @@
+import * as os from 'node:os'
+import { sourceAddressesFor } from '../../../src/gossip/node/peering/routes.js'
+import { VirtualCluster } from '../../support/virtual-cluster.js'
+
+jest.mock('node:os')
+jest.mock('../../../src/gossip/node/peering/routes.js')
+
+const original = '192.168.1.7'
+const renewed = '192.168.1.8'
+const bridge = '172.18.0.1'
+const publicIp = '203.0.113.9'
+
+/** Sets the machine's addresses, and the source address of the route to the peer, if there is a route. */
+const machineHas = (addresses: readonly string[], routeFrom?: string): void => {
+  jest.mocked(os.networkInterfaces).mockReturnValue({ eth0: addresses.map((address) => ({ address })) } as never)
+  jest.mocked(sourceAddressesFor).mockResolvedValue(routeFrom === undefined ? [] : [routeFrom])
+}
+
+let cluster: VirtualCluster
+beforeEach(() => {
+  cluster = new VirtualCluster()
+})
+afterEach(() => cluster.stop())
+
+/** Starts a node with one peer. The returned function changes the machine, and returns the advertised host. */
+const startOn = async (addresses: readonly string[], peerHost = '192.168.1.1') => {
+  machineHas(addresses, original)
+  cluster.network.setDns(peerHost, ['peer'])
+  await cluster.start('peer', { advertise: peerHost })
+  const node = await cluster.start('node', { host: '0.0.0.0', port: 9001, seeds: ['peer:9000', `${original}:9001`] })
+  return async (...change: Parameters<typeof machineHas>): Promise<string> => {
+    machineHas(...change)
+    cluster.run(5000)
+    await new Promise(setImmediate)
+    return node.address.host
+  }
+}
+
+test("a node doesn't move to Docker's bridge during an outage, even if Docker started after it", async () => {
+  const hostAfter = await startOn([original])
+  expect(await hostAfter([original, bridge], original)).toBe(original)
+  expect(await hostAfter([bridge])).toBe(original)
+})
+
+test('a node moves to a new address next to the bridge once the route starts there', async () => {
+  const hostAfter = await startOn([original, bridge])
+  expect(await hostAfter([renewed, bridge])).toBe(original)
+  expect(await hostAfter([renewed, bridge], renewed)).toBe(renewed)
+})
+
+test('a node that followed the default route returns when the route does', async () => {
+  const hostAfter = await startOn([original, publicIp])
+  expect(await hostAfter([publicIp], publicIp)).toBe(publicIp)
+  expect(await hostAfter([original, publicIp], publicIp)).toBe(publicIp)
+  expect(await hostAfter([original, publicIp], original)).toBe(original)
+})
+
+test('a node with several other addresses waits out an outage', async () => {
+  const hostAfter = await startOn([original, publicIp, bridge])
+  expect(await hostAfter([publicIp, bridge], publicIp)).toBe(original)
+})
+
+test('a node with several other addresses returns to one that it has advertised before', async () => {
+  const hostAfter = await startOn([original, bridge])
+  expect(await hostAfter([renewed, bridge], renewed)).toBe(renewed)
+  expect(await hostAfter([original, renewed, bridge], renewed)).toBe(renewed)
+  expect(await hostAfter([original, bridge])).toBe(renewed)
+  expect(await hostAfter([original, bridge], original)).toBe(original)
+})
+
+test('a node keeps its original address while the machine has it, wherever the route starts', async () => {
+  const hostAfter = await startOn([original])
+  expect(await hostAfter([original, renewed], renewed)).toBe(original)
+})
+
+test('a node whose peers advertise host names takes the only address left', async () => {
+  const hostAfter = await startOn([original, renewed], 'peer.internal')
+  expect(await hostAfter([renewed])).toBe(renewed)
+})
+
+test('a node whose only peer is on the same machine takes the only address left', async () => {
+  const hostAfter = await startOn([original, bridge], original)
+  expect(await hostAfter([bridge])).toBe(bridge)
+})
+
+test("a node doesn't move to an address with another IP version", async () => {
+  const hostAfter = await startOn([original])
+  expect(await hostAfter(['fd12::7'], 'fd12::7')).toBe(original)
+})
