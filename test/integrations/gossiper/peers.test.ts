@@ -2,12 +2,20 @@ import { SimulatedCluster } from 'grapevine-rx/testing'
 import { timer } from 'rxjs'
 import { Peers } from '../../../src/integrations/gossiper/peers.js'
 
-/** A gateway that follows a worker with a lease and a lasting value. `expired` has the arguments of each event `expire`. */
+/**
+ * A gateway that follows a worker with a lease and a lasting value. `expired` has the arguments of each event `expire`.
+ * `changes` has each `new_peer`, `peer_failed` and `peer_alive` for the worker, and whether it was then listed as alive.
+ */
 const start = (ttlMs: number) => {
   const cluster = new SimulatedCluster({ options: { tuning: { failedGraceMs: 10_000 } } })
   const [, worker, gateway] = cluster.startMany(['seed', 'worker', 'gateway'])
   const expired: unknown[][] = []
-  const peers = new Peers([], (event, ...args) => event === 'expire' && expired.push(args))
+  const changes: [event: string, isAlive: boolean][] = []
+  const peers: Peers = new Peers([], (event, ...args) => {
+    if (event === 'expire') expired.push(args)
+    else if (event.includes('peer') && String(args[0]) === worker.name)
+      changes.push([event, peers.names('alive').includes(worker.name)])
+  })
   const following = peers.follow(gateway)
   cluster.advanceBy(3000)
   const expiresAt = cluster.now() + ttlMs
@@ -23,7 +31,7 @@ const start = (ttlMs: number) => {
     cluster.network.setLink('worker', 'gateway', { latencyMs: 300 })
     peers.follow(cluster.start('gateway'))
   }
-  return { cluster, worker, peers, expired, expiresAt, restartGateway }
+  return { cluster, worker, peers, expired, changes, expiresAt, restartGateway }
 }
 
 type Setup = ReturnType<typeof start>
@@ -63,4 +71,52 @@ test('a lease that was renewed while this process was stopped gets no expire', (
   restartGateway(3000)
   cluster.advanceBy(5000)
   expect([peers.value(worker.name, 'lease'), expired]).toEqual(['job-1', []])
+})
+
+describe('peer_failed and peer_alive', () => {
+  const met = ['new_peer', true]
+  const failed = ['peer_failed', false]
+  const returned = ['peer_alive', true]
+
+  test('come in pairs, even if the peer is forgotten before it returns', () => {
+    const { cluster, worker, peers, changes } = start(1000)
+    for (let i = 0; i < 2; i++) {
+      cluster.leave('worker')
+      cluster.advanceBy(15_000)
+      expect(peers.names('all')).not.toContain(worker.name)
+      cluster.start('worker')
+      cluster.advanceBy(3000)
+    }
+    expect(changes).toEqual([met, failed, returned, failed, returned])
+  })
+
+  test('are not emitted for a peer that keeps running while this process restarts', () => {
+    const { cluster, worker, peers, changes, restartGateway } = start(1000)
+    restartGateway(1000)
+    expect(peers.names('alive')).toContain(worker.name)
+    cluster.advanceBy(30_000)
+    expect(changes).toEqual([met])
+  })
+
+  test('are emitted for a peer that is still missing 20 s after this process restarts, and then returns', () => {
+    const { cluster, changes, restartGateway } = start(1000)
+    timer(1000, cluster.scheduler).subscribe(() => void cluster.gossip('worker').leave())
+    restartGateway(5000)
+    cluster.advanceBy(19_000)
+    expect(changes).toEqual([met])
+    cluster.advanceBy(2000)
+    expect(changes).toEqual([met, failed])
+    cluster.start('worker')
+    cluster.advanceBy(5000)
+    expect(changes).toEqual([met, failed, returned])
+  })
+
+  test('are not emitted for a seed that was never reached', () => {
+    const cluster = new SimulatedCluster()
+    const peers = new Peers(['seed:7000'], () => undefined)
+    peers.restart()
+    peers.follow(cluster.start('gateway'))
+    cluster.advanceBy(30_000)
+    expect(peers.names('alive')).toEqual(['seed:7000'])
+  })
 })
