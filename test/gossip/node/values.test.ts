@@ -37,6 +37,23 @@ describe('peers$', () => {
     cluster.run(2)
     expect(a.peers.get('b')).toMatchObject({ status: 'left', since: expect.closeTo(cluster.nowMs, -1) as number })
   })
+
+  test("keeps a peer's `since` despite clock noise when another peer joins, but follows a clock jump", async () => {
+    const startMs = cluster.nowMs
+    let errorMs = 0
+    const clock = () => ({ monotonicMs: cluster.nowMs - startMs, wallMs: cluster.nowMs + errorMs })
+    const a = cluster.make('a', {}, { clock })
+    await cluster.until(a.start())
+    await cluster.start('b', { seeds: ['a:9000'] })
+    cluster.run(3000)
+    const { since } = a.peers.get('b')!
+    errorMs = 2
+    await cluster.start('c', { seeds: ['a:9000'] })
+    cluster.run(3000)
+    expect([a.peers.size, a.peers.get('b')?.since]).toEqual([2, since])
+    errorMs = 500
+    expect(a.peers.get('b')?.since).toBe(since + 500)
+  })
 })
 
 describe('values$', () => {
