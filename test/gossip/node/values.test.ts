@@ -1,5 +1,6 @@
 import * as t from 'io-ts'
 import { z } from 'zod'
+import { SimulatedCluster } from '../../../src/tools/testing/index.js'
 import { record, VirtualCluster } from '../../support/virtual-cluster.js'
 
 type Doc = { list: number[]; at: { n: number } }
@@ -57,6 +58,32 @@ describe('peers$', () => {
 })
 
 describe('values$', () => {
+  test("doesn't validate the other members' values again when one member writes", async () => {
+    const validated = new Set<number>()
+    const load = z.number().refine((value) => validated.add(value))
+    const simulated = new SimulatedCluster({ options: { schema: { load } } })
+    const [a, b, c] = simulated.startMany(['a', 'b', 'c'])
+    for (const [value, node] of [a, b, c].entries()) node.set('load', value)
+    simulated.advanceBy(5000)
+    const seen = record(a.values$('load'), (map) => [...map.values()])
+    validated.clear()
+    a.set('load', 7)
+    expect(seen.at(-1)).toEqual([7, 1, 2])
+    expect([...validated]).toEqual([7])
+  })
+
+  test("uses a renewed value's new property order in the next map", () => {
+    const simulated = new SimulatedCluster()
+    const [a, b] = simulated.startMany(['a', 'b'])
+    const seen = record(a.values$('scores'), (map) => JSON.stringify([...map.values()]))
+    b.set('scores', { x: 1, y: 1 })
+    simulated.advanceBy(5000)
+    b.set('scores', { y: 1, x: 1 }, { ttlMs: 60_000 })
+    simulated.advanceBy(5000)
+    a.set('scores', {})
+    expect(seen).toEqual(['[]', '[{"x":1,"y":1}]', '[{},{"y":1,"x":1}]'])
+  })
+
   test('includes this node, so all nodes emit the same map in the same order', async () => {
     const { a, b, c } = await cluster.trio()
     const seen = [a, b, c].map((node) => record(node.values$('load'), (map) => JSON.stringify([...map])))
