@@ -11,7 +11,7 @@ import { contentOf, MapDeployment } from './support.js'
 
 afterEach(() => jest.restoreAllMocks())
 
-test('a new replica does not name a replica of which it has only heard', async () => {
+test("a new replica doesn't tell its peers about a replica that it only knows second-hand", async () => {
   const deployment = new MapDeployment()
   const { cluster } = deployment
   const seed = cluster.start('seed')
@@ -21,11 +21,11 @@ test('a new replica does not name a replica of which it has only heard', async (
   const map = deployment.start('new')
   await cluster.advanceByAsync(2000)
   const response = await cluster.settle(messages.request('new:7000', 'compare', { root: 0, id: 1 }))
-  expect(map.isReady).toBe(false) // it waits for the replica that has gone
+  expect(map.isReady).toBe(false) // still waiting for the departed replica
   expect(response).toMatchObject({ replicas: [{ name: 'seed:7000', id: 1 }] })
 })
 
-test('new replicas become ready although one of them has heard of a replica that has gone [slow]', async () => {
+test('new replicas become ready even if one of them has heard from a replica that has since closed [slow]', async () => {
   const deployment = new MapDeployment({ seed: 2, link: { latencyMs: 2 } })
   const { cluster } = deployment
   const open = (name: string) => deployment.start(name, {}, { seeds: ['seed'] })
@@ -46,8 +46,8 @@ test('new replicas become ready although one of them has heard of a replica that
   expect(cluster.runUntil(() => maps.every(({ isReady }) => isReady), 30_000, 500)).toBeDefined()
 })
 
-describe('a replica at rest', () => {
-  test('compares every 8 s, and with both partners after a write', () => {
+describe('an idle replica', () => {
+  test('compares hashes every 8 s, and with both partners after a write', () => {
     const deployment = new MapDeployment()
     const [a] = deployment.joinAll('a', 'b')
     deployment.cluster.advanceBy(10_000)
@@ -60,7 +60,7 @@ describe('a replica at rest', () => {
     expect(compare$).toHaveBeenCalledTimes(2 * 2)
   })
 
-  test('pulls a write that it has missed as soon as another replica shows it a different hash', () => {
+  test('pulls a missed write as soon as another replica sends it a different hash', () => {
     const deployment = new MapDeployment()
     const [a, b] = deployment.joinAll('a', 'b')
     jest.spyOn(EntryExchange.prototype, 'push$').mockReturnValue(EMPTY)
@@ -73,7 +73,7 @@ describe('a replica at rest', () => {
   })
 })
 
-test('replicas do not rest while their entries differ', () => {
+test('replicas keep comparing every second while their entries differ', () => {
   const deployment = new MapDeployment()
   const [a] = deployment.joinAll('a', 'b')
   jest.spyOn(EntryExchange.prototype, 'push$').mockReturnValue(EMPTY)
@@ -85,7 +85,7 @@ test('replicas do not rest while their entries differ', () => {
   expect(compare$).toHaveBeenCalledTimes(2 * 8)
 })
 
-test('further idle maps of a node need no further timers', () => {
+test("additional idle maps on a node don't schedule additional timers", () => {
   const timersOf = (names: readonly string[]): number => {
     const cluster = new SimulatedCluster()
     const gossip = cluster.start('a')
@@ -95,14 +95,14 @@ test('further idle maps of a node need no further timers', () => {
     cluster.advanceBy(10_000)
     return schedule.mock.calls.length
   }
-  // The gossip rounds have jitter, so one more may fall into that time.
+  // Gossip rounds are jittered, so one extra round may fall within the measured period.
   expect(timersOf(['a', 'b', 'c'])).toBeLessThanOrEqual(timersOf(['a']) + 1)
 })
 
 test.each([
   ['one pull if no bucket differs', 0, 1],
   ['eight parallel pulls if all buckets differ', 1, 8],
-])('a full copy takes %s', (_, hashByte, pulls) => {
+])('copying a whole map takes %s', (_, hashByte, pulls) => {
   const deployment = new MapDeployment()
   const seed = deployment.cluster.start('seed')
   const messages = createMessages(seed, { namespace: 'map:flags' })
@@ -115,8 +115,8 @@ test.each([
   expect(pull).toHaveBeenCalledTimes(pulls)
 })
 
-describe('on a link that needs longer than the usual timeout of a request', () => {
-  test('a writer sends its entries once, and gets their acknowledgement', async () => {
+describe("on a link that's too slow for the usual request timeout", () => {
+  test('a writer pushes its entries only once and gets them acknowledged', async () => {
     const deployment = new MapDeployment()
     const { cluster } = deployment
     const [a] = deployment.joinAll('a', 'b')
@@ -127,7 +127,7 @@ describe('on a link that needs longer than the usual timeout of a request', () =
     expect(push$).toHaveBeenCalledTimes(1)
   })
 
-  test('each job sends its claim once, and runs [slow]', () => {
+  test('every job runs and sends its claim only once [slow]', () => {
     const cluster = new SimulatedCluster()
     const jobs = createJobs(cluster.start('a'))
     createJobs(cluster.start('b'))
@@ -142,7 +142,7 @@ describe('on a link that needs longer than the usual timeout of a request', () =
   })
 })
 
-test('a node leaves in time although its replica always has a request in flight [slow]', async () => {
+test('a node leaves within the timeout even if its replica always has a request in flight [slow]', async () => {
   const deployment = new MapDeployment({ link: { latencyMs: 300 } })
   const { cluster } = deployment
   const [a, ...peers] = deployment.joinAll('a', 'b', 'c', 'd')
@@ -156,7 +156,7 @@ test('a node leaves in time although its replica always has a request in flight 
   for (const peer of peers) expect(peer.get('last')).toBe(true)
 })
 
-test('a full copy goes on where a pause has ended it [slow]', () => {
+test('a new replica resumes copying the map where it left off after a pause [slow]', () => {
   const deployment = new MapDeployment()
   const { cluster } = deployment
   const old = deployment.join('old')
@@ -171,11 +171,12 @@ test('a full copy goes on where a pause has ended it [slow]', () => {
   cluster.resume('new')
   deployment.untilSync(() => copy.isReady)
   expect(contentOf(copy)).toEqual(contentOf(old))
-  // The rest may come twice, because the writer also lets the node fetch. A copy from the beginning would bring all entries twice.
+  // The remaining entries may arrive twice, because the writer also asks the new replica to fetch them. Restarting the
+  // copy would transfer all of them twice.
   expect(put.mock.calls.length).toBeLessThan(1.5 * size)
 })
 
-test('two replicas that wake from a pause do not take each other for current', async () => {
+test("two replicas that resume from a pause don't assume that the other is up to date", async () => {
   const deployment = new MapDeployment()
   const { cluster } = deployment
   cluster.start('seed')
@@ -192,7 +193,7 @@ test('two replicas that wake from a pause do not take each other for current', a
   expect(a.get('x')).toBe(1)
 })
 
-test('a replica gets a write that 25,000 later ones have pushed out of the log of their writer [slow]', async () => {
+test("a write reaches a replica even after 25,000 later writes have evicted it from the writer's log [slow]", async () => {
   const deployment = new MapDeployment()
   const [a, b] = deployment.joinAll('a', 'b')
   a.set('first', 1)
@@ -201,7 +202,7 @@ test('a replica gets a write that 25,000 later ones have pushed out of the log o
   expect(contentOf(b)).toEqual({ first: 1, busy: 25_000 })
 })
 
-test('a writer sends its entries again if a live replica has not answered for five minutes [slow]', async () => {
+test("a writer resends its entries if a live replica hasn't responded for five minutes [slow]", async () => {
   const deployment = new MapDeployment()
   const { cluster } = deployment
   const seed = cluster.start('seed')
@@ -216,7 +217,7 @@ test('a writer sends its entries again if a live replica has not answered for fi
   expect(await cluster.settle(confirmed)).toBe(300)
 })
 
-test('a replica reports each writer whose clock is ahead, and repeats a report only after 1,000 others [slow]', async () => {
+test('a replica reports clock-skew once per writer, and again only after 1,000 other writers [slow]', async () => {
   const deployment = new MapDeployment()
   const { cluster } = deployment
   deployment.join('a')

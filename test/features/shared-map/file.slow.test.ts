@@ -41,7 +41,7 @@ afterEach(async () => {
   rmSync(folder, { recursive: true })
 })
 
-/** Virtual time stands still while the real disk works, so that no timeout depends on its speed. */
+/** Waits until the node's file is saved. Virtual time doesn't advance, so a slow disk can't cause a timeout. */
 const saved = (name: string): Promise<unknown> => deployment.on(name).replicated({ peers: 0 })
 
 const retire = async (name: string): Promise<void> => {
@@ -50,7 +50,7 @@ const retire = async (name: string): Promise<void> => {
 }
 
 describe('a shared map with a file', () => {
-  it('survives a crash of all nodes, also for a node without a file that starts first', async () => {
+  it('survives a crash of all nodes, even if a node without a file starts first', async () => {
     const a = deployment.join('a', { file: join(folder, 'new/folder/a.json') })
     a.set('stays', { n: 1 })
     a.set('expires', 2, { ttlMs: 5000 })
@@ -64,7 +64,7 @@ describe('a shared map with a file', () => {
     deployment.untilSync(() => b.get('stays') !== undefined)
   })
 
-  it('is saved before leave() ends, and soon after a change without any call', async () => {
+  it('is saved automatically soon after a change, and before leave() completes', async () => {
     const a = deployment.join('a', fileOf('a'))
     const holds = (text: string): boolean =>
       readdirSync(folder).includes('a.json') && readFileSync(fileOf('a').file, 'utf8').includes(text)
@@ -99,7 +99,7 @@ describe('a shared map with a file', () => {
     expect(deployment.diagnosticsOf('map-outdated')).toHaveLength(reports)
   })
 
-  it('appends a change, and replaces a file that has grown; the file is private, and keeps its mode', async () => {
+  it("appends changes to a private file, and keeps the file's mode when compacting it", async () => {
     const a = deployment.join('a', fileOf('a'))
     const { file } = fileOf('a')
     const statAfter = async (key: string, bytes: number) => {
@@ -117,7 +117,7 @@ describe('a shared map with a file', () => {
     expect(third.size).toBeLessThan(300)
   })
 
-  it('ignores the part of a line that a crash has left, and loses nothing if it saves before it has read all', async () => {
+  it('ignores a partial line left by a crash, and loses nothing when saving before the file is fully loaded', async () => {
     const a = deployment.join('a', fileOf('a'))
     for (const key of 'abc') a.set(key, 'x'.repeat(200_000))
     await retire('a')
@@ -129,7 +129,7 @@ describe('a shared map with a file', () => {
   })
 
   it.each(['', '{"format":1,"map":"flags","purgedUntilMs":0}\n[{"key":"x"}]\n', '{"format":1}\n', '\0\0\0'])(
-    'reports and keeps the damaged file %j, and gets the entries from a peer',
+    'reports and backs up a corrupt file containing %j, and copies the entries from a peer',
     async (text) => {
       deployment.join('a').set('x', 1)
       writeFileSync(fileOf('b').file, text)
@@ -144,7 +144,7 @@ describe('a shared map with a file', () => {
   )
 
   it.each(['rename', 'chmod'] as const)(
-    'goes on saving where %s is not permitted, also after a partial line',
+    "keeps saving when %s isn't permitted, even if the file ends in a partial line",
     async (call) => {
       deployment.join('a', fileOf('a')).set('first', 1)
       await retire('a')
@@ -164,14 +164,14 @@ describe('a shared map with a file', () => {
     },
   )
 
-  it('refuses the file of another map, and a folder', async () => {
+  it("rejects another map's file, or a directory in place of a file", async () => {
     deployment.join('a', fileOf('a')).set('x', 1)
     await saved('a')
     expect(() => createSharedMap(cluster.gossip('a'), 'other', fileOf('a'))).toThrow(/belongs to map "flags"/)
     expect(() => createSharedMap(cluster.gossip('a'), 'other', { file: folder })).toThrow(ConfigError)
   })
 
-  it('rejects replicated() and reports once while the file cannot be written, and saves when it can', async () => {
+  it('rejects replicated() and reports one diagnostic while the file is unwritable, then recovers', async () => {
     const a = deployment.join('a', fileOf('a'))
     mkdirSync(fileOf('a').file)
     a.set('x', 'late')
@@ -183,7 +183,7 @@ describe('a shared map with a file', () => {
     expect(deployment.diagnosticsOf('map-file')).toHaveLength(1)
   })
 
-  it('leaves no unhandled rejection if replicated() is called after the end, with a file that cannot be written', async () => {
+  it('causes no unhandled rejection if replicated() is called after stop() and the file is unwritable', async () => {
     const source = `
       import { mkdirSync } from 'node:fs'
       import { createGossip } from './src/gossip/index.js'
@@ -205,10 +205,10 @@ describe('a shared map with a file', () => {
   })
 })
 
-describe('a real process', () => {
+describe('a shared map with a file, in a real process,', () => {
   const writer = (): string[] => [...sourceFlags, join(__dirname, 'fixtures/writer.ts'), fileOf('a').file]
 
-  it('finds each confirmed write in an intact file after a SIGKILL during a save', async () => {
+  it('keeps the file intact and every confirmed write after a SIGKILL during a save', async () => {
     let safe = 0
     for (let kills = 0; kills < 5; kills++) {
       const { child, exited } = startNode(writer(), { stdio: ['ignore', 'pipe', 'inherit'] })
@@ -222,7 +222,7 @@ describe('a real process', () => {
         } else {
           expect(line).toMatch(/^safe/)
           safe = Number(count)
-          // Each round waits for one more event of the file system, so that the kills hit different steps of a save.
+          // Each iteration waits for one more file system event, so that the kills hit different steps of a save.
           watcher ??= watch(folder, () => events++ === kills && child.kill('SIGKILL'))
         }
       }
@@ -253,7 +253,7 @@ describe('a real process', () => {
     expect(lines.slice(0, 3)).toEqual(['found 0 0', 'safe 1', 'safe 2'])
   })
 
-  it('keeps the confirmed writes if the disk takes only a part of a save', async () => {
+  it('keeps confirmed writes if a save is only partly written to disk', async () => {
     deployment.join('a', fileOf('a')).set('count', 7)
     await retire('a')
     const env = { ...process.env, TSX_DISABLE_CACHE: '1' }

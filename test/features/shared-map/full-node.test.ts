@@ -7,7 +7,7 @@ afterEach(() => {
   config.onUnhandledError = null
 })
 
-test('a shared map on a node without room for its id reports that, and is ready once it has room', async () => {
+test('a map on a node at its key limit reports limit-exceeded, and becomes ready once keys are freed', async () => {
   const unhandled = jest.fn()
   config.onUnhandledError = unhandled
   const cluster = new SimulatedCluster({ options: { limits: { maxKeysPerPeer: 30 } } })
@@ -25,7 +25,7 @@ test('a shared map on a node without room for its id reports that, and is ready 
 
   for (const filler of fillers) filler.delete('key')
   await cluster.settle(whenReady)
-  // RxJS reports an unhandled error in a timer.
+  // RxJS reports unhandled errors from a timer, so wait for it to fire.
   await new Promise((resolve) => setTimeout(resolve, 0))
   expect(unhandled).not.toHaveBeenCalled()
 })

@@ -1,6 +1,6 @@
 import { contentOf, MapDeployment } from './support.js'
 
-describe('a value that is set while a process is paused', () => {
+describe("a value with a TTL that's set while a replica is paused", () => {
   const setDuringPause = (ttlMs: number, { clockOffsetMs = 0, isSuspended = false } = {}) => {
     const deployment = new MapDeployment()
     const { cluster } = deployment
@@ -9,7 +9,7 @@ describe('a value that is set while a process is paused', () => {
     writer.set('policy', 'strict')
     cluster.advanceBy(1000)
     cluster.pause('paused')
-    // The monotonic clock of a suspended machine stops.
+    // The monotonic clock stops while a machine is suspended.
     if (isSuspended) cluster.time('paused').drift(1e-9)
     writer.set('grant', 'admin', { ttlMs })
     cluster.advanceBy(10_000)
@@ -18,7 +18,7 @@ describe('a value that is set while a process is paused', () => {
     return { deployment, cluster, paused }
   }
 
-  it('shows neither there nor in a new process if it has expired meanwhile', async () => {
+  it('never appears on that replica, or on a new one, if it expires during the pause', async () => {
     const { deployment, cluster, paused } = setDuringPause(9000)
     const changes: unknown[] = []
     paused.changes$.subscribe((change) => changes.push(change))
@@ -27,13 +27,13 @@ describe('a value that is set while a process is paused', () => {
     expect([changes, contentOf(deployment.join('new'))]).toEqual([[], { policy: 'strict' }])
   })
 
-  it('does not show after its expiry if the whole machine was suspended', () => {
+  it("isn't visible after it expires, even if the replica's whole machine was suspended", () => {
     const { cluster, paused } = setDuringPause(9000, { isSuspended: true })
     cluster.advanceBy(1000)
     expect(contentOf(paused)).toEqual({ policy: 'strict' })
   })
 
-  it('ends there at the same time as on its writer', () => {
+  it('expires on that replica at the same time as on the writer', () => {
     const { cluster, paused } = setDuringPause(12_000)
     cluster.advanceBy(1900)
     expect(paused.get('grant')).toBe('admin')
@@ -41,7 +41,7 @@ describe('a value that is set while a process is paused', () => {
     expect(paused.get('grant')).toBeUndefined()
   })
 
-  it('ends there at most a second early, although the clock of its writer is far behind', () => {
+  it("expires on that replica at most a second early, even if the writer's clock is far behind", () => {
     const { cluster, paused } = setDuringPause(13_000, { clockOffsetMs: -600_000 })
     cluster.advanceBy(1900)
     expect(paused.get('grant')).toBe('admin')
@@ -50,7 +50,7 @@ describe('a value that is set while a process is paused', () => {
   })
 })
 
-it('keeps the whole duration of a later value from a slow clock, while the catch-up waits for a third process', () => {
+it('a value set after a pause keeps its full TTL despite a slow writer clock and an unfinished catch-up', () => {
   const deployment = new MapDeployment({ options: { pauseToleranceMs: 30_000 } })
   const { cluster } = deployment
   const writer = deployment.join('writer', {}, { clockOffsetMs: -30_000 })

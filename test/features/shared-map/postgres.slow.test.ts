@@ -7,7 +7,7 @@ import { usePostgres } from '../../support/postgres.js'
 
 const { connectionString } = usePostgres()
 
-/** Runs a node without peers, and stops it without a handover. */
+/** Calls `use` with the map of a standalone node, then stops the node without a handover. */
 const withMap = async <T>(use: (map: SharedMap) => T | Promise<T>): Promise<T> => {
   const pool = new pg.Pool({ connectionString })
   const gossip = createGossip({ cluster: 'shop' })
@@ -22,7 +22,7 @@ const withMap = async <T>(use: (map: SharedMap) => T | Promise<T>): Promise<T> =
   }
 }
 
-test('PostgreSQL keeps the concurrent writes of three nodes to the same rows, with any strings', async () => {
+test("PostgreSQL keeps three nodes' concurrent writes to the same rows, including NULs and lone surrogates", async () => {
   const entriesOf = (writer: string) => Array.from({ length: 2000 }, (_, i) => [`${writer}\0${i}`, '\ud800'] as const)
   const writers = ['a', 'b', 'c']
   const write = (writer: string) =>
@@ -36,7 +36,7 @@ test('PostgreSQL keeps the concurrent writes of three nodes to the same rows, wi
   )
 }, 60_000)
 
-test('a locked row delays neither the other saves of its writer nor its own save after the lock has ended', async () => {
+test("a locked row doesn't delay saving other rows, and is saved promptly once it's unlocked", async () => {
   const operator = new pg.Client({ connectionString })
   await operator.connect()
   try {

@@ -1,9 +1,12 @@
 import { contentOf, MapDeployment } from './support.js'
 
-/** Each node connects to all others at its start, so 300 nodes take six minutes of CPU and about 6 GB in one process. */
+/**
+ * The number of replicas. Every node connects to all the others at startup, so 300 nodes need six minutes of CPU time
+ * and about 6 GB in one process.
+ */
 const count = Number(process.env['NODES'] ?? 30)
 
-test(`${count} replicas start together, keep few connections at rest, and spread a write that one of them got`, async () => {
+test(`${count} replicas start together, keep few connections while idle, and spread a crashed writer's write`, async () => {
   const deployment = new MapDeployment()
   const { cluster } = deployment
   const names = Array.from({ length: count }, (_, i) => `pod-${i}`)
@@ -18,7 +21,8 @@ test(`${count} replicas start together, keep few connections at rest, and spread
   expect(dials.flatMap(({ mock }) => mock.calls)).toEqual([])
   maps[1]!.set('confirmed', 1)
   expect(await cluster.settle(maps[1]!.replicated())).toBe(count - 1)
-  // Only the connections to two partners, and to the two nodes whose partner the writer is, were still open.
+  // The writer only had four connections left open: to its two partners, and to the two nodes that have it as a
+  // partner.
   expect(dials[1]!.mock.calls.length).toBeGreaterThanOrEqual(count - 1 - 4)
 
   for (const name of names.slice(3)) cluster.network.cut('pod-1', name)

@@ -20,14 +20,14 @@ const record = <T>(source$: Observable<T>): T[] => {
   return values
 }
 
-/** Records what each stream says about the key "x". */
+/** Records what each of the map's streams emits for the key "x". */
 const follow = (flags: SharedMap) => ({
   value$: record(flags.value$('x')),
   entries$: record(flags.entries$.pipe(map((all) => all.get('x')))),
   changes$: record(flags.changes$.pipe(map(({ kind, value, previous }) => ({ kind, value, previous })))),
 })
 
-/** Sets "x" to 1, and calls `act` when that value has run out but the timer of the map has not yet run. */
+/** Sets "x" to 1, and calls `act` after the value's TTL has elapsed but before the map's expiry timer fires. */
 const atExpiry = <T>(flags: SharedMap, act: () => T): T => {
   const results: T[] = []
   cluster.scheduler.advanceTo(Math.ceil(cluster.scheduler.now()))
@@ -37,8 +37,8 @@ const atExpiry = <T>(flags: SharedMap, act: () => T): T => {
   return results[0]!
 }
 
-describe('a subscription inside a subscriber', () => {
-  it('begins with the current state, and gets only later changes', () => {
+describe('a shared map subscription', () => {
+  it('made inside a subscriber starts with the current state and gets only later changes', () => {
     const a = deployment.join('a')
     let seen: ReturnType<typeof follow> | undefined
     a.entries$.subscribe()
@@ -52,7 +52,7 @@ describe('a subscription inside a subscriber', () => {
     expect(seen).toEqual({ value$: [3, 4], entries$: [3, 4], changes$: [{ kind: 'set', value: 4, previous: 3 }] })
   })
 
-  it('begins with the map that has the change, also if entries$ has another subscriber', () => {
+  it('to entries$ made inside a subscriber sees the triggering change, even if entries$ is already in use', () => {
     const a = deployment.join('a')
     a.entries$.subscribe()
     const load$ = a.entries$.pipe(take(1))
@@ -66,7 +66,7 @@ describe('a subscription inside a subscriber', () => {
     expect(loaded.map((all) => all.get('x'))).toEqual([1, 2])
   })
 
-  it('gets a write of its first callback after that callback has returned', () => {
+  it('that writes from its first callback gets that write after the callback returns', () => {
     const a = deployment.join('a')
     const seen: unknown[] = []
     a.value$('x').subscribe((value) => {
@@ -78,7 +78,7 @@ describe('a subscription inside a subscriber', () => {
 })
 
 describe.each([0, 1500])('in a map with %i other keys', (keyCount) => {
-  it('withLatestFrom combines the states after the same change', () => {
+  it('withLatestFrom sees the same change on both streams, whichever two are combined', () => {
     const a = deployment.join('a')
     for (let i = 0; i < keyCount; i++) a.set(`k${i}`, 0)
     const states: Observable<unknown>[] = [a.value$('x'), a.entries$.pipe(map((all) => all.get('x')))]
@@ -89,7 +89,7 @@ describe.each([0, 1500])('in a map with %i other keys', (keyCount) => {
     expect(pairs.map((emitted) => emitted.at(-1))).toEqual(Array(6).fill([1, 1]))
   })
 
-  it('entries$ emits the last map to a subscriber that comes after the end, and completes', () => {
+  it('entries$ emits the final entries and completes when subscribed to after close()', () => {
     const a = deployment.join('a')
     for (let i = 0; i < keyCount; i++) a.set(`k${i}`, 0)
     void a.close()
@@ -100,11 +100,11 @@ describe.each([0, 1500])('in a map with %i other keys', (keyCount) => {
   })
 })
 
-describe('a value that has just run out', () => {
+describe('a value whose TTL has just elapsed', () => {
   const setFirst = { kind: 'set', value: 1, previous: undefined }
   const expired = { kind: 'expired', value: undefined, previous: 1 }
 
-  it('reaches all streams if it is set again after a read has missed it', () => {
+  it("is emitted again on all streams if it's set again after a read found it expired", () => {
     const a = deployment.join('a')
     const early = follow(a)
     const late = atExpiry(a, () => {
@@ -116,26 +116,26 @@ describe('a value that has just run out', () => {
     expect(early.changes$).toEqual([setFirst, expired, setFirst])
   })
 
-  it('does not expire if it is set again before any read has missed it', () => {
+  it("doesn't emit an expiry if it's set again before anything reads it", () => {
     const a = deployment.join('a')
     const seen = follow(a)
     atExpiry(a, () => a.set('x', 1, { ttlMs: 60_000 }))
     expect(seen.changes$).toEqual([setFirst])
   })
 
-  it('does not expire a second time for a subscriber whose read has missed it', () => {
+  it("doesn't emit an expiry to a subscriber that subscribes after a read found it expired", () => {
     const a = deployment.join('a')
     const late = atExpiry(a, () => ({ read: contentOf(a), changes: record(a.changes$) }))
     expect(late).toEqual({ read: {}, changes: [] })
   })
 
-  it('is not in the first map of entries$', () => {
+  it('is left out of the first entries$ snapshot', () => {
     const a = deployment.join('a')
     a.entries$.subscribe()
     expect(atExpiry(a, () => record(a.entries$)).map(({ size }) => size)).toEqual([0])
   })
 
-  it('expires for the subscribers after the read that has missed it, and not inside that read', () => {
+  it('emits its expiry after the read that found it expired, not during that read', () => {
     const a = deployment.join('a')
     const changes = follow(a).changes$
     expect(atExpiry(a, () => [a.get('x'), changes.length])).toEqual([undefined, 1])
@@ -143,7 +143,7 @@ describe('a value that has just run out', () => {
   })
 })
 
-it('emits the expiries that one read has found over several turns', async () => {
+it('changes$ spreads the expiries found by a single read over several event loop turns', async () => {
   const a = deployment.join('a')
   cluster.scheduler.advanceTo(Math.ceil(cluster.scheduler.now()))
   cluster.scheduler.schedule(() => a.entries(), 1000)
@@ -153,7 +153,7 @@ it('emits the expiries that one read has found over several turns', async () => 
   expect(turns).toEqual([1000, 1000, 100])
 })
 
-it('emits the expiries that its timer has found over several turns', async () => {
+it("changes$ spreads the expiries found by the map's timer over several event loop turns", async () => {
   const a = deployment.join('a')
   for (let i = 0; i < 1100; i++) a.set(`k${i}`, 1, { ttlMs: 1000 })
   const turns = countPerTurn(a.changes$)
@@ -161,7 +161,7 @@ it('emits the expiries that its timer has found over several turns', async () =>
   expect(turns).toEqual([1000, 100])
 })
 
-it('emits expiries in one turn although their subscriber reads other keys that are due', async () => {
+it('changes$ emits expiries in a single turn even if a subscriber reads other expired keys', async () => {
   const a = deployment.join('a')
   for (let i = 0; i < 20; i++) a.set(`${i}`, 1, { ttlMs: 1000 })
   const turns = countPerTurn(a.changes$.pipe(tap(({ key }) => a.get(`${Number(key) + 1}`))))
@@ -169,25 +169,28 @@ it('emits expiries in one turn although their subscriber reads other keys that a
   expect(turns).toEqual([20])
 })
 
-it.each(['set', 'deleted', 'expired'])('gives a pipe that retries the other keys that are %s together', (kind) => {
-  const a = deployment.join('a')
-  const b = deployment.join('b')
-  const keys = ['x', 'y', 'z']
-  const seen: string[] = []
-  const fail = (change: SharedMapChange): void => {
-    if (change.kind === kind) seen.push(change.key)
-    throw new Error('the cleanup has failed')
-  }
-  b.changes$.pipe(tap(fail), retry()).subscribe()
-  for (const key of keys) a.set(key, 1, { ttlMs: 1000 })
-  cluster.advanceBy(500)
-  if (kind === 'deleted') for (const key of keys) a.delete(key)
-  cluster.advanceBy(1000)
-  expect(seen).toEqual(keys)
-})
+it.each(['set', 'deleted', 'expired'])(
+  'changes$ delivers every "%s" change in a batch to a pipe that throws and retries',
+  (kind) => {
+    const a = deployment.join('a')
+    const b = deployment.join('b')
+    const keys = ['x', 'y', 'z']
+    const seen: string[] = []
+    const fail = (change: SharedMapChange): void => {
+      if (change.kind === kind) seen.push(change.key)
+      throw new Error('the cleanup has failed')
+    }
+    b.changes$.pipe(tap(fail), retry()).subscribe()
+    for (const key of keys) a.set(key, 1, { ttlMs: 1000 })
+    cluster.advanceBy(500)
+    if (kind === 'deleted') for (const key of keys) a.delete(key)
+    cluster.advanceBy(1000)
+    expect(seen).toEqual(keys)
+  },
+)
 
 describe('a value that fails validation', () => {
-  it('can be repaired by a subscriber of its diagnostic, also if the clock of its writer is ahead', () => {
+  it("can be overwritten from a diagnostics$ subscriber, even if the writer's clock is ahead", () => {
     const old = deployment.join('old', {}, { clockOffsetMs: 10_000 })
     const strict = deployment.join('strict', { schema: t.number })
     cluster.gossip('strict').diagnostics$.subscribe(({ kind }) => kind === 'value-refused' && strict.set('x', 100))
@@ -201,7 +204,7 @@ describe('a value that fails validation', () => {
     expect(seen.changes$.map(({ previous }) => previous)).toEqual([undefined, 50, undefined])
   })
 
-  it('does not show after a subscriber has stopped the node in the middle of a batch', () => {
+  it('stays hidden when a subscriber stops the node in the middle of a batch', () => {
     const old = deployment.join('old')
     const strict = deployment.join('strict', { schema: t.number })
     cluster.advanceBy(1000)
@@ -213,8 +216,8 @@ describe('a value that fails validation', () => {
   })
 })
 
-describe('a validator', () => {
-  /** `validated$` emits inside the validator of the map `strict`. */
+describe("a shared map's validator", () => {
+  /** Starts two replicas. The returned `validated$` emits once, from inside the validator of the `strict` replica. */
   const joinWithValidator = () => {
     const validated$ = new Subject<unknown>()
     const isValid = (value: unknown): boolean => {
@@ -228,7 +231,7 @@ describe('a validator', () => {
     return { old, strict, validated$: validated$.pipe(take(1)) }
   }
 
-  it('reads the map as it was before the value that it checks', () => {
+  it('sees the previous value if it reads the key being validated', () => {
     const { old, strict, validated$ } = joinWithValidator()
     const reads = record(validated$.pipe(map(() => strict.get('x'))))
     old.set('x', 'text')
@@ -236,7 +239,7 @@ describe('a validator', () => {
     expect([reads, strict.get('x')]).toEqual([[1], undefined])
   })
 
-  it('may write the key whose value it checks', () => {
+  it('can write to the key being validated', () => {
     const { old, strict, validated$ } = joinWithValidator()
     const seen = follow(strict)
     validated$.subscribe(() => strict.set('x', 3))

@@ -1,4 +1,5 @@
-// A map after its first hour, when tombstones pass the horizon. All clocks skip the idle part of that hour together.
+// Tests shared maps that have run for over an hour, when tombstones pass the horizon and can be purged. To save time,
+// all clocks jump over the idle part of that hour together.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -35,11 +36,17 @@ const joinWith = (host: string, options: SharedMapOptions = {}, aheadMs = 0): Sh
 
 const storeOf = (host: string) => ({ store: database.storeFor(host, () => cluster.time(host)) })
 
-/** A bucket keeps ten old tombstones of each kind, so a test needs far fewer keys if they all share one. */
+/**
+ * Keys that all hash to the same bucket as "busy". Each bucket keeps ten old tombstones of each kind, so sharing a
+ * bucket triggers purging with far fewer keys.
+ */
 const crowdedKeys: string[] = []
 for (let i = 0; crowdedKeys.length < 200; i++) if (bucketOf(`s${i}`) === bucketOf('busy')) crowdedKeys.push(`s${i}`)
 
-/** Counts the entries that any table is offered from now on: its own writes, and all that it gets from peers or rows. */
+/**
+ * Starts counting `put` calls on all tables, which covers local writes and entries from peers or the store. Returns a
+ * function that reads the count.
+ */
 const countOffers = (): (() => number) => {
   const put = jest.spyOn(EntryTable.prototype, 'put')
   return () => put.mock.calls.length
@@ -47,8 +54,10 @@ const countOffers = (): (() => number) => {
 
 const offsetsMs = [0, 3000, -90_000, 10 * minuteMs, -60 * minuteMs, 60 * minuteMs]
 
-describe.each(offsetsMs)('replicas that agree, of which one has a clock that is %i ms ahead', (aheadMs) => {
-  /** Lets the tombstones pass the horizon of each clock. The replicas see each skip in a comparison. */
+describe.each(offsetsMs)('in-sync replicas with one clock off by %i ms', (aheadMs) => {
+  /**
+   * Advances time until the tombstones are past every replica's horizon, letting the replicas compare after each jump.
+   */
   const age = (): void => {
     for (let minutes = 0; minutes < 130; minutes += 10) {
       skipMinutes(9)
@@ -56,7 +65,7 @@ describe.each(offsetsMs)('replicas that agree, of which one has a clock that is 
     }
   }
 
-  it('copy no entry while their tombstones pass the horizon', () => {
+  it("don't transfer any entries while their tombstones pass the horizon", () => {
     const maps = [joinWith('a'), joinWith('b', {}, aheadMs), joinWith('c')]
     for (const [i, key] of crowdedKeys.entries()) {
       const map = maps[i % 3]!
@@ -71,7 +80,7 @@ describe.each(offsetsMs)('replicas that agree, of which one has a clock that is 
     expect(maps.map(contentOf)).toEqual(Array(3).fill({ busy: 'stays' }))
   })
 
-  it('copy no record of a job', () => {
+  it("don't transfer any job records while those records expire", () => {
     const [jobs] = [0, aheadMs, 0].map((clockOffsetMs, i) => createJobs(cluster.start(`n${i}`, { clockOffsetMs })))
     cluster.advanceBy(20_000)
     const work = jest.fn()
@@ -84,9 +93,9 @@ describe.each(offsetsMs)('replicas that agree, of which one has a clock that is 
   })
 })
 
-describe('expired values free their room after an hour, and not before', () => {
+describe('expired values', () => {
   const limit = { maxMapBytes: 100_000 }
-  /** Writes values until the map is full, and returns their number. */
+  /** Writes values until the map is full, and returns how many fit. */
   const fill = (map: SharedMap, prefix: string, valueBytes: number): number => {
     let count = 0
     const write = (): void => {
@@ -96,22 +105,25 @@ describe('expired values free their room after an hour, and not before', () => {
     return count
   }
 
-  it.each([50, 3000, 5000])('with %i bytes each, through a deploy every 20 minutes', async (valueBytes) => {
-    let maps = ['a0', 'b0'].map((host) => joinWith(host, limit))
-    const room = fill(maps[0]!, 'a', valueBytes)
-    for (const release of [1, 2, 3]) {
-      skipMinutes(19)
-      const old = cluster.names
-      maps = [`a${release}`, `b${release}`].map((host) => joinWith(host, limit))
-      for (const host of old) await deployment.leave(host)
-      expect(() => maps[0]!.set('large', 'x'.repeat(20_000))).toThrow('the map is full')
-    }
-    skipMinutes(4)
-    // The id of the new writer may have another number of digits.
-    expect(fill(maps[0]!, 'b', valueBytes) / room).toBeCloseTo(1, 1)
-  })
+  it.each([50, 3000, 5000])(
+    'of %i bytes count toward maxMapBytes for an hour, even with a deploy every 20 minutes',
+    async (valueBytes) => {
+      let maps = ['a0', 'b0'].map((host) => joinWith(host, limit))
+      const room = fill(maps[0]!, 'a', valueBytes)
+      for (const release of [1, 2, 3]) {
+        skipMinutes(19)
+        const old = cluster.names
+        maps = [`a${release}`, `b${release}`].map((host) => joinWith(host, limit))
+        for (const host of old) await deployment.leave(host)
+        expect(() => maps[0]!.set('large', 'x'.repeat(20_000))).toThrow('the map is full')
+      }
+      skipMinutes(4)
+      // The count is approximate because the new writer's id may have a different number of digits.
+      expect(fill(maps[0]!, 'b', valueBytes) / room).toBeCloseTo(1, 1)
+    },
+  )
 
-  it('as soon as a process is ready that has loaded them from its file', async () => {
+  it('that are loaded from a file an hour later no longer count toward maxMapBytes once the map is ready', async () => {
     const folder = mkdtempSync(join(tmpdir(), 'shared-map-'))
     const options = { ...limit, file: join(folder, 'map.json') }
     const first = joinWith('a', options)
@@ -125,7 +137,7 @@ describe('expired values free their room after an hour, and not before', () => {
     rmSync(folder, { recursive: true })
   })
 
-  it('but an expired value behind the horizon makes no room for a new value of its key', () => {
+  it("that are past the horizon don't free up space a second time when they're overwritten", () => {
     const map = joinWith('a', limit)
     map.set('old', 'x'.repeat(3000), { ttlMs: 1000 })
     skipMinutes(62)
@@ -134,7 +146,7 @@ describe('expired values free their room after an hour, and not before', () => {
   })
 })
 
-test('a new replica does not keep the expired values that it copies for another hour', () => {
+test("a new replica doesn't restart the one-hour retention of the expired values that it copies", () => {
   const first = joinWith('a')
   for (let i = 0; i < 20; i++) first.set(`s${i}`, 'x'.repeat(5000), { ttlMs: 1000 })
   skipMinutes(55)
@@ -147,7 +159,7 @@ test('a new replica does not keep the expired values that it copies for another 
   expect(offers()).toBe(0)
 })
 
-test('a new process saves no row for the expired values that it copies from a peer', () => {
+test("a new process doesn't save any rows for expired values that it copies from a peer", () => {
   const first = joinWith('a', storeOf('a'))
   first.set('session', 1, { ttlMs: 1000 })
   cluster.advanceBy(10_000)
@@ -163,7 +175,7 @@ test('a new process saves no row for the expired values that it copies from a pe
   expect(saved).toEqual([])
 })
 
-describe('the row of a busy key', () => {
+describe('the store row of a frequently written key', () => {
   const entriesInRow = (): number => {
     const { meta } = database.rowOf(rowTypeOf('flags'), String(bucketOf('busy')))!
     return (JSON.parse(meta) as { entries: unknown[] }).entries.length
@@ -178,7 +190,7 @@ describe('the row of a busy key', () => {
     }
   }
 
-  it('loses the expired values after an hour, although two replicas save it in turns', () => {
+  it('is purged of expired values after an hour, even if two replicas take turns saving it', () => {
     const maps = startTwo(0)
     for (const key of crowdedKeys) maps[0]!.set(key, 1, { ttlMs: 1000 })
     cluster.advanceBy(10_000)
@@ -189,7 +201,7 @@ describe('the row of a busy key', () => {
     expect(entriesInRow()).toBe(11)
   })
 
-  it('is saved only by its writer, also if the other replica purges its tombstones ten minutes later', () => {
+  it('is saved only by the writer, even if the other replica purges its tombstones ten minutes later', () => {
     const [other, ahead] = startTwo(10 * minuteMs)
     for (const key of crowdedKeys) other!.delete(key)
     cluster.advanceBy(10_000)
@@ -201,7 +213,7 @@ describe('the row of a busy key', () => {
       return undefined
     }
     for (let i = 0; i < 10; i++) {
-      // A replica that polls between a write and its save would save the write, too.
+      // Pause the other replica, because if it polled between the write and its save, it would save the write too.
       cluster.pause('a')
       writeEachSecond([ahead!], 1)
       cluster.resume('a')
@@ -211,24 +223,27 @@ describe('the row of a busy key', () => {
   })
 })
 
-describe('a deletion that a replica has missed', () => {
-  it.each([0, 50 * minuteMs, -50 * minuteMs])('reaches it after 55 minutes if its clock is %i ms ahead', (aheadMs) => {
-    const maps = [joinWith('a'), joinWith('b'), joinWith('absent', {}, aheadMs)]
-    for (const key of crowdedKeys) maps[0]!.set(key, 1)
-    cluster.advanceBy(5000)
-    cluster.network.partition(['absent'])
-    for (const key of crowdedKeys) maps[0]!.delete(key)
-    cluster.advanceBy(5000)
-    cluster.crash('a')
-    skipMinutes(53)
-    cluster.advanceBy(minuteMs)
-    cluster.network.heal()
-    cluster.advanceBy(minuteMs)
-    expect(maps.slice(1).map(contentOf)).toEqual([{}, {}])
-  })
+describe('a deletion made during a partition', () => {
+  it.each([0, 50 * minuteMs, -50 * minuteMs])(
+    "reaches the isolated replica 55 minutes later when that replica's clock is off by %i ms",
+    (aheadMs) => {
+      const maps = [joinWith('a'), joinWith('b'), joinWith('absent', {}, aheadMs)]
+      for (const key of crowdedKeys) maps[0]!.set(key, 1)
+      cluster.advanceBy(5000)
+      cluster.network.partition(['absent'])
+      for (const key of crowdedKeys) maps[0]!.delete(key)
+      cluster.advanceBy(5000)
+      cluster.crash('a')
+      skipMinutes(53)
+      cluster.advanceBy(minuteMs)
+      cluster.network.heal()
+      cluster.advanceBy(minuteMs)
+      expect(maps.slice(1).map(contentOf)).toEqual([{}, {}])
+    },
+  )
 })
 
-test('a replica whose clock is a day ahead does not hide an expiring value from a comparison', () => {
+test('a replica whose clock is a day ahead still gets a value with a TTL through a hash comparison', () => {
   const writer = joinWith('writer')
   const other = joinWith('other')
   const ahead = joinWith('ahead', {}, 24 * 60 * minuteMs)
@@ -241,7 +256,7 @@ test('a replica whose clock is a day ahead does not hide an expiring value from 
   expect([other, ahead].map(contentOf)).toEqual([{ session: 1 }, { session: 1 }])
 })
 
-test('a write right after a wrong clock was set back by hours is not purged as an old tombstone', () => {
+test("a write made right after the clock jumps back by hours isn't purged as an old tombstone", () => {
   const maps = [joinWith('a'), joinWith('b')]
   cluster.time('a').step(120 * minuteMs)
   cluster.advanceBy(10_000)

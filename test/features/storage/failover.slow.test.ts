@@ -1,4 +1,5 @@
-// A shared map and jobs on a real PostgreSQL with a synchronous standby. The nodes never meet, so only the database connects them.
+// Tests a shared map and jobs against a real PostgreSQL server with a synchronous standby. The nodes never discover
+// each other, so they only communicate through the database.
 import { createGossip, type Gossip } from 'grapevine-rx'
 import { createJobs } from 'grapevine-rx/jobs'
 import { createSharedMap } from 'grapevine-rx/shared-map'
@@ -13,7 +14,7 @@ jest.setTimeout(90_000)
 
 const nodes: Gossip[] = []
 let server: PostgresServer
-/** The name of a job for each start of its work. */
+/** The names of the jobs that have started, with one entry per start. */
 let starts: string[]
 
 const stopNodes = () => Promise.all(nodes.splice(0).map((gossip) => gossip.stop()))
@@ -34,7 +35,7 @@ afterEach(async () => {
 const startNode = async (driver: Driver) => {
   const gossip = createGossip({ cluster: 'theater', host: '127.0.0.1', port: 0 })
   nodes.push(gossip)
-  // The outage is expected, and would otherwise be printed.
+  // Subscribing keeps the diagnostics about the expected outage from being printed.
   gossip.diagnostics$.subscribe()
   const store = postgresStore(poolOfGuide(driver, server.connectionString))
   const seats = createSharedMap(gossip, 'seats', { store })
@@ -51,7 +52,7 @@ const startNode = async (driver: Driver) => {
   }
 }
 
-/** A running node would repair the rows, or answer from its memory. */
+/** Stops all nodes and starts a new one, because a running node would repair the rows or answer from memory. */
 const replaceNodes = async (driver: Driver) => {
   await stopNodes()
   return startNode(driver)
@@ -67,7 +68,10 @@ const untilCommitWaitsForStandby = async (): Promise<void> => {
   await firstValueFrom(waiting$).finally(() => admin.end())
 }
 
-/** Makes the save of the action visible on the primary only, and resolves when the node has reacted to that row. */
+/**
+ * Runs `action` so that its save is visible on the primary but missing from the standby. Resolves once the node has
+ * reacted to that row, by either saving it again or confirming it.
+ */
 const revealUnreplicatedSave = async (action: () => Promise<unknown>) => {
   await server.stopStandby()
   const result = action()
@@ -81,8 +85,8 @@ const revealUnreplicatedSave = async (action: () => Promise<unknown>) => {
   return { reaction, result }
 }
 
-describe.each(drivers)('with the package %s', (driver) => {
-  test('a promotion under load fails no call, loses no write, and repeats no job', async () => {
+describe.each(drivers)('PostgreSQL failover with the %s driver', (driver) => {
+  test("doesn't fail any calls, lose writes or repeat jobs under load", async () => {
     const a = await startNode(driver)
     const b = await startNode(driver)
     let isPromoted = false
@@ -110,8 +114,8 @@ describe.each(drivers)('with the package %s', (driver) => {
     expect(starts.toSorted()).toEqual([...names].sort())
   })
 
-  describe('if a restart of the primary reveals a save that the standby lacks, and a promotion follows,', () => {
-    test('a write is confirmed only by the new primary', async () => {
+  describe('after a primary restart exposes a save that the standby lacks', () => {
+    test('confirms the write only once the new primary has it', async () => {
       const node = await startNode(driver)
       await node.write('first')
       const { reaction, result } = await revealUnreplicatedSave(() => node.write('second'))
@@ -120,7 +124,7 @@ describe.each(drivers)('with the package %s', (driver) => {
       expect([reaction, (await replaceNodes(driver)).keys()]).toEqual(['saves again', ['first', 'second']])
     })
 
-    test('a job starts once, and only when the new primary has its claim', async () => {
+    test('starts the job once, and only after the new primary has its claim', async () => {
       const node = await startNode(driver)
       await node.runOnce('first')
       const { reaction, result } = await revealUnreplicatedSave(() => node.runOnce('second'))

@@ -4,7 +4,7 @@ import { storeSeeds } from '../../../src/features/storage/index.js'
 import { SimulatedCluster } from '../../../src/tools/testing/index.js'
 import { SimulatedDatabase } from './simulated-database.js'
 
-test('three idle nodes with seeds, jobs and a map of 5,000 keys make at most 3 queries a second', async () => {
+test('three idle nodes with store seeds, jobs and a 5,000-key map make at most 3 queries per second', async () => {
   const cluster = new SimulatedCluster()
   const database = new SimulatedDatabase(cluster.scheduler)
   const [map] = ['a', 'b', 'c'].map((host) => {

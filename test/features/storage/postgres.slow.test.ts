@@ -38,7 +38,7 @@ const beforeEachInsert = (statement: string) =>
 
 type Plan = Record<'Shared Hit Blocks' | 'Shared Read Blocks', number>
 
-/** Runs a call of the store, and returns what its statement has cost. */
+/** Runs a store call under EXPLAIN ANALYZE, and returns the query plan of its first statement. */
 const planOf = async (call: (store: Store) => unknown): Promise<Plan> => {
   const plans: Plan[] = []
   const query = async (text: string, values?: unknown[]) => {
@@ -61,7 +61,7 @@ beforeAll(async () => {
   pgBouncer = await startPgBouncer(server, ports.PgBouncer)
   admin = new pg.Client(server.connectionString)
   await admin.connect()
-  // With this `extra_float_digits`, the server would round a version that is read as a float.
+  // With this `extra_float_digits` setting, the server would round a version if the store read it as a float.
   await admin.query(`
     ALTER ROLE postgres SET extra_float_digits = 0;
     CREATE ROLE app LOGIN;
@@ -80,20 +80,20 @@ afterAll(async () => {
   await server.remove()
 })
 
-describe.each(drivers)('with the package %s', (driver) => {
+describe.each(drivers)('postgresStore with the %s driver', (driver) => {
   const storeAt = (...address: Parameters<typeof urlOf>): SqlStore =>
     postgresStore(poolOfGuide(driver, urlOf(...address)))
 
-  test.each(['PostgreSQL', 'PgBouncer'] as const)('the store keeps the rules of a store on %s', (target) =>
+  test.each(['PostgreSQL', 'PgBouncer'] as const)('passes checkStore on %s', (target) =>
     expect(checkStore(storeAt(target))).resolves.toBe(undefined),
   )
 
-  describe('setUp', () => {
+  describe('during setUp', () => {
     test.each([
       ['PostgreSQL', 'postgres'],
       ['PostgreSQL', 'isolated'],
       ['PgBouncer', 'postgres'],
-    ] as const)('runs on several connections to %s at once, as the role %s', async (target, role) => {
+    ] as const)('tolerates concurrent calls on several connections to %s as the %s role', async (target, role) => {
       const store = storeAt(target, role)
       for (let round = 0; round < 3; round++) {
         await dropTables()
@@ -102,7 +102,7 @@ describe.each(drivers)('with the package %s', (driver) => {
       }
     })
 
-    test('needs only the rights of the guide once an operator has run its SQL', async () => {
+    test('needs only the privileges listed in the guide once an operator has run setUpSql', async () => {
       const store = storeAt('PostgreSQL', 'app')
       await expect(store.setUp()).rejects.toMatchObject({
         code: 'CONFIG',
@@ -113,7 +113,7 @@ describe.each(drivers)('with the package %s', (driver) => {
       await expect(checkStore(store)).resolves.toBe(undefined)
     })
 
-    test('keeps each schema apart, and keeps its rows at a later call', async () => {
+    test('keeps schemas separate, and preserves existing rows', async () => {
       const store = storeAt('PostgreSQL')
       const other = postgresStore(poolOfGuide(driver, urlOf('PostgreSQL')), { schema: `Staging-${driver}` })
       await other.setUp()
@@ -123,7 +123,7 @@ describe.each(drivers)('with the package %s', (driver) => {
     })
   })
 
-  describe('and existing tables,', () => {
+  describe('and existing tables', () => {
     let store: SqlStore
 
     beforeEach(async () => {
@@ -132,12 +132,12 @@ describe.each(drivers)('with the package %s', (driver) => {
       await store.save('any', [write('a'), write('b')])
     })
 
-    test('setUp refuses a later version by name', async () => {
+    test('rejects a newer schema version in setUp, naming the schema', async () => {
       await admin.query('CREATE OR REPLACE VIEW grapevine.schema_version AS SELECT 2 AS version')
       await expect(store.setUp()).rejects.toThrow(/the schema "grapevine" uses version 2 .* only version 1/)
     })
 
-    test.each(['TRUNCATE', 'DROP TABLE'])('the store is new after a %s of all tables', async (statement) => {
+    test.each(['TRUNCATE', 'DROP TABLE'])('starts empty after running %s on all tables', async (statement) => {
       const { rows } = await admin.query<{ tablename: string }>(
         `SELECT * FROM pg_tables WHERE schemaname = 'grapevine'`,
       )
@@ -146,12 +146,12 @@ describe.each(drivers)('with the package %s', (driver) => {
       expect(await store.save('any', [write('a')])).toEqual(['a'])
     })
 
-    test('no row is created while the table lacks its primary key', async () => {
+    test("doesn't insert a row while the table has no primary key", async () => {
       await admin.query('ALTER TABLE grapevine.rows DROP CONSTRAINT rows_pkey')
       await expect(store.save('any', [write('a')])).rejects.toThrow(RowRefusedError)
     })
 
-    test('an open transaction blocks no other row, and an insert soon stops waiting for it', async () => {
+    test('skips a row locked by an open transaction, and times out an insert that waits for it', async () => {
       await admin.query(`BEGIN; UPDATE grapevine.rows SET state = '7' WHERE id = 'a'`)
       expect(await store.save('any', [write('a', 1), write('b', 1)])).toEqual(['b'])
       expect(await store.save('any', [write('a', 1)])).toEqual([])
@@ -165,25 +165,28 @@ describe.each(drivers)('with the package %s', (driver) => {
       { error: 'program_limit_exceeded', isPermanent: true },
       { error: 'raise_exception', isPermanent: true },
       { error: 'disk_full', isPermanent: false },
-    ])('a save that meets $error writes nothing, and says whether a retry can help', async ({ error, isPermanent }) => {
-      await beforeEachInsert(`RAISE ${error}`)
-      const save = Promise.resolve(store.save('any', [write('a', 1), write('c')]))
-      await expect(save).rejects.toThrow(error)
-      expect(await save.catch((thrown: unknown) => thrown instanceof RowRefusedError)).toBe(isPermanent)
-      expect(await store.load('any', ['a', 'c'])).toMatchObject([{ id: 'a', version: 1 }])
-    })
+    ])(
+      'writes nothing when a save hits $error, and tells permanent errors from retryable ones',
+      async ({ error, isPermanent }) => {
+        await beforeEachInsert(`RAISE ${error}`)
+        const save = Promise.resolve(store.save('any', [write('a', 1), write('c')]))
+        await expect(save).rejects.toThrow(error)
+        expect(await save.catch((thrown: unknown) => thrown instanceof RowRefusedError)).toBe(isPermanent)
+        expect(await store.load('any', ['a', 'c'])).toMatchObject([{ id: 'a', version: 1 }])
+      },
+    )
 
-    test('a save whose connection ends may be retried', async () => {
+    test('treats a connection lost during a save as retryable', async () => {
       await beforeEachInsert('PERFORM pg_terminate_backend(pg_backend_pid()), pg_sleep(10)')
       await expect(store.save('any', [write('c')])).rejects.not.toBeInstanceOf(RowRefusedError)
     })
   })
 
-  test('a save that cannot connect may be retried', () =>
+  test("treats a save that can't connect as retryable", () =>
     expect(storeAt('closed').save('any', [write('a')])).rejects.not.toBeInstanceOf(RowRefusedError))
 })
 
-test('a single connection is refused, because it may be in a transaction', async () => {
+test('postgresStore rejects a single connection, because it may be in a transaction', async () => {
   const sql = postgres(server.connectionString)
   expect(() => postgresStore(admin)).toThrow(ConfigError)
   expect(() => postgresStore(sql)).not.toThrow()
@@ -191,11 +194,11 @@ test('a single connection is refused, because it may be in a transaction', async
   await sql.end()
 })
 
-test('postgres.js is refused with query_timeout, which would cancel the wait for a standby', () => {
+test('postgresStore rejects a postgres.js client with query_timeout, which would cancel the wait for a standby', () => {
   expect(() => postgresStore(postgres(server.connectionString, { query_timeout: 5 }))).toThrow('"query_timeout"')
 })
 
-test('setUp refuses a database whose encoding cannot hold all strings', async () => {
+test("setUp rejects a database whose encoding can't represent all strings", async () => {
   const storeWith = async (encoding: string): Promise<SqlStore> => {
     await admin.query(`CREATE DATABASE "${encoding}" TEMPLATE template0 ENCODING '${encoding}'`)
     return postgresStore(poolOfGuide('pg', new URL(encoding, urlOf('PostgreSQL')).href))
@@ -206,7 +209,7 @@ test('setUp refuses a database whose encoding cannot hold all strings', async ()
   await expect(checkStore(await storeWith('SQL_ASCII'))).resolves.toBe(undefined)
 })
 
-describe('the server reads only a few pages for each row of a call', () => {
+describe('PostgreSQL reads only a few pages per row in load and save', () => {
   const batchSize = 16
   const writes = (length: number, expectedVersion: number): StoreWrite[] =>
     Array.from({ length }, (_, i) => write(`id-${i}`, expectedVersion, `"${'x'.repeat(200)}"`))
@@ -214,7 +217,7 @@ describe('the server reads only a few pages for each row of a call', () => {
   const pagesPerRow = async (call: (store: Store) => unknown): Promise<number> =>
     pagesOf(await planOf(call)) / batchSize
 
-  test.each(['analyzed', 'new'])('if the type is %s', async (type) => {
+  test.each(['analyzed', 'new'])('when the row type is %s', async (type) => {
     const store = postgresStore(poolOfGuide('pg', server.connectionString))
     await store.setUp()
     await admin.query('ALTER TABLE grapevine.rows SET (autovacuum_enabled = false)')

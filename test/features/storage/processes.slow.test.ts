@@ -1,4 +1,5 @@
-// Real processes on a real PostgreSQL. The tests share them, and each leaves them running.
+// Tests real processes against a real PostgreSQL server. The processes are shared, so each test must leave them
+// running.
 import { once } from 'node:events'
 import { connect, createServer } from 'node:net'
 import { join } from 'node:path'
@@ -17,7 +18,7 @@ let ports: { readonly database: number; readonly proxy: number; readonly firstNo
 let server: PostgresServer
 let processes: RunningProcess[] = []
 let lastOrderId = 0
-/** The proxy cuts the connection of the next save that holds this text, when the server has answered it. */
+/** When set, the proxy drops the connection of the next save containing this text, once the server has responded. */
 let cutAfter: string | undefined
 
 const proxy = createServer((client) => {
@@ -31,7 +32,7 @@ const proxy = createServer((client) => {
     upstream.write(data)
   })
   upstream.on('data', (data) => {
-    // The message "ready for query" follows the commit.
+    // The server sends ReadyForQuery after the commit, so that's when we drop the connection.
     if (!isDoomed) client.write(data)
     else if (data.includes('Z\0\0\0\x05I')) upstream.destroy()
   })
@@ -39,7 +40,7 @@ const proxy = createServer((client) => {
   upstream.on('error', () => undefined).on('close', () => client.destroy())
 })
 
-/** Resolves with the keys that each process has when it is ready. */
+/** Starts both processes, and resolves with the keys that each one has when it becomes ready. */
 const startAll = async (): Promise<(readonly string[])[]> => {
   const database = `postgresql://postgres@127.0.0.1:${ports.proxy}/postgres`
   const start = (port: number): RunningProcess =>
@@ -68,7 +69,7 @@ const call = async (...order: Parameters<typeof send>): Promise<string> => {
   return (await firstValueFrom(outcomes$.pipe(filter((notice) => notice.order.id === id)))).outcome
 }
 
-/** The numbers of the attempts of a job that any process has started so far. */
+/** Returns the attempt numbers that have started so far for a job, across all processes. */
 const attemptsOf = (name: string): number[] => {
   const attempts: number[] = []
   notices
@@ -98,7 +99,7 @@ afterAll(async () => {
   await server.remove()
 })
 
-test('kill -9 of all processes under load loses no confirmed write, and repeats no completed job', async () => {
+test('killing all processes with SIGKILL under load loses no confirmed writes and repeats no completed jobs', async () => {
   const confirmed = { write: [] as string[], run: [] as string[] }
   const errors: string[] = []
   const load = outcomes$.subscribe(({ order: { action, name }, outcome }) => {
@@ -117,7 +118,7 @@ test('kill -9 of all processes under load loses no confirmed write, and repeats 
   expect(confirmed.run.map(attemptsOf)).toEqual(confirmed.run.map(() => [1]))
 })
 
-test('a write whose commit gets no reply is confirmed', async () => {
+test('a write is confirmed even if the response to its commit is lost', async () => {
   cutAfter = 'lost write'
   expect([await call('write', 'lost write'), cutAfter]).toEqual(['confirmed', undefined])
   expect(await isStored('lost write')).toBe(true)
@@ -126,12 +127,12 @@ test('a write whose commit gets no reply is confirmed', async () => {
 test.each([
   { name: 'lost claim', state: 'started' },
   { name: 'lost end', state: 'completed' },
-])('a job whose commit as $state gets no reply runs once', async ({ name, state }) => {
+])('a job runs once even if the response to its "$state" commit is lost', async ({ name, state }) => {
   cutAfter = state
   expect([await call('run', name), cutAfter, attemptsOf(name)]).toEqual(['confirmed', undefined, [1]])
 })
 
-test('while the database is down, no write is confirmed and no job starts, and then both go on by themselves', async () => {
+test("writes aren't confirmed and jobs don't start during a database outage, and both recover automatically", async () => {
   await server.stop()
   const run = call('run', 'outage')
   expect(await call('write', 'during the outage', 1000)).toBe('REPLICATION')

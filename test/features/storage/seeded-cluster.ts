@@ -8,10 +8,13 @@ import { SimulatedDatabase } from './simulated-database.js'
 export const hostsOf = (prefix: string, count: number): string[] =>
   Array.from({ length: count }, (_, i) => `${prefix}${i}`)
 
-/** Nodes that know only their database. Each has a machine of its own, whose clock is off by up to two hours. */
+/**
+ * A cluster whose nodes discover each other only through the database. Each node runs on its own machine, with a clock
+ * that's off by up to two hours.
+ */
 export class SeededCluster extends SimulatedDeployment<Gossip, Partial<GossipOptions>> {
   readonly database = new SimulatedDatabase(this.cluster.scheduler)
-  /** The nodes that have bootstrapped a cluster: they have joined without the reply of a member. */
+  /** The hosts that bootstrapped a cluster, meaning that they joined without hearing from an existing member. */
   readonly founders: string[] = []
 
   constructor(seed = 1, latencyMs = 1) {
@@ -33,7 +36,7 @@ export class SeededCluster extends SimulatedDeployment<Gossip, Partial<GossipOpt
 
   override start(host: string, options: Partial<GossipOptions> = {}): Gossip {
     const { cluster } = this
-    // The store keeps the clock of this process, even after another one has started on its host.
+    // Cache the clock so that the store keeps using this process's clock after another process starts on the same host.
     let time: ReturnType<SimulatedCluster['time']> | undefined
     const timeOfProcess = () => {
       time ??= cluster.time(host)
@@ -44,12 +47,12 @@ export class SeededCluster extends SimulatedDeployment<Gossip, Partial<GossipOpt
     return super.start(host, options, { machine: `machine-${host}`, clockOffsetMs, options: { seeds, ...options } })
   }
 
-  /** Rejects unless all are ready in time. */
+  /** Starts the nodes, and rejects unless they're all ready within `withinMs`. */
   async joinAll(hosts: readonly string[], withinMs = 3000): Promise<void> {
     await this.cluster.settle(Promise.all(hosts.map((host) => this.start(host).ready())), withinMs)
   }
 
-  /** Starts the nodes, and gives them the time to list themselves. */
+  /** Starts the nodes, and gives them time to add themselves to the seed list. */
   async form(hosts: readonly string[]): Promise<this> {
     await this.joinAll(hosts)
     await this.cluster.advanceByAsync(2000)

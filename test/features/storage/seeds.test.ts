@@ -9,7 +9,7 @@ import { hostsOf, SeededCluster } from './seeded-cluster.js'
 import { type Fate, refusingEveryTenthCall } from './simulated-database.js'
 
 test.each<Fate | undefined>([undefined, 'reply lost', 'resent', 'not durable'])(
-  'concurrent starts form one cluster if the fate of the first save is %s',
+  'nodes that start concurrently form one cluster (fault injected into the first save: %s)',
   async (fate) => {
     const shop = new SeededCluster()
     const fates = [fate]
@@ -20,7 +20,7 @@ test.each<Fate | undefined>([undefined, 'reply lost', 'resent', 'not durable'])(
   },
 )
 
-test('a node bootstraps at once on an empty store, after a crash at its own address, and after all have left', async () => {
+test('a node bootstraps immediately on an empty store, after restarting in place, and after all members left', async () => {
   const shop = new SeededCluster()
   await shop.cluster.settle(shop.start('a').namespace('test').membersKnown$, 100)
   shop.cluster.crash('a')
@@ -31,7 +31,7 @@ test('a node bootstraps at once on an empty store, after a crash at its own addr
   expect(shop.diagnostics.filter(({ kind }) => kind !== 'unencrypted')).toEqual([])
 })
 
-test('the last listed member leaves when a peer that stays has listed itself', async () => {
+test("the last listed member doesn't leave until a remaining peer has added itself to the seed list", async () => {
   const shop = await new SeededCluster().form(['a'])
   await shop.joinAll(['b'])
   await shop.cluster.advanceByAsync(100)
@@ -40,8 +40,8 @@ test('the last listed member leaves when a peer that stays has listed itself', a
   expect(shop.listedHosts).toEqual(['b'])
 })
 
-describe('after an orderly stop of all, the row is empty', () => {
-  test.each([0, 20, 200])('if the leaves are %i ms apart, and gossip takes 80 ms', async (gapMs) => {
+describe('the seed list is empty after all nodes leave gracefully', () => {
+  test.each([0, 20, 200])('when they leave %i ms apart and the network latency is 80 ms', async (gapMs) => {
     const shop = await new SeededCluster(1, 80).form(['a', 'b'])
     shop.on('a').delayLeave('state', timer(300, shop.cluster.scheduler), { isHandover: true })
     shop.cluster.leave('a')
@@ -50,7 +50,7 @@ describe('after an orderly stop of all, the row is empty', () => {
     expect(shop.listedHosts).toEqual([])
   })
 
-  test('if the database refuses a call', async () => {
+  test('even if the database rejects a call', async () => {
     const shop = await new SeededCluster().form(['a'])
     const fates: Fate[] = ['refused']
     shop.database.fateOf = () => fates.pop()
@@ -58,7 +58,7 @@ describe('after an orderly stop of all, the row is empty', () => {
     expect(shop.listedHosts).toEqual([])
   })
 
-  test('if a node leaves before it has learned of its election', async () => {
+  test('even if a node leaves before learning that it was elected to bootstrap', async () => {
     const shop = new SeededCluster()
     shop.database.fateOf = () => ({ requestMs: 1, replyMs: 100 })
     shop.start('a')
@@ -68,23 +68,26 @@ describe('after an orderly stop of all, the row is empty', () => {
   })
 })
 
-describe('a node joins members whose ports are closed', () => {
-  test('after their next poll', async () => {
+describe("a node joins members that don't accept inbound connections", () => {
+  test('after they next poll the store', async () => {
     const shop = await new SeededCluster().form(['closed'])
     shop.cluster.network.blockInbound('closed')
     await shop.joinAll(['a'], 6000)
     expect(shop.founders).toEqual(['closed'])
   })
 
-  test.each(['drop', 'reject'] as const)('by a rule to %s, and gets their large values [slow]', async (how) => {
-    const shop = await new SeededCluster(1, 80).form(['closed'])
-    const keys = hostsOf('key', 20)
-    for (const key of keys) shop.on('closed').set(key, 'x'.repeat(8000))
-    shop.cluster.network.blockInbound('closed', how)
-    await shop.joinAll(['a'], 12_000)
-    expect(keys.filter((key) => shop.on('a').value('closed:7000', key) === undefined)).toEqual([])
-    expect(shop.founders).toEqual(['closed'])
-  })
+  test.each(['drop', 'reject'] as const)(
+    'because of a firewall %s rule, and receives their large values [slow]',
+    async (how) => {
+      const shop = await new SeededCluster(1, 80).form(['closed'])
+      const keys = hostsOf('key', 20)
+      for (const key of keys) shop.on('closed').set(key, 'x'.repeat(8000))
+      shop.cluster.network.blockInbound('closed', how)
+      await shop.joinAll(['a'], 12_000)
+      expect(keys.filter((key) => shop.on('a').value('closed:7000', key) === undefined)).toEqual([])
+      expect(shop.founders).toEqual(['closed'])
+    },
+  )
 
   test('over real sockets [slow]', async () => {
     const options = { cluster: 'shop', seeds: storeSeeds(memoryStore()) }
@@ -98,7 +101,7 @@ describe('a node joins members whose ports are closed', () => {
     }
   })
 
-  test('through an unlisted member, if its own port is closed, too [slow]', async () => {
+  test('through an unlisted member, if its own port is blocked too [slow]', async () => {
     const shop = await new SeededCluster().form(hostsOf('a', 6))
     for (const host of [...shop.listedHosts, 'late']) shop.cluster.network.blockInbound(host)
     await shop.joinAll(['late'], 35_000)
@@ -106,7 +109,7 @@ describe('a node joins members whose ports are closed', () => {
   })
 })
 
-test('the entry of a killed node expires although each process lives for 12 s, and every tenth call fails', async () => {
+test("a killed node's seed entry expires even if its successors each live only 12 s and every tenth call fails", async () => {
   const shop = await new SeededCluster().form(['old'])
   shop.crash('old')
   shop.database.fateOf = refusingEveryTenthCall()
@@ -118,7 +121,7 @@ test('the entry of a killed node expires although each process lives for 12 s, a
   expect(shop.founders).toEqual(['old', 'second'])
 })
 
-test('40 waiting nodes keep the row at 32 entries, and make an entry expire no earlier than one does [slow]', async () => {
+test("40 waiting nodes cap the seed list at 32 entries and don't make an entry expire early [slow]", async () => {
   const shop = await new SeededCluster().form(['old'])
   shop.crash('old')
   for (const host of hostsOf('new', 40)) shop.start(host)
@@ -127,7 +130,7 @@ test('40 waiting nodes keep the row at 32 entries, and make an entry expire no e
   expect(await shop.cluster.runUntilAsync(() => shop.founders.length === 2, 5000, 100)).toBeDefined()
 })
 
-describe('a node that is cut off from the members does not bootstrap', () => {
+describe("a node that's cut off from the members doesn't bootstrap", () => {
   const setUp = async () => {
     const shop = await new SeededCluster().form(['a'])
     shop.start('blocked')
@@ -136,13 +139,13 @@ describe('a node that is cut off from the members does not bootstrap', () => {
     return shop
   }
 
-  test('while a member renews its entry, and says why', async () => {
+  test('while a member keeps renewing its seed entry, and reports why', async () => {
     const shop = await setUp()
     await shop.cluster.advanceByAsync(46_000)
     expect([shop.founders, shop.messagesOf('not-joined')]).toEqual([['a'], [expect.stringContaining('firewalls')]])
   })
 
-  test('if each call of the member waits 2 s for a connection', async () => {
+  test("if each of the member's store calls waits 2 s for a connection", async () => {
     const { cluster, database, founders } = await setUp()
     database.fateOf = ({ host }) => (host === 'a' ? { requestMs: 2000, replyMs: 1 } : undefined)
     await cluster.advanceByAsync(30_000)
@@ -166,7 +169,7 @@ describe('a node that is cut off from the members does not bootstrap', () => {
   )
 })
 
-test('after the loss of all machines, a new process runs a job within 20 s', async () => {
+test('a new process runs a job within 20 s after all machines are lost', async () => {
   const shop = await new SeededCluster().form(['old'])
   shop.cluster.switchOff('machine-old')
   const jobs = createJobs(shop.start('new'), { store: shop.database.storeFor('new', () => shop.cluster.time('new')) })
@@ -175,21 +178,21 @@ test('after the loss of all machines, a new process runs a job within 20 s', asy
   expect(work).toHaveBeenCalledTimes(1)
 })
 
-test('an observer finds the cluster, and never lists itself', async () => {
+test('an observer finds the cluster without adding itself to the seed list', async () => {
   const shop = await new SeededCluster().form(['a'])
   const observer = shop.start('tool', { observer: true })
   await shop.cluster.advanceByAsync(3000)
   expect([[...observer.peers.keys()], shop.listedHosts]).toEqual([['a:7000'], ['a']])
 })
 
-test('two machines that advertise the same address report it', async () => {
+test('address-unreachable is reported when two machines advertise the same address', async () => {
   const shop = new SeededCluster()
   for (const host of ['a', 'b']) shop.start(host, { advertise: '127.0.0.1' })
   await shop.cluster.advanceByAsync(6000)
   expect(shop.messagesOf('address-unreachable')).toContainEqual(expect.stringContaining('also lists 127.0.0.1:7000'))
 })
 
-test('a node of another cluster stops before it uses the store', async () => {
+test('a node with a different cluster name stops with a ConfigError without writing a seed list', async () => {
   const shop = await new SeededCluster().form(['a'])
   const staging = shop.start('b', { cluster: 'staging' })
   await shop.cluster.advanceByAsync(100)
@@ -197,7 +200,7 @@ test('a node of another cluster stops before it uses the store', async () => {
   expect(shop.database.rowOf(seedsType, 'staging')).toBeUndefined()
 })
 
-test('a constraint on the row stops a joining node with that cause, but no member', async () => {
+test('a constraint violation on the seed row stops a joining node, but not an existing member', async () => {
   const shop = await new SeededCluster().form(['a'])
   shop.database.fateOf = ({ method }) => (method === 'save' ? 'violates a constraint' : undefined)
   await shop.cluster.advanceByAsync(6000)
@@ -211,7 +214,7 @@ test('a constraint on the row stops a joining node with that cause, but no membe
   })
 })
 
-test('a node reads the golden row, and writes entries of the same form', async () => {
+test('a node reads the golden seed row, and writes entries in the same format', async () => {
   const shop = new SeededCluster()
   const golden = goldenExamples(seedsFormat)['a member and a waiting process'] as { entries: object[] }
   shop.database.edit(seedsType, 'simulation', { state: JSON.stringify(golden) })
@@ -224,24 +227,27 @@ test('a node reads the golden row, and writes entries of the same form', async (
   expect(entries).toEqual([golden.entries[1], added])
 })
 
-test.each(['{"format":2}', '{broken'])('the row %s is reported, and does not count as empty', async (state) => {
-  const shop = new SeededCluster()
-  shop.database.edit(seedsType, 'simulation', { state })
-  shop.start('a')
-  await shop.cluster.advanceByAsync(20_000)
-  expect([shop.founders, shop.messagesOf('unknown-format').length]).toEqual([[], 1])
-})
+test.each(['{"format":2}', '{broken'])(
+  "a seed row containing %s is reported as unknown-format and isn't treated as empty",
+  async (state) => {
+    const shop = new SeededCluster()
+    shop.database.edit(seedsType, 'simulation', { state })
+    shop.start('a')
+    await shop.cluster.advanceByAsync(20_000)
+    expect([shop.founders, shop.messagesOf('unknown-format').length]).toEqual([[], 1])
+  },
+)
 
-test('a pool in place of a store, and a store in place of seeds, are refused with advice', () => {
+test('passing a pool as a store, or a store as seeds, throws an error that suggests the fix', () => {
   expect(() => storeSeeds({ query: jest.fn() } as never)).toThrow('postgresStore(pool)')
   expect(() => createGossip({ cluster: 'shop', seeds: memoryStore() as never })).toThrow('storeSeeds(store)')
 })
 
-describe.each([1, 2, 3])('eight nodes with the random seed %i [slow]', (seed) => {
+describe.each([1, 2, 3])('eight nodes using storeSeeds (random seed %i) [slow]', (seed) => {
   const setUp = () => new SeededCluster(seed).form(hostsOf('a', 8))
 
   test.each(['leave', 'crash', 'restart', 'lose their machines', 'leave during an outage'])(
-    'stay one cluster if all listed members %s while new nodes start',
+    'remain one cluster if all listed members %s while new nodes start',
     async (fault) => {
       const shop = await setUp()
       const listed = shop.listedHosts
@@ -258,7 +264,7 @@ describe.each([1, 2, 3])('eight nodes with the random seed %i [slow]', (seed) =>
   )
 
   test.each(['a', 'b'])(
-    'are replaced within 20 s after the loss of all machines, at the addresses %s',
+    'are replaced within 20 s by nodes on the "%s" hosts after all machines are lost',
     async (prefix) => {
       const shop = await setUp()
       for (const host of shop.cluster.names) shop.cluster.switchOff(`machine-${host}`)
@@ -269,7 +275,7 @@ describe.each([1, 2, 3])('eight nodes with the random seed %i [slow]', (seed) =>
     },
   )
 
-  test('merge with a cluster that has formed while they were cut off, and list five members again', async () => {
+  test('merge with a cluster that formed while they were cut off, and list five members again', async () => {
     const shop = await setUp()
     shop.cluster.network.partition(shop.cluster.names)
     shop.database.fateOf = ({ host }) => (host.startsWith('a') ? 'refused' : undefined)
