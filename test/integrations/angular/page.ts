@@ -1,4 +1,4 @@
-// The page of the browser test: an Angular application that shows a cluster. A server renders it, and the browser hydrates it.
+// The Angular app that the browser test loads. It displays a cluster, and is rendered on the server and then hydrated.
 import '@angular/compiler'
 import {
   Component,

@@ -4,7 +4,7 @@ import { SimulatedCluster } from 'grapevine-rx/testing'
 import { NodeTime } from '../../../src/tools/testing/node-time.js'
 import { simulatedPort } from '../../../src/tools/testing/simulated-cluster.js'
 
-/** Starts the node of a simulated Gossiper. */
+/** Starts a Gossiper in the simulated cluster and returns its underlying node. */
 const start = (cluster: SimulatedCluster, host: string, seed: string, options: Partial<GossipOptions> = {}) => {
   const time = new NodeTime(cluster.scheduler)
   const { gossip } = new Gossiper(
@@ -25,7 +25,7 @@ const statusesAfter = (cluster: SimulatedCluster, ms: number, nodes: readonly Go
   return nodes.map(({ status }) => status)
 }
 
-test('Gossipers that list each other as seeds form one cluster after 10 s', () => {
+test('Gossipers that list each other as seeds bootstrap a single cluster after 10 s', () => {
   const cluster = new SimulatedCluster()
   const nodes = [start(cluster, 'a', 'b'), start(cluster, 'b', 'a')]
   expect(statusesAfter(cluster, 9000, nodes)).toEqual(['joining', 'joining'])
@@ -38,7 +38,7 @@ test('a Gossiper without peers keeps waiting for its seed', () => {
   expect(statusesAfter(cluster, 40_000, [start(cluster, 'a', 'b')])).toEqual(['joining'])
 })
 
-test.each([5000, 11_000])('a Gossiper keeps waiting if its only peer leaves after %i ms', (ms) => {
+test.each([5000, 11_000])('a Gossiper keeps waiting for its seed if its only peer leaves after %i ms', (ms) => {
   const cluster = new SimulatedCluster()
   const a = start(cluster, 'a', 'b')
   start(cluster, 'b', 'a')
@@ -47,7 +47,7 @@ test.each([5000, 11_000])('a Gossiper keeps waiting if its only peer leaves afte
   expect(statusesAfter(cluster, 30_000, [a])).toEqual(['joining'])
 })
 
-test('a Gossiper with a peer does not bootstrap while its seed rejects it', () => {
+test("a Gossiper doesn't bootstrap while its seed rejects it, even if it has another peer", () => {
   const cluster = new SimulatedCluster()
   cluster.start('seed', { options: { cluster: 'other' } })
   const a = start(cluster, 'a', 'seed')
@@ -56,7 +56,7 @@ test('a Gossiper with a peer does not bootstrap while its seed rejects it', () =
   expect(a.peers.size).toBe(1)
 })
 
-test('Gossipers that list each other never bootstrap if "aloneAfterMs" is Infinity', () => {
+test("Gossipers that list each other as seeds don't bootstrap if aloneAfterMs is Infinity", () => {
   const cluster = new SimulatedCluster()
   const options = { bootstrap: { aloneAfterMs: Infinity } }
   const nodes = [start(cluster, 'a', 'b', options), start(cluster, 'b', 'a', options)]

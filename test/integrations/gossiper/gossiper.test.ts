@@ -20,7 +20,7 @@ const start = (gossiper: Gossiper): Promise<void> =>
 
 const stop = (gossiper: Gossiper): Promise<void> => new Promise((resolve) => gossiper.stop(resolve))
 
-/** Two Gossipers that know each other; the second has the first as its seed. */
+/** Starts two Gossipers and waits for the first to discover the second, which uses it as a seed. */
 const pair = async (ofSeed: Partial<GossiperOptions> = {}): Promise<[Gossiper, Gossiper]> => {
   const seed = await create(ofSeed)
   await start(seed)
@@ -35,7 +35,7 @@ afterEach(async () => {
   await Promise.all(running.splice(0).map(stop))
 })
 
-test('a Gossiper throws the errors of grapevine 1.x for invalid arguments', () => {
+test('a Gossiper throws the same errors as grapevine 1.x for invalid arguments', () => {
   for (const options of [undefined, {}, 0, { port: 0 }, { port: '9000' }]) {
     expect(() => new Gossiper(options as never)).toThrow('must specify a port')
   }
@@ -57,7 +57,7 @@ test('start passes a BindError or ConfigError to its callback', async () => {
   await expect(start(new Gossiper({ port, secure: true } as never))).rejects.toThrow(/there is no option "secure"/)
 })
 
-test('without a callback, a failed start is a warning of the process', async () => {
+test('start emits a process warning if it fails and has no callback', async () => {
   const emitWarning = jest.spyOn(process, 'emitWarning')
   const warned = new Promise((resolve) => emitWarning.mockImplementation((...warning) => resolve(warning)))
   new Gossiper({ port: 70_000 }).start()
@@ -65,7 +65,7 @@ test('without a callback, a failed start is a warning of the process', async () 
   emitWarning.mockRestore()
 })
 
-test('a Gossiper is named by its address, and returns no data for unknown peers', () => {
+test('a Gossiper uses its address as its name, and returns no data for unknown peers', () => {
   const gossiper = new Gossiper({ port: 9000, address: '::1', seeds: ['[::1]:9002', '[::1]:9001'] })
   expect(gossiper.peer_name).toBe('[::1]:9000')
   expect(gossiper.allPeers()).toEqual(['[::1]:9002', '[::1]:9001'])
@@ -75,7 +75,7 @@ test('a Gossiper is named by its address, and returns no data for unknown peers'
   expect(gossiper.peerValue('127.0.0.1:1', 'key')).toBeUndefined()
 })
 
-test('start passes the Gossiper to its callback, and then to the listeners for started', async () => {
+test('start passes the Gossiper to its callback first, then to the "started" listeners', async () => {
   const gossiper = await create()
   const told: unknown[] = []
   gossiper.on('started', (self) => told.push('started', self))
@@ -92,7 +92,7 @@ test('stop calls its optional callback even if the Gossiper never started', asyn
   expect(gossiper.started).toBe(false)
 })
 
-test('values travel as JSON, and peerValue accepts the name of the local process', async () => {
+test("values are serialized as JSON, and peerValue accepts the local node's name", async () => {
   const [seed, other] = await pair()
   const updates: unknown[][] = []
   seed.on('update', (...update) => updates.push(update))
@@ -112,7 +112,7 @@ test('values travel as JSON, and peerValue accepts the name of the local process
   expect(other.peerValue(name, 'date')).toBe(other.getLocalState('date'))
 })
 
-test('a value of a megabyte arrives; one that is too large is refused at once', async () => {
+test('setLocalState replicates a 1 MB value, but throws synchronously for an oversized one', async () => {
   const [seed, other] = await pair()
   const arrived = once(seed, 'update')
   other.setLocalState('large', 'x'.repeat(1_000_000))
@@ -120,7 +120,7 @@ test('a value of a megabyte arrives; one that is too large is refused at once', 
   expect(() => other.setLocalState('larger', 'x'.repeat(5_000_000))).toThrow(ValueError)
 })
 
-test('a key expires on every node, also at its owner [slow]', async () => {
+test('a key expires on both the node that set it and its peer [slow]', async () => {
   const [seed, other] = await pair()
   const expiresAt = Date.now() + 2000
   const expired = Promise.all([once(seed, 'expire'), once(other, 'expire')])
@@ -131,7 +131,7 @@ test('a key expires on every node, also at its owner [slow]', async () => {
   const [there, here] = await expired
   expect(here).toEqual([other.peer_name, 'lease', 'mine', expiresAt])
   expect(there).toEqual([other.peer_name, 'lease', 'mine', expect.any(Number)])
-  // The remaining time travels with the value, so the peer's expiry is later by the time in transit.
+  // Values are sent with their remaining TTL, so they expire later on the peer by the time spent in transit.
   expect(there[3]).toBeGreaterThanOrEqual(expiresAt - roundingMs)
   expect(there[3]).toBeLessThanOrEqual(expiresAt + (await transitMs) + roundingMs)
   expect(seed.peerKeys(other.peer_name)).toEqual([])
@@ -139,7 +139,7 @@ test('a key expires on every node, also at its owner [slow]', async () => {
   expect(other.getLocalState('lease')).toBeUndefined()
 })
 
-test('an expiry in the past removes the key without an error', async () => {
+test('setLocalState with an expiry time in the past removes the key without throwing', async () => {
   const gossiper = await create()
   gossiper.setLocalState('key', 1)
   gossiper.setLocalState('key', 2, Date.now() - 1)
@@ -170,7 +170,7 @@ test('a restarted Gossiper keeps its local state, and its peers emit peer_failed
   expect(seed.livePeers()).toEqual([name])
 })
 
-test('each round emits a gossip event for each contacted peer', async () => {
+test('a gossip round emits "gossip start", and a "gossip" event with the peer it contacts', async () => {
   const [seed, other] = await pair({ tuning: { roundIntervalMs: 50 } })
   const began = once(seed, 'gossip start')
   const [peer] = (await once(seed, 'gossip')) as [PeerState]
@@ -178,7 +178,7 @@ test('each round emits a gossip event for each contacted peer', async () => {
   expect([peer.port, peer.name, String(peer)]).toEqual([other.port, other.peer_name, other.peer_name])
 })
 
-test('the property gossip exposes the streams of the underlying node', async () => {
+test('the gossip property exposes the underlying node, which shares its state with the Gossiper', async () => {
   const [seed, other] = await pair()
   other.gossip.set('key', 'by the new API')
   expect(await once(seed, 'update')).toEqual([other.peer_name, 'key', 'by the new API', undefined])
@@ -186,24 +186,24 @@ test('the property gossip exposes the streams of the underlying node', async () 
   expect(seed.gossip.peers.get(other.peer_name)?.status).toBe('alive')
 })
 
-describe('a Gossiper with "legacy"', () => {
+describe('a Gossiper with the "legacy" option', () => {
   const key = generateKey()
 
   test.each<[string, Partial<GossiperOptions>]>([
     ['keys', { encryptionKeys: [key] }],
     ['a stream of keys, which could drop "plain" later', { encryptionKeys: of([key, 'plain']) }],
     ['"admit"', { admit: () => false }],
-  ])('refuses to start with %s', async (_, options) => {
+  ])('fails to start when combined with %s', async (_, options) => {
     const started = start(await create({ legacy: true, ...options }))
     await expect(started).rejects.toThrow(ConfigError)
     await expect(started).rejects.toThrow('"plain"')
   })
 
-  test('starts with keys that include "plain"', async () => {
+  test('starts if encryptionKeys includes "plain"', async () => {
     await expect(start(await create({ legacy: true, encryptionKeys: [key, 'plain'] }))).resolves.toBeUndefined()
   })
 
-  test('gives "admit" the address from which a peer connects [needs 127.0.0.2]', async () => {
+  test('passes the connecting peer\'s remote address to "admit" [needs 127.0.0.2]', async () => {
     const addresses: string[] = []
     const admit = ({ address }: { address: string }): boolean => addresses.push(address) > 0
     const seed = await create({ legacy: true, encryptionKeys: ['plain'], admit })
@@ -218,7 +218,7 @@ describe('a Gossiper with "legacy"', () => {
     expect(addresses[0]).toBe('127.0.0.2')
   })
 
-  test.each([0, 1, 2, 3, 4])('leaves no timer if it is stopped %i ticks after its start', async (ticks) => {
+  test.each([0, 1, 2, 3, 4])("doesn't leak a timer when stopped %i ticks after starting", async (ticks) => {
     const gossiper = await create({ legacy: true })
     const set = jest.spyOn(globalThis, 'setInterval')
     const clear = jest.spyOn(globalThis, 'clearInterval')
@@ -235,7 +235,7 @@ describe('a Gossiper with "legacy"', () => {
 test.each<[string, () => unknown]>([
   ['throws', () => JSON.parse('') as unknown],
   ['rejects', async () => JSON.parse('') as unknown],
-])('a listener of a Gossiper that %s causes a warning, and does not end the process', async (_, listener) => {
+])('a Gossiper listener that %s emits a warning instead of crashing the process', async (_, listener) => {
   const gossiper = await create()
   const emitWarning = jest.spyOn(process, 'emitWarning')
   const warning = new Promise((resolve) => emitWarning.mockImplementation(resolve))

@@ -14,7 +14,7 @@ interface Answered {
   readonly reject: (cause: Error) => void
 }
 
-/** A process with a Gossiper, of the old package or of this library. Forwards the events of that Gossiper. */
+/** A child process running either npm `grapevine`'s Gossiper or ours. Re-emits that Gossiper's events. */
 export class Member extends EventEmitter {
   readonly name: string
   readonly #process: RunningProcess
@@ -40,7 +40,7 @@ export class Member extends EventEmitter {
     })
   }
 
-  /** Calls a method of the Gossiper; `start` and `stop` resolve when they call back. */
+  /** Calls a Gossiper method in the child process. For `start` and `stop`, resolves once their callback has run. */
   async call(method: string, ...args: unknown[]): Promise<unknown> {
     await this.#loaded
     const id = this.#calls++

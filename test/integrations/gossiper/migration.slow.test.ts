@@ -8,11 +8,11 @@ const optionsOf = (port: number) => ({ port, seeds: seeds.filter((seed) => seed 
 
 const polling = { timeoutMs: 90_000, intervalMs: 100 }
 
-/** Old processes that are replaced one by one, all of which write without a pause. */
+/** A cluster of old processes that are replaced one at a time, while every process keeps writing. */
 class RollingMigration {
   readonly members = ports.map((port) => new Member('old', optionsOf(port)))
   readonly failures: string[] = []
-  /** The last number that each process wrote. */
+  /** The latest `count` that each process wrote, by process name. */
   readonly #written = new Map<string, number>()
   #writing: Promise<void> = Promise.resolve()
   #isOver = false
@@ -29,7 +29,7 @@ class RollingMigration {
     this.#writing = this.#write()
   }
 
-  /** Ends an old process, and starts a new one in its place. */
+  /** Kills the old process on `port` and starts a new one in its place. */
   async replace(port: number): Promise<void> {
     const next = new Member('new', { ...optionsOf(port), legacy: true })
     this.#watch(next)
@@ -42,7 +42,7 @@ class RollingMigration {
     this.members.splice(place, 0, next)
   }
 
-  /** Resolves when all others show what a process has written until now. */
+  /** Resolves once every other process has seen the named process's writes so far. */
   async untilSeen(name: string): Promise<void> {
     const written = this.#written.get(name) ?? 0
     for (const member of this.members) {
@@ -55,13 +55,13 @@ class RollingMigration {
     }
   }
 
-  /** What each process shows of each other under a key. */
+  /** Returns a matrix with each process's view of every process's value for `key`. */
   async views(key: string): Promise<unknown[][]> {
     const view = (member: Member) => ports.map((port) => member.call('peerValue', `127.0.0.1:${port}`, key))
     return Promise.all(this.members.map((member) => Promise.all(view(member))))
   }
 
-  /** Resolves when each process shows a value of each other. */
+  /** Resolves once each process has every process's value for `key`. */
   async untilComplete(key: string): Promise<void> {
     await untilValue(
       () => this.views(key),
@@ -91,7 +91,7 @@ class RollingMigration {
   }
 }
 
-test('old processes are replaced one by one: no value is lost, and no process is reported failed', async () => {
+test('a rolling migration from grapevine 1.x loses no values and triggers no peer_failed events', async () => {
   const cluster = new RollingMigration()
   try {
     await cluster.start()
@@ -102,7 +102,7 @@ test('old processes are replaced one by one: no value is lost, and no process is
     for (const port of ports) {
       await cluster.replace(port)
       for (const each of ports) await cluster.untilSeen(`127.0.0.1:${each}`)
-      // The replacements have not set it: they took it over.
+      // The new processes never set this key, so they must have inherited it.
       await cluster.untilComplete('once')
       expect(await cluster.views('once')).toEqual(ports.map(() => once))
     }

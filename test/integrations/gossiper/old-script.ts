@@ -2,10 +2,10 @@ import { join } from 'node:path'
 import { startNode } from '../../support/processes.js'
 
 const root = join(__dirname, '../../..')
-/** Gives scripts of the old package the Gossiper of this library. */
+/** The preload script that makes the old package's scripts use our Gossiper. */
 const preload = join(__dirname, 'fixtures/instead-of-old.cjs')
 
-/** Where the old package is installed. */
+/** The directory where npm `grapevine` is installed. */
 export const oldPackage = join(root, 'node_modules/grapevine')
 
 export interface Ended {

@@ -2,15 +2,15 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { oldPackage, runOld } from './old-script.js'
 
-/** How many lines match. */
+/** Counts the lines of `output` that match `line`. */
 const count = (output: string, line: RegExp): number => output.split('\n').filter((text) => line.test(text)).length
 
-/** A hundred peers in one process need about 30 s of CPU to meet, and other tests share the cores. */
+/** The timeout for the 100-peer scripts. Discovery takes about 30 s of CPU time, and other tests share the cores. */
 const hundredPeersMs = 240_000
 
 const simulation = (name: string): string => join(oldPackage, 'simulation', name)
 
-test('the example in the README: each of the 20 peers sees the update of the one that joins later', async () => {
+test("grapevine 1.x's README example delivers a late joiner's update to all 20 peers", async () => {
   const readme = readFileSync(join(oldPackage, 'README.md'), 'utf8')
   const usage = readme.slice(readme.indexOf('### Usage'), readme.indexOf('### API'))
   const example = usage.split('\n').filter((line) => line.startsWith('    '))
@@ -19,26 +19,26 @@ test('the example in the README: each of the 20 peers sees the update of the one
   expect(count(output, line)).toBe(20)
 }, 70_000)
 
-test('simulation/example.js: all 21 write the same key', async () => {
+test("grapevine 1.x's simulation/example.js delivers every update when all 21 peers write the same key", async () => {
   const line = /^peer {2}127\.0\.0\.1:\d+ {2}set {2}somekey {2}to {2}\{ x: 1, y: 2 \}$/
-  // Each of the 20 listeners hears of the 20 others.
+  // Each of the 20 listening peers gets an update from the other 20 peers.
   const { output } = await runOld([simulation('example.js')], 90_000, (said) => count(said, line) >= 400)
   expect(count(output, line)).toBe(400)
 }, 100_000)
 
-test('simulation/s1.js: a value reaches 100 peers', async () => {
+test("grapevine 1.x's simulation/s1.js propagates a value to 100 peers", async () => {
   const { code, output } = await runOld([simulation('s1.js')], hundredPeersMs)
   expect(output).toMatch(/^fully propogated$/m)
   expect(code).toBe(0)
 }, 250_000)
 
-test('simulation/s3.js: 100 peers with two seeds meet', async () => {
+test("grapevine 1.x's simulation/s3.js connects 100 peers through two seeds", async () => {
   const { code, output } = await runOld([simulation('s3.js')], hundredPeersMs)
   expect(output).toMatch(/^all peers know about each other$/m)
   expect(code).toBe(0)
 }, 250_000)
 
-test('simulation/s2.js: a peer stops, and is back 30 seconds later', async () => {
+test("grapevine 1.x's simulation/s2.js reports a stopped peer as dead, then as alive when it returns 30 s later", async () => {
   const dead = /thinks 127\.0\.0\.1:9020 is dead$/
   const alive = /thinks 127\.0\.0\.1:9020 is alive$/
   const args = [join(__dirname, 'fixtures/timers-after-join.cjs'), simulation('s2.js')]

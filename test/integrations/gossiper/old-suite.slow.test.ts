@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { oldPackage, runOld } from './old-script.js'
 
-test('the real-network suite of the old package passes unchanged', async () => {
+test("grapevine 1.x's real-network test suite passes unchanged against our Gossiper", async () => {
   const mocha = join(oldPackage, '../mocha/bin/_mocha')
   const suite = join(oldPackage, 'test/gossiper.real.test.js')
   const { code, output } = await runOld([mocha, suite], 400_000)

@@ -3,8 +3,9 @@ import { timer } from 'rxjs'
 import { Peers } from '../../../src/integrations/gossiper/peers.js'
 
 /**
- * A gateway that follows a worker with a lease and a lasting value. `expired` has the arguments of each event `expire`.
- * `changes` has each `new_peer`, `peer_failed` and `peer_alive` for the worker, and whether it was then listed as alive.
+ * Starts a gateway that watches a worker, which has set a lease and a permanent value. `expired` records the arguments
+ * of each `expire` event. `changes` records the worker's `new_peer`, `peer_failed` and `peer_alive` events, along with
+ * whether the worker was listed as alive at the time.
  */
 const start = (ttlMs: number) => {
   const cluster = new SimulatedCluster({ options: { tuning: { failedGraceMs: 10_000 } } })
@@ -46,7 +47,7 @@ test.each<[string, (setup: Setup) => unknown]>([
       restartGateway(1000)
     },
   ],
-])('a lease gets one expire at its expiry if %s', (_, lose) => {
+])('a lease emits "expire" once, at its expiry time, if %s', (_, lose) => {
   const setup = start(15_000)
   const { cluster, worker, peers, expired, expiresAt } = setup
   lose(setup)
@@ -58,14 +59,14 @@ test.each<[string, (setup: Setup) => unknown]>([
   expect(expired).toHaveLength(1)
 })
 
-test('a lease that the restarted peer sets again gets no expire at its old expiry', () => {
+test('a lease doesn\'t emit "expire" at its old expiry time if the restarted peer sets it again', () => {
   const { cluster, worker, peers, expired } = start(5000)
   cluster.restart('worker').set('lease', 'job-2', { ttlMs: 60_000 })
   cluster.advanceBy(6000)
   expect([peers.value(worker.name, 'lease'), expired]).toEqual(['job-2', []])
 })
 
-test('a lease that was renewed while this process was stopped gets no expire', () => {
+test('a lease doesn\'t emit "expire" if it was renewed while this process was stopped', () => {
   const { cluster, worker, peers, expired, restartGateway } = start(2000)
   timer(0, 300, cluster.time('worker')).subscribe(() => worker.set('lease', 'job-1', { ttlMs: 2000 }))
   restartGateway(3000)
@@ -98,7 +99,7 @@ describe('peer_failed and peer_alive', () => {
     expect(changes).toEqual([met])
   })
 
-  test('are emitted for a peer that is still missing 20 s after this process restarts, and then returns', () => {
+  test('are emitted for a peer that is still missing 20 s after this process restarts, and later returns', () => {
     const { cluster, changes, restartGateway } = start(1000)
     timer(1000, cluster.scheduler).subscribe(() => void cluster.gossip('worker').leave())
     restartGateway(5000)

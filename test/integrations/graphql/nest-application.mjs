@@ -1,4 +1,5 @@
-// A schema of @nestjs/graphql behind three servers. It prints what their clients get. Its test installs the packages.
+// Serves one @nestjs/graphql schema from three different servers and prints what their clients receive.
+// nest-application.slow.test.ts installs the dependencies.
 import 'reflect-metadata'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
@@ -65,7 +66,7 @@ decorate(
 )
 Resolver()(Posts)
 
-/** Nest only builds the schema here. */
+/** A driver that starts no server, because we only need Nest to build the schema. */
 class NoServer extends AbstractGraphQLDriver {
   async start() {}
   async stop() {}
@@ -82,10 +83,10 @@ const listen = async (server) => {
   await once(server.listen(0, '127.0.0.1'), 'listening')
   return `127.0.0.1:${server.address().port}/graphql`
 }
-const context = () => ({}) // Nest tells subscriptions apart by it
+const context = () => ({}) // Nest uses the context object to tell subscriptions apart
 const wsServer = createServer()
 useServer({ schema, context }, new WebSocketServer({ server: wsServer }))
-// Neither handler has a `catch`, so a rejection would end this process.
+// Neither handler has a `catch`, so a rejection would crash this process.
 const sse = createHandler({ schema, context })
 const yoga = createYoga({ schema, logging: false })
 const sseServer = createServer((request, response) => void sse(request, response))
@@ -96,7 +97,7 @@ const clients = {
   Yoga: createSseClient({ url: `http://${await listen(yogaServer)}`, retryAttempts: 0 }),
 }
 
-/** The date or the code of the error of each result, until the subscription completes. */
+/** Collects each result's post, or its error's extensions, until the subscription completes. */
 const collect = async (results) => {
   const seen = []
   for await (const { data, errors } of results) seen.push(errors?.[0]?.extensions ?? data?.post)

@@ -8,7 +8,7 @@ import { runNode } from '../../support/processes.js'
 const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-graphql-'))
 afterAll(() => rmSync(folder, { recursive: true }))
 
-test('with @nestjs/graphql, the clients of three servers get a Date, and a gap as an error with a code', async () => {
+test('with @nestjs/graphql, graphql-ws, graphql-sse and Yoga clients receive Dates and the MISSED_EVENTS code', async () => {
   const outfile = join(folder, 'application.mjs')
   install('nestjs-graphql', folder)
   buildSync({

@@ -11,7 +11,7 @@ const startTwo = (options: PubSubOptions = {}) => {
   return { cluster, a: a!, b: b! }
 }
 
-/** Reads the values of an iterator, as a resolver would. The list ends with the code of its error. */
+/** Collects an iterator's values into an array, as a resolver would read them. If it throws, appends the error code. */
 const collect = (iterator: AsyncIterable<unknown>): unknown[] => {
   const seen: unknown[] = []
   const read = async (): Promise<void> => {
@@ -21,7 +21,7 @@ const collect = (iterator: AsyncIterable<unknown>): unknown[] => {
   return seen
 }
 
-test("subscribers of all processes see what those of the library's own PubSub see", async () => {
+test("local and remote subscribers receive the same events as with graphql-subscriptions' own PubSub", async () => {
   const { cluster, a, b } = startTwo()
   const play = async (publisher: PubSubEngine, subscriber: PubSubEngine) => {
     const called: unknown[] = []
@@ -48,7 +48,7 @@ test("subscribers of all processes see what those of the library's own PubSub se
   expect(await play(a, b)).toEqual(expected)
 })
 
-test('a payload arrives as JSON with its dates, also in its own process, and one without a JSON form is refused', async () => {
+test('publish serializes payloads as JSON, preserving Dates, even locally, and rejects unserializable ones', async () => {
   const { cluster, a, b } = startTwo()
   const seen = [a, b].map((pubsub) => collect(pubsub.asyncIterableIterator('x')))
   await expect(a.publish('x', 1n)).rejects.toThrow('BigInt')
@@ -57,7 +57,7 @@ test('a payload arrives as JSON with its dates, also in its own process, and one
   expect(seen).toEqual(Array(2).fill([{ at: [new Date(0)], text: '\u00001970-01-01T00:00:00.000Z' }]))
 })
 
-test('a reviver restores other types, and an event for which it throws counts as missed', async () => {
+test('a reviver restores custom types, and an event that makes it throw counts as missed', async () => {
   const { cluster, a, b } = startTwo({ reviver: (key, value) => (key === 'page' ? new URL(value as string) : value) })
   const seen = collect(b.asyncIterableIterator('x'))
   await a.publish('x', { page: new URL('http://a/'), at: new Date(0) })
@@ -70,7 +70,7 @@ test.each([
   ['loss', ['MISSED_EVENTS']],
   ['never', []],
 ] as const)(
-  'with failsOn %s, an unreadable event gives its trigger %j, and spares the others',
+  "with failsOn %s, an unreadable event makes its trigger's iterator yield %j and doesn't affect other triggers",
   async (failsOn, own) => {
     const { cluster, a, b } = startTwo({ failsOn, reviver: (_, value) => new URL(value as string).host })
     const seen = ['x', 'y'].map((trigger) => collect(b.asyncIterableIterator(trigger)))
@@ -81,11 +81,11 @@ test.each([
   },
 )
 
-test('publish refuses a trigger that is not a string, which no receiver could read', async () => {
+test("publish rejects a trigger that isn't a string", async () => {
   await expect(startTwo().a.publish(7 as never, 1)).rejects.toThrow(ValueError)
 })
 
-test('an iterator that falls 16 MiB behind drops its events and fails, and the others go on [slow]', async () => {
+test('an iterator that falls 16 MiB behind drops its events and throws, without affecting other iterators [slow]', async () => {
   const { cluster, a } = startTwo()
   const stalled = a.asyncIterableIterator('x')
   void stalled.next()
@@ -100,7 +100,7 @@ test('an iterator that falls 16 MiB behind drops its events and fails, and the o
   expect(late).toEqual(['MISSED_EVENTS'])
 })
 
-test('calls of next() that precede the first event get the events in order', async () => {
+test('next() calls made before the first event resolve with the events in order', async () => {
   const { cluster, a, b } = startTwo()
   const iterator = b.asyncIterableIterator<number>('x')
   const results = Promise.all([iterator.next(), iterator.next(), iterator.next()])
@@ -108,7 +108,7 @@ test('calls of next() that precede the first event get the events in order', asy
   expect((await cluster.settle(results)).map(({ value }) => value as unknown)).toEqual([1, 2, 3])
 })
 
-test('an iterator throws its error if a filter has dropped the last event', async () => {
+test('an iterator wrapped in withFilter still throws its error when the PubSub closes', async () => {
   const { cluster, a } = startTwo()
   const filtered = withFilter(
     () => a.asyncIterableIterator('x'),
@@ -120,7 +120,7 @@ test('an iterator throws its error if a filter has dropped the last event', asyn
   expect(seen).toEqual(['LIFECYCLE'])
 })
 
-test('PubSubs that are created together reach each other once they are ready', async () => {
+test('PubSubs created at the same time can reach each other once ready() resolves', async () => {
   const cluster = new SimulatedCluster({ link: { latencyMs: 1 } })
   const nodes = cluster.startMany(['a', 'b', 'c'])
   cluster.advanceBy(2000)
@@ -136,7 +136,7 @@ test.each([
   [{ failsOn: 'possible-loss' }, ['before', 'MISSED_EVENTS']],
   [{ failsOn: 'never' }, ['before', 'after']],
 ] as const)(
-  'with %j, an iterator that has missed an event in a long partition yields %j [slow]',
+  'with options %j, an iterator that misses an event during a long partition yields %j [slow]',
   async (options, expected) => {
     const { cluster, a, b } = startTwo(options)
     const seen = collect(b.asyncIterableIterator('x'))
@@ -148,7 +148,7 @@ test.each([
     cluster.network.heal()
     cluster.advanceBy(30_000)
     await cluster.advanceByAsync(0)
-    // The error does not wait for the next event.
+    // The iterator throws without waiting for another event.
     expect(seen).toEqual(expected.filter((value) => value !== 'after'))
     await a.publish('x', 'after')
     await cluster.advanceByAsync(1000)
@@ -159,7 +159,7 @@ test.each([
 test.each([
   [{}, ['before', 'after']],
   [{ failsOn: 'possible-loss' }, ['before', 'MISSED_EVENTS']],
-] as const)('with %j, an iterator yields %j when another process crashes', async (options, expected) => {
+] as const)('with options %j, an iterator yields %j when another process crashes', async (options, expected) => {
   const { cluster, a, b } = startTwo(options)
   const seen = collect(b.asyncIterableIterator('x'))
   await a.publish('x', 'before')
@@ -171,7 +171,7 @@ test.each([
   expect(seen).toEqual(expected)
 })
 
-test('close fails each iterator, also a later one, so that no client waits in vain', async () => {
+test("close makes both existing and future iterators throw, so clients don't hang", async () => {
   const { cluster, a } = startTwo()
   const earlier = collect(a.asyncIterableIterator('x'))
   void a.close()
@@ -181,7 +181,7 @@ test('close fails each iterator, also a later one, so that no client waits in va
   expect([earlier, later]).toEqual([['LIFECYCLE'], ['LIFECYCLE']])
 })
 
-test('a second PubSub and an unknown option are refused', () => {
+test('createPubSub throws for a second PubSub on the same node, and for invalid options', () => {
   const gossip = startTwo().cluster.gossip('a')
   expect(() => createPubSub(gossip)).toThrow(LifecycleError)
   expect(() => createPubSub(gossip, { failOn: 'never' } as never)).toThrow(ConfigError)
@@ -191,7 +191,7 @@ test('a second PubSub and an unknown option are refused', () => {
 test.each([
   ['throws', (text: unknown) => new URL(String(text))],
   ['rejects', (text: unknown) => Promise.resolve().then(() => new URL(String(text)))],
-])('a function of subscribe that %s is reported, and gets the next event', async (_, parse) => {
+])('a subscribe callback that %s is reported as handler-failed and still receives the next event', async (_, parse) => {
   const cluster = new SimulatedCluster()
   const [gossip] = cluster.startMany(['a'])
   const kinds: string[] = []

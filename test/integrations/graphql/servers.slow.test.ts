@@ -1,4 +1,5 @@
-// Real servers and clients of graphql-ws. The faults happen in a simulated cluster behind them, so that they take no real time.
+// Uses real graphql-ws servers and clients. Faults are injected into a simulated cluster behind them, so the tests
+// don't have to wait in real time.
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import { createGossip, type Gossip } from 'grapevine-rx'
@@ -21,7 +22,9 @@ afterEach(async () => {
   for (const cleanup of cleanups.splice(0).reverse()) await cleanup()
 })
 
-/** A server on a node, and a client that has subscribed there. `seen` has its events and errors. */
+/**
+ * Starts a GraphQL server on the node and subscribes a client to it. `seen` collects the client's events and errors.
+ */
 const serve = async (gossip: Gossip, options?: PubSubOptions) => {
   const pubsub = createPubSub<{ posted: { posted: string } }>(gossip, options)
   const subscribe = jest.spyOn(pubsub, 'asyncIterableIterator')
@@ -54,7 +57,7 @@ const serve = async (gossip: Gossip, options?: PubSubOptions) => {
   return { pubsub, seen, listen, post }
 }
 
-test('a mutation on one server reaches the subscribers of both, over real connections', async () => {
+test('a mutation on one server reaches subscribers on both servers over real connections', async () => {
   const first = createGossip({ cluster: 'graphql', name: 'a' })
   await first.start()
   const second = createGossip({ cluster: 'graphql', name: 'b', seeds: [`127.0.0.1:${first.address.port}`] })
@@ -70,8 +73,10 @@ test('a mutation on one server reaches the subscribers of both, over real connec
   expect([a.seen, b.seen]).toEqual(Array(2).fill(['hello', 'again']))
 })
 
-describe('while the publishers are replaced, and any possible loss ends a subscription', () => {
-  /** Posts before, while and after each of two servers is replaced. `fault` happens between the two. */
+describe('during a rolling deploy with failsOn "possible-loss"', () => {
+  /**
+   * Simulates a deploy, with a post at each stage. Server a leaves and is replaced, then `fault` takes server b away.
+   */
   const deploy = async (fault: (cluster: SimulatedCluster) => void) => {
     const cluster = new SimulatedCluster({ link: { latencyMs: 5 } })
     const start = async (name: string) => {
@@ -95,7 +100,7 @@ describe('while the publishers are replaced, and any possible loss ends a subscr
     return { cluster, reader, d }
   }
 
-  test('a client gets each event once and no error, although a link is cut', async () => {
+  test('a client receives each event once and no error, even if a link is cut', async () => {
     const { cluster, reader, d } = await deploy((cluster) => {
       cluster.network.cut('reader', 'b')
       cluster.leave('b')
@@ -106,7 +111,7 @@ describe('while the publishers are replaced, and any possible loss ends a subscr
     expect(reader.seen.toSorted()).toEqual(['1', '2', '3', '4'])
   })
 
-  test('a client learns that a crash has lost an event, and can subscribe again', async () => {
+  test('a client gets an error when a crash loses an event, and can resubscribe', async () => {
     const { cluster, reader, d } = await deploy((cluster) => {
       cluster.network.partition(['b'], ['reader', 'c', 'd'])
       cluster.crash('b')

@@ -17,14 +17,14 @@ beforeAll(async () => {
 }, 300_000)
 afterAll(() => browser.close(), 60_000)
 
-/** What a test has left running. After a failure it would slow down the next test. */
+/** The current test's interval timer. It's cleared after each test, so a failed test can't slow down the next one. */
 let timer: NodeJS.Timeout | undefined
 afterEach(async () => {
   clearInterval(timer)
   await Promise.all(browser.contexts().map((context) => context.close()))
 }, 60_000)
 
-/** Errors include violations of the Content-Security-Policy. A lost connection is no error here. */
+/** Opens a page and collects its errors, including Content-Security-Policy violations but not network errors. */
 const open = async (url: string, width = 360): Promise<{ page: Page; errors: string[] }> => {
   const page = await browser.newPage({ viewport: { width, height: 740 }, timezoneId: 'UTC' })
   page.setDefaultTimeout(60_000)
@@ -37,21 +37,21 @@ const open = async (url: string, width = 360): Promise<{ page: Page; errors: str
   return { page, errors }
 }
 
-/** The share of five seconds in which the page uses the CPU. */
+/** Measures the page's CPU usage over five seconds, as a fraction of that time. */
 const busyShareOf = async (page: Page): Promise<number> => {
   const busySeconds = async () => {
     const { metrics } = await client.send('Performance.getMetrics')
     return metrics.find(({ name }) => name === 'TaskDuration')!.value
   }
   const client = await page.context().newCDPSession(page)
-  await client.send('Performance.enable', { timeDomain: 'threadTicks' }) // CPU time: other processes do not count
+  await client.send('Performance.enable', { timeDomain: 'threadTicks' }) // measure CPU time, so other processes don't skew the result
   const before = await busySeconds()
   const beginMs = Date.now()
   await page.waitForTimeout(5000)
   return ((await busySeconds()) - before) / ((Date.now() - beginMs) / 1000)
 }
 
-it('the dashboard shows values and the reasons of a failure on a phone, offers its recording, and reconnects after a server restart', async () => {
+it('on a phone, the dashboard shows values and failure reasons, offers a recording and reconnects after a restart', async () => {
   const options = { cluster: 'dashboard', tuning: { roundIntervalMs: 200, heartbeatIntervalMs: 200 } }
   await using ada = createGossip({ ...options, name: 'ada' })
   await ada.start()
@@ -65,7 +65,7 @@ it('the dashboard shows values and the reasons of a failure on a phone, offers i
     .getByRole('row', { name: /bob ready/ })
     .getByText('load: 0.5')
     .waitFor()
-  // A phone has no room for this column.
+  // The zone is hidden at phone width, so only check that it's in the DOM.
   await page.locator('member-table th', { hasText: 'east' }).waitFor({ state: 'attached' })
   await page.locator('time-chart', { hasText: /Suspicion.*bob\s+max \d/ }).waitFor()
   expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(360)
@@ -85,7 +85,7 @@ it('the dashboard shows values and the reasons of a failure on a phone, offers i
   await bob.stop()
   const reason = page.locator('event-list').getByText(/It was silent for .* ada could not connect/)
   await reason.waitFor()
-  await page.reload() // a page that opens after the failure shows it, too
+  await page.reload() // a page opened after the failure should show it too
   await reason.waitFor()
   await page.getByRole('link', { name: 'All nodes' }).click()
   await page.getByRole('row', { name: /bob failed/ }).waitFor()
@@ -103,7 +103,7 @@ it('the dashboard shows values and the reasons of a failure on a phone, offers i
   expect(errors).toEqual([])
 }, 240_000)
 
-it('the dashboard begins with the values and their remaining time, lists expiries and restarts, and hides unused features', async () => {
+it('the dashboard shows values and their TTLs first, lists expiries and restarts, and hides unused features', async () => {
   const cluster = new SimulatedCluster()
   const [gateway, worker] = cluster.startMany(['gateway', 'worker'])
   await using inspector = await inspect(gateway)
@@ -125,7 +125,7 @@ it('the dashboard begins with the values and their remaining time, lists expirie
   expect(errors).toEqual([])
 }, 240_000)
 
-it('the dashboard shows the span of a deploy, counts the keys that it shows, and does not repeat a short table', async () => {
+it("the dashboard shows a deploy's time range, counts the visible keys and omits the node map for a small cluster", async () => {
   const cluster = new SimulatedCluster()
   const [gateway] = cluster.startMany(['gateway', 'a', 'b', 'c'], { options: { roles: ['web'] } })
   cluster.advanceBy(10_000)
@@ -147,12 +147,13 @@ it('the dashboard shows the span of a deploy, counts the keys that it shows, and
   expect(errors).toEqual([])
 }, 240_000)
 
-it('the dashboard loads in seven tabs, and a hidden tab catches up when the reader returns to it', async () => {
+it('the dashboard loads in seven tabs, and a hidden tab catches up when the user returns to it', async () => {
   await using first = createGossip({ cluster: 'first' })
   await using second = createGossip({ cluster: 'second' })
   const inspector = await inspect(first)
   await using withTabs = await startFullBrowser()
-  // Playwright keeps its own pages visible, so the test opens plain tabs. Their titles name the cluster.
+  // Playwright's own pages always count as visible, so we open plain tabs instead. A tab's title tells us which cluster
+  // it shows.
   const session = await withTabs.newBrowserCDPSession()
   const signal = AbortSignal.timeout(100_000)
   const untilTitled = async (targetId: string, cluster: string): Promise<void> => {
@@ -172,11 +173,11 @@ it('the dashboard loads in seven tabs, and a hidden tab catches up when the read
   await untilTitled(tabs[0]!, 'second')
 }, 120_000)
 
-it('a dashboard that opens after an incident shows what happened, in the overview and on the page of a node', async () => {
+it("a dashboard opened after an incident shows what happened, both in the overview and on a node's page", async () => {
   const { cluster, inspector, names } = await afterIncident(13, 60_000)
   timer = setInterval(() => cluster.advanceBy(1000), 1000)
   const { page, errors } = await open(inspector.url, 1300)
-  /** Waits until a part of the page has this text. */
+  /** Waits until an element that matches the `part` selector contains the text. */
   const shows = (part: string, hasText: string | RegExp) => page.locator(part).filter({ hasText }).waitFor()
 
   await shows('h1', 'orders')
@@ -218,7 +219,7 @@ it('a dashboard that opens after an incident shows what happened, in the overvie
   await inspector.close()
 }, 240_000)
 
-it('the dashboard offers the inspector of another node when its own has left', async () => {
+it("the dashboard links to another node's inspector once its own node has left", async () => {
   await using ada = createGossip({ cluster: 'dashboard', name: 'ada' })
   await ada.start()
   await using bob = createGossip({ cluster: 'dashboard', name: 'bob', seeds: [`127.0.0.1:${ada.address.port}`] })
@@ -243,8 +244,8 @@ it('the dashboard stays responsive with 300 peers', async () => {
   const nodes = cluster.startMany(Array.from({ length: 301 }, (_, i) => `node-${i}`))
   nodes.forEach((node, i) => node.set('load', i))
   cluster.runUntilSettled()
-  // The cluster runs five times slower than the clock, because the inspector needs this process, too. Only the inspected node keeps
-  // up, so the page gets a sample each second.
+  // Run the cluster at a fifth of real time, because it shares this process with the inspector. Speed up only the
+  // inspected node's clock, so the page still gets one sample per second.
   cluster.time('node-0').drift(5)
   timer = setInterval(() => {
     cluster.advanceBy(50)
@@ -260,7 +261,7 @@ it('the dashboard stays responsive with 300 peers', async () => {
   await inspector.close()
 }, 240_000)
 
-it('the dashboard shows the first values of a state of 20 MB behind a login, finds the others, and stays responsive', async () => {
+it('with 20 MB of state behind a login, the dashboard shows the first values, searches the rest and stays responsive', async () => {
   await using ada = createGossip({ cluster: 'dashboard', name: 'ada', limits: { maxStateBytes: 2 ** 28 } })
   await ada.start()
   const count = 20_000

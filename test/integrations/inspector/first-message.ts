@@ -1,4 +1,4 @@
-/** The first message of a stream of server-sent events. */
+/** Fetches a server-sent event stream and returns its first message. */
 export const firstMessageOf = async <T>(url: string): Promise<T> => {
   let text = ''
   for await (const piece of (await fetch(url)).body!.pipeThrough(new TextDecoderStream())) {

@@ -17,7 +17,7 @@ import { createMessages } from '../../../src/features/messages/index.js'
 import { createSharedMap } from '../../../src/features/shared-map/index.js'
 import { SimulatedCluster } from '../../../src/tools/testing/index.js'
 
-/** The messages that a page gets from now on. */
+/** Subscribes as a dashboard would, and returns an array that collects the messages. */
 const open = (history: History): HistoryMessage[] => {
   const messages: HistoryMessage[] = []
   history.messages$.subscribe((message) => messages.push(message))
@@ -34,8 +34,8 @@ const inspected = () => {
   return { cluster, ada: ada!, bob: bob!, jobs, history, reporter: ada!.namespace('test') }
 }
 
-describe('the history of the inspector', () => {
-  it('shows a failure that has ended before the page opens: its evidence, its phi and the missing member', () => {
+describe("the inspector's History", () => {
+  it('shows the evidence, phi and member count for a failure that ended before the dashboard was opened', () => {
     const { cluster, history } = inspected()
     cluster.pause('bob')
     cluster.advanceBy(15_000)
@@ -58,7 +58,7 @@ describe('the history of the inspector', () => {
     expect(day!.phi[0]![1]).toBeGreaterThan(3)
   })
 
-  it('groups the expiries of each member, and lists no deletion and no key of a namespace', () => {
+  it('groups expiries by member, leaving out deletions and namespaced keys', () => {
     const { cluster, ada, bob, history } = inspected()
     for (const node of [ada, bob]) {
       for (const i of [1, 2, 3, 4, 5]) node.set(`lease:${i}`, i, { ttlMs: 1000 + 100 * i })
@@ -80,14 +80,14 @@ describe('the history of the inspector', () => {
     expect(log.all).toHaveLength(300)
   })
 
-  it('still groups the expiries of a member after those of 300 others', () => {
+  it("still groups a member's expiries when the log is already full of other members' groups", () => {
     const log = new EventLog()
     for (let i = 0; i <= 300; i++) log.addExpiry(`n${i}`, 'lease', 0)
     log.addExpiry('n300', 'lock', 1000)
     expect([log.all.length, log.all.at(-1)]).toMatchObject([300, { peer: 'n300', keys: ['lease', 'lock'] }])
   })
 
-  it('counts the requests of the application by their result, and no others', () => {
+  it("counts the application's requests by result, ignoring namespaced and cancelled ones", () => {
     const { cluster, ada, bob, history } = inspected()
     const asking = createMessages(ada)
     const answering = createMessages(bob)
@@ -112,21 +112,21 @@ describe('the history of the inspector', () => {
     expect(snapshotOf(history).node.owners.map(({ names }) => names.toSorted())).toEqual([['ada', 'bob']])
   })
 
-  it('lists that a peer has left, but not that it was forgotten', () => {
+  it("logs an event when a peer leaves, but not when it's forgotten", () => {
     const { cluster, ada, bob, history } = inspected()
     void bob.leave()
     expect(cluster.runUntil(() => ada.peers.size === 0, 3_600_000, 5000)).toBeDefined()
     expect(snapshotOf(history).events.set.map(({ kind }) => kind)).toEqual(['joined', 'left'])
   })
 
-  it('shows a failure from before the start of the inspector', () => {
+  it('includes a failure that happened before the inspector started', () => {
     const { cluster, ada } = inspected()
     cluster.crash('bob')
     cluster.advanceBy(5000)
     expect(snapshotOf(new History(ada, {})).events.set).toMatchObject([{ kind: 'failed', peer: 'bob' }])
   })
 
-  it('works before the node has started, and then records its status', () => {
+  it('can be created before the node starts, and then records its status change', () => {
     const cluster = new SimulatedCluster()
     const history = new History(cluster.prepare('ada'), {})
     cluster.advanceBy(1000)
@@ -136,7 +136,7 @@ describe('the history of the inspector', () => {
     expect(snapshotOf(history).events.set.map(({ text }) => text)).toEqual(['ready'])
   })
 
-  it('names the peer whose writes the node waits for', () => {
+  it('identifies the peer that is causing replication lag', () => {
     const cluster = new SimulatedCluster()
     const ada = cluster.start('ada', { options: { limits: { maxStateBytes: 1024 } } })
     cluster.start('bob').set('large', 'x'.repeat(4000))
@@ -147,7 +147,7 @@ describe('the history of the inspector', () => {
     expect(series!['24h'][0]!.lagMs[0]![1]).toBeGreaterThan(5000)
   })
 
-  it('counts a repeated diagnostic in one entry, and sends an open page only what has changed', () => {
+  it('merges a repeated diagnostic into one entry, and sends only the changes to an open dashboard', () => {
     const { cluster, history, reporter } = inspected()
     const messages = open(history)
     for (const count of [5, 7]) {
@@ -163,7 +163,7 @@ describe('the history of the inspector', () => {
     expect(messages[2]!.events.set[0]!.id).toBe(messages[1]!.events.set[0]!.id)
   })
 
-  it('keeps a failure through a flood of diagnostics, and stays small [slow]', () => {
+  it('keeps a failure event and stays small during a flood of diagnostics [slow]', () => {
     const { cluster, history, reporter } = inspected()
     cluster.crash('bob')
     cluster.advanceBy(5000)
@@ -179,7 +179,7 @@ describe('the history of the inspector', () => {
     expect(messages.at(-1)!.events.deleted).toHaveLength(30)
   })
 
-  it('quotes neither keys of a shared map nor errors of jobs in its diagnostics', () => {
+  it('redacts shared map keys and job errors from diagnostics', () => {
     const { cluster, ada, bob, jobs, history } = inspected()
     const reported: string[] = []
     ada.diagnostics$.subscribe(({ message }) => reported.push(message))
@@ -195,7 +195,7 @@ describe('the history of the inspector', () => {
     expect(JSON.stringify(events)).not.toContain('secret')
   })
 
-  it('quotes no error of a packet that an integration could not send, and still counts the loss', () => {
+  it("redacts the error when an integration can't send a packet, but still counts the loss", () => {
     const { ada, history } = inspected()
     ada.namespace('adapter').report({ kind: 'messages-lost', count: 1, message: 'property "secret" is circular' })
     expect(snapshotOf(history).events.set.find(({ kind }) => kind === 'messages-lost')).toMatchObject({
@@ -204,7 +204,7 @@ describe('the history of the inspector', () => {
     })
   })
 
-  it('quotes no error of the options "seeds" and "admit", which may contain credentials', () => {
+  it('redacts errors from the "seeds" and "admit" options, since they may contain credentials', () => {
     const { cluster } = inspected()
     const error = new Error('https://user:secret@registry')
     const admit = (): never => {
@@ -220,7 +220,7 @@ describe('the history of the inspector', () => {
     expect(JSON.stringify(snapshotOf(history).events)).not.toContain('secret')
   })
 
-  it('keeps the last ten runs of a job on another node, and its last failure [slow]', () => {
+  it('keeps the last ten runs and the last failure of a job that runs on another node [slow]', () => {
     const { cluster, bob, history } = inspected()
     let runs = 0
     createJobs(bob).schedule('report', '* * * * * *', () => {
@@ -237,7 +237,7 @@ describe('the history of the inspector', () => {
     ])
   })
 
-  it('shows the attempt of a crashed node as interrupted', () => {
+  it('shows a job attempt as interrupted if its node crashed', () => {
     const { cluster, bob, jobs, history } = inspected()
     createJobs(bob)
       .once('import', () => NEVER)
@@ -253,7 +253,7 @@ describe('the history of the inspector', () => {
   })
 })
 
-test('no sentence that replaces the message of a diagnostic repeats that message', () => {
+test('a redacted diagnostic never includes its original message', () => {
   const sentences = Object.entries(diagnosticKinds).flatMap(([kind, { redacted }]) =>
     redacted ? [redacted({ kind, message: 'secret' })] : [],
   )
@@ -261,7 +261,7 @@ test('no sentence that replaces the message of a diagnostic repeats that message
   expect(sentences.join()).not.toContain('secret')
 })
 
-test('the series keep a short peak for a day, in 300 samples of at most 8 peers each', () => {
+test('addSample keeps a brief peak for a day, using at most 300 samples of 8 peers each', () => {
   const quiet = { durationMs: 60_000, lagMs: [], alive: 9, waitingKeys: 0, sent: 1, received: 1, lost: 0, missed: 0 }
   const sampleAt = (minute: number): Sample => ({
     ...quiet,
@@ -277,7 +277,7 @@ test('the series keep a short peak for a day, in 300 samples of at most 8 peers 
   expect(series['24h'].flatMap(({ phi }) => phi)).toContainEqual(['pod-600-0', 20])
 })
 
-describe('the label of a node', () => {
+describe('labelsOf', () => {
   it.each([
     ['orders-7d9f8c6b5-x2k4p', 'orders…x2k4p'],
     ['orders-7d9f8c6b5-x2k4p:9000', 'orders…x2k4p:9000'],
@@ -288,15 +288,15 @@ describe('the label of a node', () => {
     ['ip-10-0-3-17.ec2.internal', 'ip-10-0-3-17'],
     ['192.168.100.200:49152', '192.168.100.200:49152'],
     ['api-3f2a9c1e-8b7d-4e6f-a5c4-1d2e3f4a5b6c', 'api-3f2a9c1e…'],
-  ])('%s is %s', (name, label) => {
+  ])('labels %s as %s', (name, label) => {
     expect(labelsOf([name]).get(name)).toBe(label)
   })
 
-  it('leaves out a port that all nodes have', () => {
+  it('omits the port if all nodes use the same one', () => {
     expect([...labelsOf(['10.0.3.17:9000', '10.0.3.18:9000']).values()]).toEqual(['10.0.3.17', '10.0.3.18'])
   })
 
-  it('differs from that of every other node', () => {
+  it('gives every node a unique label', () => {
     const parts = fc.constantFrom(
       'web',
       '-0',

@@ -1,4 +1,4 @@
-// A simulated cluster that has had an incident, for the tests of the dashboard and for its screenshots.
+// Simulates a cluster that has been through an incident. Used for the dashboard's tests and screenshots.
 import { catchError, EMPTY, interval, map, mergeMap } from 'rxjs'
 import { inspect, type Inspector } from '../../../src/integrations/inspector/index.js'
 import { createJobs } from '../../../src/features/jobs/index.js'
@@ -6,11 +6,11 @@ import { createMessages } from '../../../src/features/messages/index.js'
 import { createSharedMap } from '../../../src/features/shared-map/index.js'
 import { SimulatedCluster } from '../../../src/tools/testing/index.js'
 
-/** The cluster after the incident. Its time stands still until the caller advances it. */
+/** The cluster after the incident. Its clock is frozen until the caller advances it. */
 export interface Incident {
   readonly cluster: SimulatedCluster
   readonly inspector: Inspector
-  /** The inspected node; the one that crashed; the one that hung and recovered; the one that drains. */
+  /** The name of the node that plays each part in the incident. The `hung` node has since recovered. */
   readonly names: Readonly<Record<'inspected' | 'crashed' | 'hung' | 'draining', string>>
 }
 
@@ -21,7 +21,8 @@ export interface Incident {
  * @param phaseMs The time between these steps. The whole run takes four phases.
  */
 export const afterIncident = async (size: number, phaseMs: number): Promise<Incident> => {
-  // A large cluster gossips less often, to save CPU time. Only encoded messages count as traffic.
+  // Large clusters gossip less often, to save CPU time. Small ones encode their messages, because only encoded messages
+  // count as traffic.
   const intervalMs = size > 100 ? 5000 : 1000
   const tuning = { roundIntervalMs: intervalMs, heartbeatIntervalMs: intervalMs }
   const cluster = new SimulatedCluster({

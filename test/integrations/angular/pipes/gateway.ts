@@ -1,4 +1,5 @@
-// A NestJS application that runs the pipes itself and with the test double of Angular, serves a feed, and records its node.
+// A NestJS app that serves a feed and records its node. It runs the shared RxJS pipelines twice: on GossipService and
+// on the Angular test double.
 import 'reflect-metadata'
 import '@angular/compiler'
 import { ErrorHandler, Injector, NgZone, runInInjectionContext, ɵNoopNgZone } from '@angular/core'

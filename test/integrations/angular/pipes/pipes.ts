@@ -1,4 +1,4 @@
-// The one file of pipes that all places of same-results.slow.test.ts run.
+// The RxJS pipelines that same-results.slow.test.ts runs, unchanged, in every environment.
 import { type ClusterStreams, ofKey, type ValuesOf } from 'grapevine-rx/operators'
 import * as t from 'io-ts'
 import { map, merge, switchMap } from 'rxjs'

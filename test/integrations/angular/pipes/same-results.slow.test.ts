@@ -14,7 +14,7 @@ const lease = { since: new Date('2020-06-01') }
 const longMs = 600_000
 
 interface Step {
-  /** `open` makes the gateway write its breaker. */
+  /** Performs the step. Calling `open` makes the gateway publish its `open:mail` circuit breaker with the given TTL. */
   readonly act: (worker: Gossip<Values>, open: (ttlMs: number) => unknown) => unknown
   readonly results: readonly string[]
 }
@@ -86,7 +86,7 @@ const onRealSockets = async () => {
   return { ...seen, page: await items.allInnerTexts() }
 }
 
-test('one file of pipes gives the same results in NestJS, in Angular over HTTP and with its test double, in withCluster and in a replay', async () => {
+test('the same RxJS pipelines give the same results in NestJS, Angular, its test double, withCluster and replay', async () => {
   const { recording, ...real } = await onRealSockets()
   const all = { ...real, simulation: inSimulation(), replay: inReplay(recording.join('')) }
   const same = steps.flatMap(({ results }) => results)

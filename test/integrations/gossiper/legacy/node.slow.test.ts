@@ -9,7 +9,7 @@ const nowMs = startedAtMs + 1_000
 const oldName = '127.0.0.1:7300'
 const newName = '127.0.0.1:7301'
 
-/** A legacy node without sockets, and its events. */
+/** Creates a `LegacyNode` with no sockets, and records its events and the values it inherits. */
 const node = (name = newName, seeds: string[] = [oldName], startMs = startedAtMs) => {
   const events: unknown[][] = []
   const inherited: unknown[][] = []
@@ -27,7 +27,7 @@ const isPeer = (arg: unknown): arg is { name: string } => typeof arg === 'object
 
 type Speaker = (message: Message) => Message | undefined
 
-/** One exchange, over the wire format; returns the messages. */
+/** Runs one gossip exchange through the wire format and returns the messages that were sent. */
 const exchange = (request: Message, asked: Speaker, asking: Speaker): Message[] => {
   const messages = [request]
   for (const speaker of [asked, asking, asked]) {
@@ -48,7 +48,7 @@ const theirs =
   (message) =>
     old.handleMessage(message)
 
-test('a legacy exchange has the same message format as grapevine 1.x', () => {
+test('LegacyNode uses the same message format as grapevine 1.x', () => {
   const old = new OldGossiper({ port: 7300 })
   const third = new OldGossiper({ port: 7300 })
   const other = new OldGossiper({ port: 7301, seeds: [oldName] })
@@ -62,7 +62,7 @@ test('a legacy exchange has the same message format as grapevine 1.x', () => {
   for (const messages of [asking, asked]) expect(messages.map(shape)).toEqual(among.map(shape))
 })
 
-/** The types of all parts of a message, without names and numbers. */
+/** Reduces a message to its structure: the types of its fields, without their values. */
 const shape = (message: Message): unknown => {
   if (message.type === 0)
     return { type: 0, digest: [...new Set(Object.values(message.digest).map((row) => Object.keys(row).join()))] }
@@ -72,7 +72,7 @@ const shape = (message: Message): unknown => {
   return { type: message.type, keys: Object.keys(message).sort(), updates: [...new Set(updates)], requests }
 }
 
-test('an old and a new node agree on all writes after two exchanges, whichever node starts them', () => {
+test('an old node and a LegacyNode converge after two exchanges, for any mix of writes and exchanges', () => {
   const write = fc.record({
     atOld: fc.boolean(),
     key: fc.constantFrom('a', 'b', 'c'),
@@ -104,7 +104,7 @@ test('an old and a new node agree on all writes after two exchanges, whichever n
   )
 })
 
-test('a new process inherits the values of the old process at its address, except for keys that it sets itself', () => {
+test('LegacyNode inherits values from the old process at its address, except for keys it has set itself', () => {
   const former = new OldGossiper({ port: 7301, seeds: [oldName] })
   const old = new OldGossiper({ port: 7300 })
   former.setLocalState('once', 'by the old process')
@@ -120,25 +120,25 @@ test('a new process inherits the values of the old process at its address, excep
   expect(old.peerValue(newName, 'once')).toBe('by the old process')
   expect(old.peerValue(newName, 'again')).toBe('new')
 
-  // The next process at that address replaces a new one: it begins empty.
+  // The next process at this address replaces a LegacyNode rather than an old process, so it starts empty.
   const next = node(newName, [oldName], startedAtMs + 60_000)
   exchange(travelled(old.requestMessage()), ours(next), theirs(old))
   expect(next.inherited).toEqual([])
 })
 
-test('the first writes of a new process reach others that hold a higher version of its name', () => {
+test("LegacyNode's first writes reach a peer that has seen a higher version from the previous process", () => {
   const old = new OldGossiper({ port: 7300 })
   const former = node(newName, [oldName], startedAtMs + 3_600_000)
   exchange(former.node.request(), theirs(old), ours(former))
 
-  const our = node() // whose clock is an hour behind
+  const our = node() // its clock is an hour behind the previous process's
   our.node.set('key', 'first')
   exchange(travelled(old.requestMessage()), ours(our), theirs(old))
   exchange(our.node.request(), theirs(old), ours(our))
   expect(old.peerValue(newName, 'key')).toBe('first')
 })
 
-test('a peer whose heartbeat does not rise for 30 seconds has failed, and is back with the next one', () => {
+test('LegacyNode marks a peer failed after 30 s without a new heartbeat, and alive again on the next one', () => {
   const old = new OldGossiper({ port: 7300 })
   const our = node(newName, [])
   const hear = () => {
@@ -157,7 +157,7 @@ test('a peer whose heartbeat does not rise for 30 seconds has failed, and is bac
   ])
 })
 
-test('a heartbeat tells whether its process also speaks the new protocol', () => {
+test("LegacyNode detects from a peer's heartbeat whether the peer also speaks the new protocol", () => {
   const our = node(newName, [])
   const another = node('127.0.0.1:7302', [])
   const old = new OldGossiper({ port: 7300 })
@@ -172,7 +172,7 @@ test('a heartbeat tells whether its process also speaks the new protocol', () =>
   expect(our.node.newSpeakers()).toEqual(['127.0.0.1:7302'])
 })
 
-test('a legacy node ignores the peers beyond 16,384, and still hears of the others', () => {
+test('LegacyNode tracks at most 16,384 peers, and still accepts updates from those it tracks', () => {
   const our = node()
   const names = Array.from({ length: 17_000 }, (_, i) => `10.0.0.1:${i + 1}`)
   our.node.reply({ type: 0, digest: Object.fromEntries(names.map((name) => [name, { maxVersionSeen: 0 }])) }, nowMs)
@@ -180,7 +180,7 @@ test('a legacy node ignores the peers beyond 16,384, and still hears of the othe
   expect([our.peers.names('all').length, our.peers.value(oldName, 'color')]).toEqual([16_384, 'red'])
 })
 
-test('a legacy node ignores peers whose names are not dialable addresses', () => {
+test("LegacyNode ignores peers whose names aren't dialable addresses", () => {
   const our = node(newName, [])
   const digest = {
     'localhost:NaN': { maxVersionSeen: 3 },
@@ -200,6 +200,6 @@ test.each([
     'a value that nests too deeply',
     `["msg",{"type":2,"updates":[["a:1","key",${'['.repeat(600)}${']'.repeat(600)},1,null]]}]`,
   ],
-])('the legacy decoder refuses a line with %s', (_, line) => {
+])('the legacy decoder rejects a line with %s', (_, line) => {
   expect(() => decode(line)).toThrow('not a valid npm grapevine 1.x message')
 })

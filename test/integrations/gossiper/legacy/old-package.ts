@@ -2,7 +2,7 @@ import type { EventEmitter } from 'node:events'
 import { createRequire } from 'node:module'
 import type { Message } from '../../../../src/integrations/gossiper/legacy/messages.js'
 
-/** What the tests use of npm `grapevine` 1.0.6. */
+/** The subset of npm `grapevine` 1.0.6's API that the tests use. */
 export interface OldGossiper extends EventEmitter {
   readonly my_state: { beatHeart(): void }
   start(callback?: () => void): void
@@ -20,9 +20,9 @@ interface OldPackage {
   readonly Gossiper: new (options: { port: number; seeds?: readonly string[] }) => OldGossiper
 }
 
-/** The real old package. */
+/** The real `Gossiper` class from npm `grapevine`. */
 export const { Gossiper: OldGossiper } = createRequire(__filename)('grapevine') as OldPackage
 
-/** A message as the other side gets it. */
+/** Round-trips a message through JSON, returning it as the receiver would see it. */
 export const travelled = <M extends Message | undefined>(message: M): M =>
   message === undefined ? message : (JSON.parse(JSON.stringify(message)) as M)
