@@ -1,7 +1,7 @@
 import { TestScheduler } from 'rxjs/testing'
 import { PauseDetector } from '../../../src/features/common/pause-detector.js'
 
-// The columns: the steps of the node, its next tick, and the pauses.
+// Columns: the title, then marble diagrams for the node's steps, its next tick, and the expected pauses.
 test.each([
   ['is a pause if nothing else has happened', '', '3500ms t', '3500ms p'],
   ['is no pause if the process was only busy', '2s x', '3500ms t', ''],

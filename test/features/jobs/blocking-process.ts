@@ -1,4 +1,4 @@
-// A process whose job blocks it for good. It prints a line when the work begins.
+// A process whose job blocks the event loop forever. It prints a line when the job starts.
 import { writeSync } from 'node:fs'
 import { createGossip } from '../../../src/gossip/index.js'
 import { createJobs } from '../../../src/features/jobs/index.js'

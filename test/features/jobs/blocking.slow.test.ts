@@ -3,7 +3,7 @@ import { createJobs } from 'grapevine-rx/jobs'
 import { sourceFlags } from '../../support/node-flags.js'
 import { startNode } from '../../support/processes.js'
 
-test('a node tells a real process that its job blocks from a dead one, and does not repeat the run', async () => {
+test('a run that blocks a real process times out instead of being repeated as if the process had crashed', async () => {
   const gossip = createGossip({ cluster: 'jobs' })
   const jobs = createJobs(gossip)
   await gossip.start()

@@ -4,10 +4,10 @@ import { JobFleet, range } from './fleet.js'
 
 const schedules = 600
 const callMs = 80
-/** A run that no other process competes for loads its row, and then loads and saves it for the claim and for the outcome. */
+/** Store calls per uncontested run: one initial load, then a load and a save each for the claim and the outcome. */
 const callsPerRun = 5
 
-/** Gives each call the first free one of ten connections. */
+/** Simulates a pool of ten connections, in which each call waits for the first free one. */
 const connectionPool = (): ((nowMs: number) => Fate) => {
   const freeAtMs = Array<number>(10).fill(0)
   return (nowMs) => {
@@ -17,7 +17,7 @@ const connectionPool = (): ((nowMs: number) => Fate) => {
   }
 }
 
-test('600 schedules that are due together make few extra calls, and delay no write of a shared map by a second', async () => {
+test("600 schedules due together make few extra store calls and don't delay shared map writes beyond 1 s", async () => {
   const fleet = new JobFleet(({ jobs, work }) => {
     for (const i of range(1, schedules)) jobs.schedule(`tenant-${i}`, '5 0 0 * * *', work())
   })

@@ -10,8 +10,8 @@ import { JobFleet, kindsOf, overlapping, range, scheduling } from './fleet.js'
 const everySecond = '* * * * * *'
 const every10s = '*/10 * * * * *'
 
-describe('a long job', () => {
-  test('never overlaps itself, and its late runs follow in order; those that are 5 s late are reported', () => {
+describe('a long-running job', () => {
+  test('starts overdue runs in order without overlap, and reports those over 5 s late', () => {
     const fleet = scheduling(everySecond, 2500)
     fleet.cluster.advanceBy(25_000)
     expect(overlapping(fleet.calls)).toEqual([])
@@ -21,7 +21,7 @@ describe('a long job', () => {
     ).toEqual(range(5, 10))
   })
 
-  test('with catchUpMs 0 goes on with the newest run, and reports the skipped ones', () => {
+  test('skips to the newest run and reports the skipped ones when catchUpMs is 0', () => {
     const fleet = scheduling(everySecond, 2550, { catchUpMs: 0 })
     fleet.cluster.advanceBy(10_000)
     expect(fleet.seconds).toEqual([1, 3, 6, 8])
@@ -29,7 +29,7 @@ describe('a long job', () => {
     expect(fleet.diagnostics[0]?.message).toMatch(/from 2026-01-01T00:00:02.000Z to just before 2026-01-01T00:00:03/)
   })
 
-  test('makes up for the runs of the last minute by default, and for the newest one before them', () => {
+  test("by default catches up on the last minute's runs, plus the newest run before those", () => {
     const fleet: JobFleet = new JobFleet(({ jobs, work }) =>
       jobs.schedule('report', every10s, (run) => work(fleet.calls.length === 0 ? 95_000 : 0)(run)),
     )
@@ -37,7 +37,7 @@ describe('a long job', () => {
     expect(fleet.seconds).toEqual([10, 40, 50, 60, 70, 80, 90, 100])
   })
 
-  test('ends on its node before that node leaves, and the next run waits for it', () => {
+  test('finishes before its node leaves, and only then does the next run start', () => {
     const fleet = scheduling(everySecond, 4000)
     const first = fleet.untilNextCall()
     fleet.cluster.leave(first.node)
@@ -48,7 +48,7 @@ describe('a long job', () => {
     expect([fleet.seconds, second.attempt, fleet.cluster.names.length]).toEqual([[1, 2], 1, 2])
   })
 
-  test('that never ends is reported', () => {
+  test('is reported as job-late if it never finishes', () => {
     const fleet = scheduling(every10s, 1e9)
     fleet.cluster.advanceBy(90_000)
     expect([fleet.seconds, kindsOf(fleet.diagnostics)]).toEqual([[10], ['job-late']])
@@ -66,7 +66,7 @@ describe('an interrupted run', () => {
         fleet.start(node)
       },
     ],
-  ])('starts again as attempt 2 when its node %s', (_, interrupt) => {
+  ])('is repeated as attempt 2 when its node %s', (_, interrupt) => {
     const fleet = scheduling(every10s, 3000)
     interrupt(fleet, fleet.untilNextCall().node)
     fleet.cluster.advanceBy(14_000)
@@ -78,14 +78,14 @@ describe('an interrupted run', () => {
     expect([repeated === first, next === first]).toEqual([true, false])
   })
 
-  test('is not repeated if it completes just before the timeout of leave', () => {
+  test("isn't repeated if it completes just before leave() times out", () => {
     const fleet = scheduling(every10s, 3000)
     void fleet.cluster.gossip(fleet.untilNextCall().node).leave({ timeoutMs: 3500 })
     fleet.cluster.advanceBy(8000)
     expect(fleet.events.map(({ kind }) => kind)).toEqual(['started', 'completed'])
   })
 
-  test('fails after maxAttempts, so a job that kills its process spares the last node', () => {
+  test("fails after maxAttempts, so a job that crashes its process can't take down every node", () => {
     const fleet = scheduling('0 * * * * *', 3000, { maxAttempts: 2 })
     for (let i = 0; i < 2; i++) fleet.cluster.crash(fleet.untilNextCall().node)
     fleet.untilNextCall()
@@ -96,7 +96,7 @@ describe('an interrupted run', () => {
     ])
   })
 
-  test('is aborted on a node that wakes from a pause and finds that another node repeats it', () => {
+  test('is aborted when its node resumes from a pause and finds that a peer has taken over', () => {
     const fleet = scheduling('10 0 * * * *', 90_000)
     const { node } = fleet.untilNextCall()
     fleet.cluster.pause(node)
@@ -111,7 +111,7 @@ describe('an interrupted run', () => {
     ])
   })
 
-  test('that ends after a long pause does not make the cluster repeat the runs since then', () => {
+  test("doesn't make the cluster repeat later runs when it finishes after a long pause", () => {
     const fleet = scheduling(every10s, 3000)
     const { node } = fleet.untilNextCall()
     fleet.cluster.pause(node)
@@ -121,7 +121,7 @@ describe('an interrupted run', () => {
     expect(fleet.seconds).toEqual([10, ...range(1, 11).map((i) => 10 * i)])
   })
 
-  test('that fails after a pause does not end the attempt that replaces it', () => {
+  test("doesn't abort its replacement attempt when it fails after a pause", () => {
     const fleet: JobFleet = new JobFleet(({ jobs, work }) => {
       const fail$ = throwError(() => new Error('timeout'))
       jobs.schedule('report', '10 0 * * * *', (run) =>
@@ -136,20 +136,23 @@ describe('an interrupted run', () => {
     expect(kindsOf(fleet.events)).toEqual(['started', 'started', 'failed', 'completed'])
   })
 
-  test.each([-50, 50])('is not begun by a node that pauses %i ms after its time and is replaced', (afterMs) => {
-    const link = { latencyMs: 40 }
-    const fleet = new JobFleet(({ jobs, work }) => jobs.schedule('report', every10s, work()), { link }).startThree()
-    const { node } = fleet.untilNextCall()
-    fleet.cluster.scheduler.advanceTo(20_000 + afterMs)
-    fleet.cluster.pause(node)
-    fleet.cluster.advanceBy(72_000)
-    fleet.cluster.resume(node)
-    fleet.cluster.advanceBy(5000)
-    expect(fleet.seconds).toEqual(range(1, 9).map((i) => 10 * i))
-  })
+  test.each([-50, 50])(
+    'is run only once if its node pauses %i ms from the scheduled time and a peer takes over',
+    (afterMs) => {
+      const link = { latencyMs: 40 }
+      const fleet = new JobFleet(({ jobs, work }) => jobs.schedule('report', every10s, work()), { link }).startThree()
+      const { node } = fleet.untilNextCall()
+      fleet.cluster.scheduler.advanceTo(20_000 + afterMs)
+      fleet.cluster.pause(node)
+      fleet.cluster.advanceBy(72_000)
+      fleet.cluster.resume(node)
+      fleet.cluster.advanceBy(5000)
+      expect(fleet.seconds).toEqual(range(1, 9).map((i) => 10 * i))
+    },
+  )
 })
 
-test('a run that throws is reported once, no node repeats it, and the next run starts', () => {
+test("a run that throws is reported once, isn't repeated, and doesn't block the next run", () => {
   const error = new Error('no printer')
   const fail = (): never => {
     throw error
@@ -162,14 +165,14 @@ test('a run that throws is reported once, no node repeats it, and the next run s
   expect(fleet.diagnostics[0]?.message).toMatch(/report@2026-01-01T00:00:10.000Z.*no printer/)
 })
 
-describe('the nodes that run a job', () => {
-  test.each(['a', 'b', 'c'])('are those that have registered it: only %s', (only) => {
+describe('choosing a runner', () => {
+  test.each(['a', 'b', 'c'])('runs the job on node %s if no other node has registered it', (only) => {
     const fleet = new JobFleet(({ name, jobs, work }) => name === only && jobs.schedule('report', every10s, work()))
     fleet.startThree().cluster.advanceBy(25_000)
     expect(fleet.calls.map(({ node }) => node)).toEqual([only, only])
   })
 
-  test('have its role; without one the run is reported, and waits for such a node', () => {
+  test("reports the run as late and waits if no node has the job's role", () => {
     const fleet = scheduling('0 0 * * * *', 0, { role: 'worker' })
     for (const name of fleet.cluster.names) fleet.cluster.time(name).step(3_590_000)
     fleet.cluster.advanceBy(90_000)
@@ -178,7 +181,7 @@ describe('the nodes that run a job', () => {
     expect(fleet.untilNextCall()).toMatchObject({ node: 'worker', scheduledMs: 3_600_000 })
   })
 
-  test('exclude a node that has unsubscribed, after its run', () => {
+  test('passes over a node that has unsubscribed, but lets its current run finish', () => {
     const removals = new Map<string, () => void>()
     const fleet = new JobFleet(({ name, jobs, work }) => {
       const job = jobs.schedule('report', everySecond, work(2000))
@@ -190,19 +193,19 @@ describe('the nodes that run a job', () => {
     expect([fleet.seconds, overlapping(fleet.calls)]).toEqual([[1, 2], []])
   })
 
-  test('exclude a node whose write of the record is refused', () => {
+  test("passes over a node that fails to write the job's record", () => {
     const fleet = scheduling(every10s, 0)
     const { node } = fleet.untilNextCall()
     fleet.cluster.advanceBy(1000)
     jest.spyOn(MapReplica.prototype, 'write').mockImplementationOnce(() => {
-      throw new Error('the map is full') // which takes 128 MiB
+      throw new Error('the map is full') // really filling it would take 128 MiB
     })
     expect(fleet.untilNextCall().node).not.toBe(node)
     expect(fleet.diagnostics[0]?.message).toMatch(/cannot coordinate job/)
   })
 })
 
-test('a deploy that changes the expression does not make up for earlier times of the new one', () => {
+test("a deploy that changes the cron expression doesn't catch up on the new expression's past runs", () => {
   const fleet = new JobFleet(({ name, jobs, work }) =>
     jobs.schedule('report', `${name === 'old' ? 10 : 20} * * * * *`, work()),
   )
@@ -215,7 +218,7 @@ test('a deploy that changes the expression does not make up for earlier times of
   expect(fleet.seconds).toEqual([10, 80])
 })
 
-test('a job that is scheduled anew during its run follows the new expression after that run', () => {
+test('a job rescheduled while running uses the new cron expression for its next run', () => {
   const fleet = new JobFleet(() => undefined)
   const { jobs, work } = fleet.start('a')
   const first = jobs.schedule('report', every10s, work(3000))
@@ -226,7 +229,7 @@ test('a job that is scheduled anew during its run follows the new expression aft
   expect([fleet.seconds, overlapping(fleet.calls)]).toEqual([[10, 12, 16], []])
 })
 
-test('two nodes that register a due job at the same moment and both claim it run it once', () => {
+test('a due job runs once when two nodes register and claim it simultaneously', () => {
   const fleet = new JobFleet(() => undefined, { link: { latencyMs: 150 } })
   const members = [fleet.start('a'), fleet.start('b')]
   fleet.cluster.advanceBy(9990)
@@ -235,7 +238,7 @@ test('two nodes that register a due job at the same moment and both claim it run
   expect(fleet.seconds).toEqual([10])
 })
 
-test('the first run of a job is not lost if its only node is replaced at that time', () => {
+test("a job's first run isn't lost if it falls due while the job's only node is being replaced", () => {
   const fleet = new JobFleet(({ name, jobs, work }) => name !== 'web' && jobs.schedule('report', every10s, work()))
   for (const name of ['web', 'old']) fleet.start(name)
   fleet.cluster.advanceBy(9000)
@@ -248,13 +251,13 @@ test('the first run of a job is not lost if its only node is replaced at that ti
 test.each([
   [undefined, '10 0 0 * * *'],
   ['Asia/Kolkata', '10 30 5 * * *'],
-])('a job with the timezone %p runs by the clock of that zone', (timezone, expression) => {
+])("a job with timezone %p runs on that zone's local time", (timezone, expression) => {
   const fleet = scheduling(expression, 0, { timezone })
   expect(fleet.untilNextCall().scheduledMs).toBe(10_000)
 })
 
 describe('once', () => {
-  /** Each node calls `once` at its start, and logs how that ended. */
+  /** Starts three nodes that each call `once` on startup. `outcomes` holds each call's resolve time or error. */
   const calling = (options: OnceOptions = {}, fails = false) => {
     const outcomes = new Map<string, unknown>()
     const fleet: JobFleet = new JobFleet(({ name, jobs, work }) =>
@@ -266,7 +269,7 @@ describe('once', () => {
     return { fleet: fleet.startThree(), outcomes }
   }
 
-  test('runs on one node, and resolves after that on all nodes, also after all have been replaced', async () => {
+  test('runs on one node and then resolves on all of them, even after every node is replaced', async () => {
     const { fleet, outcomes } = calling()
     await fleet.cluster.advanceByAsync(5000)
     for (const name of ['a', 'b', 'c']) {
@@ -289,7 +292,7 @@ describe('once', () => {
     expect(outcomes.get(node)).toMatchObject({ code: 'JOB', cause: error })
   })
 
-  test('resolves on the other nodes after one of them has repeated the work of a crashed node', async () => {
+  test("resolves on the surviving nodes after one of them repeats a crashed node's work", async () => {
     const { fleet, outcomes } = calling()
     fleet.cluster.advanceBy(1000)
     fleet.cluster.crash(fleet.calls[0]!.node)
@@ -308,7 +311,7 @@ describe('once', () => {
     expect(fleet.untilNextCall()).toMatchObject({ node: 'd', attempt: 1 })
   })
 
-  test('with a file does not run again after the whole cluster has stopped', async () => {
+  test("doesn't run again after a full cluster restart when the records are saved to a file", async () => {
     const folder = mkdtempSync(join(tmpdir(), 'jobs-'))
     const work = jest.fn()
     try {

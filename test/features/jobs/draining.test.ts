@@ -1,10 +1,10 @@
-// Which runs a node still begins while it drains.
+// Tests which runs a node still starts while it's draining.
 import { createJobs } from 'grapevine-rx/jobs'
 import { memoryStore, SimulatedCluster } from 'grapevine-rx/testing'
 import { NEVER, timer } from 'rxjs'
 import { JobFleet, kindsOf } from './fleet.js'
 
-describe.each([true, false])('a node that drains (with a store: %s)', (hasStore) => {
+describe.each([true, false])('a draining node (with a store: %s)', (hasStore) => {
   const setUp = () => {
     const fleet = new JobFleet(() => undefined)
     const store = memoryStore()
@@ -13,7 +13,7 @@ describe.each([true, false])('a node that drains (with a store: %s)', (hasStore)
     return { fleet, cluster: fleet.cluster, a: fleet.on('a'), b: fleet.on('b') }
   }
 
-  test('runs a once that a request awaits, and then leaves', async () => {
+  test('runs a once job that a request is waiting for, then leaves', async () => {
     const { fleet, cluster, a, b } = setUp()
     void a.gossip.drain()
     const request = a.jobs.once('order', a.work(500))
@@ -23,14 +23,14 @@ describe.each([true, false])('a node that drains (with a store: %s)', (hasStore)
     expect(fleet.calls).toMatchObject([{ node: 'a', attempt: 1 }])
   })
 
-  test('does not abort a once at the timeout of a drain that has already ended', async () => {
+  test("doesn't abort a once job when the timeout of a completed drain elapses", async () => {
     const { fleet, cluster, a } = setUp()
     await cluster.settle(a.gossip.drain({ timeoutMs: 5000 }), 1000)
     await cluster.settle(a.jobs.once('order', a.work(6000)), 7000)
     expect(fleet.calls).toMatchObject([{ node: 'a', attempt: 1 }])
   })
 
-  test('finishes a once that still waits for its turn before the drain resolves', async () => {
+  test('finishes a queued once job before drain() resolves', async () => {
     const { fleet, cluster, a } = setUp()
     await cluster.settle(a.gossip.drain())
     void a.jobs.once('order', a.work(500))
@@ -38,14 +38,14 @@ describe.each([true, false])('a node that drains (with a store: %s)', (hasStore)
     expect(kindsOf(fleet.events)).toEqual(['started', 'completed'])
   })
 
-  test('leaves a once to a ready peer that has called it, too', async () => {
+  test('leaves a once job to a ready peer that has also requested it', async () => {
     const { fleet, cluster, a, b } = setUp()
     await cluster.settle(a.gossip.drain())
     await cluster.settle(Promise.all([a, b].map(({ jobs, work }) => jobs.once('order', work(500)))))
     expect(fleet.calls).toMatchObject([{ node: 'b' }])
   })
 
-  test('does not wait for a once that a peer claims', async () => {
+  test("doesn't wait for a once job that a peer claims", async () => {
     const { fleet, cluster, a, b } = setUp()
     await cluster.settle(a.gossip.drain())
     for (const { jobs, work } of [a, b]) void jobs.once('import', work(600_000)).catch(() => undefined)
@@ -54,7 +54,7 @@ describe.each([true, false])('a node that drains (with a store: %s)', (hasStore)
     expect(fleet.calls).toMatchObject([{ node: 'b' }])
   })
 
-  test('does not delay its leave for a once that has not begun', async () => {
+  test("doesn't delay leave() for a once job that hasn't started", async () => {
     const { fleet, cluster, a } = setUp()
     const result = a.jobs.once('import', a.work(600_000)).catch((error: unknown) => error)
     await cluster.settle(a.gossip.leave(), 400)
@@ -62,7 +62,7 @@ describe.each([true, false])('a node that drains (with a store: %s)', (hasStore)
     expect(fleet.calls).toEqual([])
   })
 
-  test('waits for a run that it has begun during its leave', async () => {
+  test('waits for a run that it started after leave() was called', async () => {
     const { fleet, cluster, a } = setUp()
     const otherWork = a.gossip.delayLeave('other work', NEVER)
     const left = a.gossip.leave()
@@ -73,11 +73,11 @@ describe.each([true, false])('a node that drains (with a store: %s)', (hasStore)
     expect(kindsOf(fleet.events)).toEqual(['started', 'completed'])
   })
 
-  // Without a store, no peer would get the record of its end, and the next call would repeat the work.
+  // Without a store, no peer would learn that the run had finished, so the next call would repeat the work.
   test.each([
     { when: 'just before', workMs: 100 },
     { when: 'during', workMs: 0 },
-  ])('does not begin a once that is called $when its handover', async ({ workMs }) => {
+  ])("doesn't start a once job requested $when its handover", async ({ workMs }) => {
     const { fleet, cluster, a, b } = setUp()
     a.gossip.delayLeave('other work', timer(workMs, cluster.time('a')))
     a.gossip.delayLeave('slow handover', timer(2000, cluster.time('a')), { isHandover: true })
@@ -91,7 +91,7 @@ describe.each([true, false])('a node that drains (with a store: %s)', (hasStore)
   })
 })
 
-test('a node that drains does not begin a once that was called during its start, such as a migration', async () => {
+test("a draining node doesn't start a once job requested during startup, such as a migration", async () => {
   const cluster = new SimulatedCluster()
   const gossip = cluster.prepare('a')
   gossip.delayReady('cache', NEVER)
@@ -107,7 +107,7 @@ test('a node that drains does not begin a once that was called during its start,
   expect(migrate).not.toHaveBeenCalled()
 })
 
-test('a node does not claim a once again that it has released before the timeout of its leave', async () => {
+test("a node doesn't reclaim a once job that it released just before leave() timed out", async () => {
   const fleet = new JobFleet(() => undefined)
   const store = memoryStore()
   fleet.storeFor = () => store
@@ -120,7 +120,7 @@ test('a node does not claim a once again that it has released before the timeout
   expect(kindsOf(fleet.events)).toEqual(['started', 'aborted'])
 })
 
-test('a drain waits only 5 s for a once whose store hangs, and a second drain does not wait again', async () => {
+test("drain() waits only 5 s for a once job whose store hangs, and a second drain() doesn't wait again", async () => {
   const cluster = new SimulatedCluster()
   const gossip = cluster.start('a')
   const store = memoryStore()

@@ -6,26 +6,29 @@ import { JobFleet, kindsOf, overlapping, range, scheduling } from './fleet.js'
 const every10s = '*/10 * * * * *'
 const dayMs = 86_400_000
 
-/** Leaves out the reports of the underlying shared map about the clock of a peer. */
+/** Returns the diagnostics' kinds, excluding the underlying shared map's reports about a peer's clock. */
 const kindsOfJobs = ({ diagnostics }: JobFleet): string[] =>
   kindsOf(diagnostics.filter(({ peer }) => peer === undefined))
 
-describe('a claim', () => {
-  test.each([10, 80, 300])('of three new nodes starts one run, with links of %i ms', (latencyMs) => {
-    for (const seed of range(1, 4)) {
-      const cluster = new SimulatedCluster({ seed, link: { latencyMs, jitterMs: 5 } })
-      const work = jest.fn()
-      cluster.start('old')
-      for (const name of ['a', 'b', 'c']) {
-        cluster.advanceBy(cluster.random() * 200)
-        void createJobs(cluster.start(name)).once('migrate', work)
+describe('claiming a run', () => {
+  test.each([10, 80, 300])(
+    'starts the work once when three new nodes compete over links with %i ms latency',
+    (latencyMs) => {
+      for (const seed of range(1, 4)) {
+        const cluster = new SimulatedCluster({ seed, link: { latencyMs, jitterMs: 5 } })
+        const work = jest.fn()
+        cluster.start('old')
+        for (const name of ['a', 'b', 'c']) {
+          cluster.advanceBy(cluster.random() * 200)
+          void createJobs(cluster.start(name)).once('migrate', work)
+        }
+        cluster.advanceBy(20_000)
+        expect(work).toHaveBeenCalledTimes(1)
       }
-      cluster.advanceBy(20_000)
-      expect(work).toHaveBeenCalledTimes(1)
-    }
-  })
+    },
+  )
 
-  test('beats competing claims if all claims cross on slow links', () => {
+  test('has a single winner when all claims cross on slow links', () => {
     const link = { latencyMs: 900 }
     const fleet = new JobFleet(() => undefined, { link })
     const members = ['a', 'b', 'c'].map((name) => fleet.start(name))
@@ -35,7 +38,7 @@ describe('a claim', () => {
     expect([fleet.seconds, kindsOf(fleet.diagnostics)]).toEqual([[50, 60], []])
   })
 
-  test('passes to the next node if its node begins to drain before the peers have confirmed it', () => {
+  test('falls to the next node if the claimer starts draining before its peers confirm the claim', () => {
     const fleet = new JobFleet(({ jobs, work }) => jobs.schedule('report', every10s, work()), {
       link: { latencyMs: 80 },
     })
@@ -46,7 +49,7 @@ describe('a claim', () => {
     expect([next.node === node, next.scheduledMs, next.attempt, fleet.diagnostics]).toEqual([false, 20_000, 1, []])
   })
 
-  test('waits for running members after the restart of the only seed', () => {
+  test('waits to hear from the running members after the only seed restarts', () => {
     const fleet = new JobFleet(({ jobs, work }) => void jobs.once('import', work()).catch(() => undefined))
     for (const name of ['a', 'b', 'c']) fleet.start(name, { seeds: ['a'] })
     fleet.cluster.advanceBy(5000)
@@ -58,8 +61,8 @@ describe('a claim', () => {
   })
 })
 
-describe('one node cannot stop a job', () => {
-  test('with an old expression', () => {
+describe('a job keeps running', () => {
+  test('when the first-ranked node has an outdated cron expression', () => {
     const first = scheduling(every10s, 0).untilNextCall().node
     const fleet = new JobFleet(({ name, jobs, work }) =>
       jobs.schedule('report', name === first ? '0 3 * * *' : every10s, work()),
@@ -73,7 +76,7 @@ describe('one node cannot stop a job', () => {
     ['abc', -dayMs],
     ['ab', dayMs],
     ['ab', -dayMs],
-  ])('of the nodes %s with a clock that is off by %i ms for a while', (names, stepMs) => {
+  ])("on nodes %s when the runner's clock is temporarily off by %i ms", (names, stepMs) => {
     const fleet = new JobFleet(({ jobs, work }) => jobs.schedule('report', every10s, work()))
     for (const name of names) fleet.start(name)
     const { node } = fleet.untilNextCall()
@@ -84,7 +87,7 @@ describe('one node cannot stop a job', () => {
     expect([fleet.seconds, kindsOfJobs(fleet)]).toEqual([[10, 20, 30, 40, 50], ['clock-skew']])
   })
 
-  test('with a wrong clock, although no other node has the job', () => {
+  test('when the only node that has registered it has a wrong clock', () => {
     const fleet = new JobFleet(({ name, jobs, work }) => name === 'c' && jobs.schedule('report', every10s, work()))
     for (const name of ['a', 'b']) fleet.start(name)
     fleet.cluster.advanceBy(2000)
@@ -93,7 +96,7 @@ describe('one node cannot stop a job', () => {
     expect(fleet.seconds).toEqual([10, 20])
   })
 
-  test.each([dayMs, -dayMs])('that joins a single node with a clock that is off by %i ms', (clockOffsetMs) => {
+  test.each([dayMs, -dayMs])('when a second node joins with its clock off by %i ms', (clockOffsetMs) => {
     const fleet = new JobFleet(({ jobs, work }) => jobs.schedule('report', every10s, work()))
     fleet.start('a')
     fleet.untilNextCall()
@@ -102,7 +105,7 @@ describe('one node cannot stop a job', () => {
     expect([fleet.seconds, kindsOfJobs(fleet)]).toEqual([[10, 20, 30], ['clock-skew']])
   })
 
-  test('with runs of tomorrow, which it has made while it was cut off', () => {
+  test('when a partitioned node rejoins after running it with a clock that is a day ahead', () => {
     const fleet = scheduling(every10s, 0, { catchUpMs: 0 })
     fleet.untilNextCall()
     fleet.cluster.network.partition(['a'])
@@ -114,7 +117,7 @@ describe('one node cannot stop a job', () => {
     expect(fleet.diagnostics.map(({ message }) => message).join()).toMatch(/moved job "report" forward to 2026-01-02/)
   })
 
-  test('with runs of yesterday, and the others repeat nothing', () => {
+  test('without repeats when a partitioned node rejoins with a clock that is a day behind', () => {
     const fleet = scheduling(every10s, 0)
     fleet.untilNextCall()
     fleet.cluster.network.partition(['a'])
@@ -149,7 +152,7 @@ describe('a job that blocks its process', () => {
     return fleet.startThree()
   }
 
-  test('for 30 s starts once, and the others report that they wait', () => {
+  test("starts only once if it blocks for 30 s, and the other nodes report that they're waiting", () => {
     const fleet = blocking(30_000)
     fleet.cluster.advanceBy(25_000)
     fleet.start('new', { seeds: ['a', 'b', 'c'] })
@@ -158,7 +161,7 @@ describe('a job that blocks its process', () => {
     expect(kindsOf(fleet.diagnostics)).toEqual(['job-late', 'job-late', 'job-late'])
   })
 
-  test('is reported once, although its last write arrives while the peer waits', () => {
+  test("is reported only once, even if the runner's last write arrives while the peer is waiting", () => {
     const fleet: JobFleet = new JobFleet(({ name, jobs }) =>
       jobs.schedule('export', '10 0 0 * * *', () => {
         const { cluster } = fleet
@@ -175,20 +178,20 @@ describe('a job that blocks its process', () => {
     expect(kindsOf(fleet.diagnostics)).toEqual(['job-late'])
   })
 
-  test('for good starts again after one minute, and then after two', () => {
+  test('is repeated after one minute, then after two more, if it blocks forever', () => {
     const fleet = blocking(dayMs)
     fleet.cluster.advanceBy(210_000)
     expect(fleet.calls.map(({ startMs }) => Math.floor(startMs / 30_000) * 30)).toEqual([0, 60, 180])
   })
 
-  test('for longer than timeoutMs fails, and no other node starts it', () => {
+  test("fails after timeoutMs, and isn't repeated on another node", () => {
     const fleet = blocking(dayMs, { timeoutMs: 8000 })
     fleet.cluster.advanceBy(30_000)
     expect(fleet.calls).toHaveLength(1)
     expect(fleet.diagnostics.at(-1)?.message).toMatch(/failed: .* was unresponsive for longer than "timeoutMs"/)
   })
 
-  test('starts again as soon as that process is restarted', () => {
+  test('is repeated as soon as that process restarts', () => {
     const fleet = blocking(dayMs)
     const { node } = fleet.untilNextCall()
     fleet.cluster.advanceBy(10_000)
@@ -198,7 +201,7 @@ describe('a job that blocks its process', () => {
   })
 })
 
-test('a run whose machine has vanished starts again within seconds, and is reported as repeated', () => {
+test('a run whose machine disappears is repeated within seconds and reported as job-repeated', () => {
   const fleet = scheduling('0 * * * * *', 30_000)
   const { node } = fleet.untilNextCall()
   fleet.cluster.network.partition([node])
@@ -207,7 +210,7 @@ test('a run whose machine has vanished starts again within seconds, and is repor
   expect(kindsOf(fleet.diagnostics)).toEqual(['job-repeated'])
 })
 
-test('each side of a partition runs the job; afterwards one node does, and the repeats are reported', () => {
+test('both sides of a partition run a job, and after it heals one node runs it and repeats are reported', () => {
   const fleet = scheduling(every10s, 0)
   fleet.cluster.advanceBy(11_000)
   fleet.cluster.network.partition(['a'])
@@ -218,7 +221,7 @@ test('each side of a partition runs the job; afterwards one node does, and the r
   expect(new Set(kindsOf(fleet.diagnostics))).toEqual(new Set(['job-repeated']))
 })
 
-test('a node that reads the answers of its peers after a pause does not take its clock for wrong', () => {
+test("a node doesn't report clock skew when it reads its peers' replies after a pause", () => {
   const fleet = new JobFleet(({ jobs, work }) => jobs.schedule('report', every10s, work(1000)), {
     link: { latencyMs: 40 },
   })
@@ -232,13 +235,13 @@ test('a node that reads the answers of its peers after a pause does not take its
   expect(kindsOf(fleet.diagnostics)).not.toContain('clock-skew')
 })
 
-test('a node whose peers respond slowly does not take its clock for wrong', () => {
+test("a node doesn't report clock skew when its peers respond slowly", () => {
   const fleet = new JobFleet(({ jobs, work }) => jobs.schedule('report', every10s, work()), {
     link: { latencyMs: 40 },
     options: { pauseToleranceMs: 60_000 },
   })
   const { node } = fleet.startThree().untilNextCall()
-  // The next claim is on its way to the peers, and their responses will be late.
+  // Advance until the next claim is in flight, then delay the peers' responses.
   fleet.cluster.advanceBy(20_010 - fleet.nowMs)
   for (const peer of fleet.cluster.names) fleet.cluster.network.setLink(peer, node, { loss: 1 })
   fleet.cluster.advanceBy(6000)
@@ -248,7 +251,7 @@ test('a node whose peers respond slowly does not take its clock for wrong', () =
   expect(fleet.seconds).toEqual([10, 20, 30])
 })
 
-test('a node that is not first in the ranking catches up without waiting before each run', () => {
+test("a node that isn't ranked first catches up without waiting its turn before each run", () => {
   const first = scheduling(every10s, 0).untilNextCall().node
   const only = first === 'a' ? 'b' : 'a'
   const fleet = new JobFleet(
@@ -258,7 +261,7 @@ test('a node that is not first in the ranking catches up without waiting before 
   expect(fleet.seconds).toEqual(range(1, 20))
 })
 
-test('attempts that a leave interrupts have no limit by default', () => {
+test('attempts interrupted by leave() are unlimited by default', () => {
   const fleet = scheduling('0 * * * * *', 30_000)
   for (let i = 0; i < 5; i++) {
     void fleet.cluster.gossip(fleet.untilNextCall().node).leave({ timeoutMs: 500 })
@@ -267,7 +270,7 @@ test('attempts that a leave interrupts have no limit by default', () => {
   expect([fleet.untilNextCall().attempt, overlapping(fleet.calls)]).toEqual([6, []])
 })
 
-test('the record of a removed job expires after a week, and the job then returns without a stale run', () => {
+test("a removed job's record expires after a week, so adding the job back doesn't start a stale run", () => {
   const fleet = new JobFleet(() => undefined)
   const { jobs, work } = fleet.start('a')
   const nextRunsAfter = (stepMs: number): JobStatus['nextRunAt'][] => {
@@ -286,20 +289,20 @@ test('the record of a removed job expires after a week, and the job then returns
   expect([fleet.calls, kindsOf(fleet.diagnostics)]).toEqual([[], ['job-skipped']])
 })
 
-test('a job whose new expression has no time for a week keeps its next run', () => {
+test('a rescheduled job keeps its next run even if that run is more than a week away', () => {
   const fleet = new JobFleet(() => undefined)
   const { jobs, work } = fleet.start('a')
   const daily = jobs.schedule('report', '10 0 0 * * *', work())
   fleet.untilNextCall()
   fleet.cluster.advanceBy(1000)
   daily.unsubscribe()
-  jobs.schedule('report', '10 0 0 9 * *', work()) // a week after the next daily run, when the record expires
+  jobs.schedule('report', '10 0 0 9 * *', work()) // due a week after the next daily run, just when the record expires
   fleet.cluster.time('a').step(8 * dayMs - 10_000)
   fleet.cluster.advanceBy(20_000)
   expect([fleet.seconds, fleet.diagnostics]).toEqual([[10, 10 + 8 * 86_400], []])
 })
 
-test('while two expressions are in use, each of their times either runs or is reported', () => {
+test('while nodes disagree on the cron expression, each scheduled run either starts or is reported as skipped', () => {
   const first = scheduling(every10s, 0).untilNextCall().node
   const other = first === 'a' ? 'b' : 'a'
   const expressions = { [first]: '10,14 * * * * *', [other]: '12,20 * * * * *' }
@@ -315,7 +318,7 @@ test('while two expressions are in use, each of their times either runs or is re
   ])
 })
 
-test('if a partition heals while both sides do the same run, one of them finishes it', () => {
+test('if a partition heals while both sides are executing the same run, one aborts and the other finishes', () => {
   const fleet = scheduling('20 0 0 * * *', 30_000)
   fleet.cluster.advanceBy(5000)
   fleet.cluster.network.partition(['a'])
@@ -326,7 +329,7 @@ test('if a partition heals while both sides do the same run, one of them finishe
   expect(kindsOf(fleet.diagnostics)).toContain('job-repeated')
 })
 
-test('a new node does not take a runner for restarted while it still fetches the values of that node', () => {
+test("a new node doesn't assume that a runner has restarted while still fetching the runner's values", () => {
   const fleet = new JobFleet(() => undefined, { link: { latencyMs: 40 } })
   const runner = fleet.cluster.prepare('runner')
   for (const i of range(1, 1000)) runner.set(`key-${i}`, 'x'.repeat(4000))

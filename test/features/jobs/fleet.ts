@@ -5,7 +5,7 @@ import { type NodeOptions, type SimulatedClusterOptions, simulationEpochMs } fro
 import { finalize, type Observable, timer } from 'rxjs'
 import { SimulatedDeployment } from '../../support/simulated-deployment.js'
 
-/** A call of the work. Times are those of the simulation, whatever the clock of the node says. */
+/** One call to a job's work function. Start and end times use the simulation's clock, not the node's. */
 export interface Call {
   readonly job: string
   readonly node: string
@@ -19,15 +19,15 @@ export interface Member {
   readonly name: string
   readonly gossip: Gossip
   readonly jobs: Jobs
-  /** Work that takes this long, and is logged in `calls`. */
+  /** Returns a work function that takes `durationMs` and logs each call in `calls`. */
   readonly work: (durationMs?: number) => (run: JobRun) => Observable<unknown>
 }
 
-/** Simulated processes that run the same code at their start, and all that their jobs did. */
+/** Simulated processes that all run the same startup code. Records their jobs' calls and events. */
 export class JobFleet extends SimulatedDeployment<Member, NodeOptions> {
   readonly calls: Call[] = []
   readonly events: (JobEvent & { readonly node: string })[] = []
-  /** Gives a store to each process that starts from now on. */
+  /** If set, provides the store for each process started afterwards. */
   storeFor: ((host: string) => Store) | undefined
 
   constructor(
@@ -40,12 +40,12 @@ export class JobFleet extends SimulatedDeployment<Member, NodeOptions> {
     })
   }
 
-  /** The scheduled times of the calls, in seconds. */
+  /** Each call's scheduled time, in seconds. */
   get seconds(): number[] {
     return this.calls.map(({ scheduledMs }) => scheduledMs / 1000)
   }
 
-  /** By default, the oldest running node is the only seed. */
+  /** Starts a node. By default, its only seed is the oldest running node. */
   override start(name: string, options?: NodeOptions): Member {
     return super.start(name, options, { seeds: this.cluster.names.slice(0, 1), ...options })
   }
@@ -71,7 +71,7 @@ export class JobFleet extends SimulatedDeployment<Member, NodeOptions> {
     return this
   }
 
-  /** Advances until the work is called once more. */
+  /** Advances time until a work function is next called, and returns that call. */
   untilNextCall(): Call {
     const count = this.calls.length
     this.cluster.runUntil(() => this.calls.length > count, 120_000, 10)
@@ -92,7 +92,7 @@ export class JobFleet extends SimulatedDeployment<Member, NodeOptions> {
   }
 }
 
-/** Three nodes with one job. */
+/** Starts three nodes that all schedule the same job. */
 export const scheduling = (expression: string, durationMs: number, options?: ScheduleOptions): JobFleet =>
   new JobFleet(({ jobs, work }) => jobs.schedule('report', expression, work(durationMs), options)).startThree()
 
@@ -101,6 +101,6 @@ export const range = (first: number, last: number): number[] =>
 
 export const kindsOf = (list: readonly { readonly kind: string }[]): string[] => list.map(({ kind }) => kind)
 
-/** The calls of one job that began before the previous one had ended. */
+/** Returns the calls that started before the previous call had ended. Pass the calls for a single job. */
 export const overlapping = (calls: readonly Call[]): Call[] =>
   calls.filter((call, i) => call.startMs < (calls[i - 1]?.endMs ?? 0))

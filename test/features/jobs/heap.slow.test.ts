@@ -1,7 +1,8 @@
 import { buildSync } from 'esbuild'
 import { execaSync } from 'execa'
 
-// In a process of its own, because the heap of Jest holds other tests.
+// Returns a script that prints the heap usage per schedule. It runs in its own process, because Jest's heap also holds
+// other tests.
 const scriptFor = (expressions: number): string => `
   import { createJobs } from './src/features/jobs/index.ts'
   import { SimulatedCluster } from './src/tools/testing/index.ts'
@@ -17,7 +18,7 @@ const scriptFor = (expressions: number): string => `
   cluster.advanceBy(200)
   process.stdout.write(String((heapBytes() - before) / 1000))`
 
-test.each([1, 1000])('each of 1,000 schedules with %i expressions takes less than 10 kB of heap', (expressions) => {
+test.each([1, 1000])('1,000 schedules use under 10 kB of heap each (distinct cron expressions: %i)', (expressions) => {
   const stdin = { contents: scriptFor(expressions), resolveDir: '.' }
   const [bundle] = buildSync({ stdin, bundle: true, write: false, platform: 'node', logLevel: 'error' }).outputFiles
   const { stdout: bytes } = execaSync(process.execPath, ['--expose-gc'], { input: bundle!.text })

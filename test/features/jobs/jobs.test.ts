@@ -22,7 +22,7 @@ test('a scheduled job starts and completes on time in a marble test', () => {
   })
 })
 
-test('statuses$ tells a node without the job about its runs, and a late subscriber about the last one', () => {
+test('statuses$ reports runs on a node without the job, and replays the last run to a late subscriber', () => {
   const cluster = new SimulatedCluster()
   const [a, b] = cluster.startMany(['a', 'b'])
   const { statuses$ } = createJobs(b)
@@ -38,7 +38,7 @@ test('statuses$ tells a node without the job about its runs, and a late subscrib
   expect(late).toEqual([{ name: 'report', kind: 'schedule', lastRun, nextRunAt: new Date('2026-01-01T00:00:10Z') }])
 })
 
-test('fifty jobs that were registered before the start write their first record in each turn', async () => {
+test('jobs registered before start() write their first records 50 per event loop turn', async () => {
   const cluster = new SimulatedCluster()
   const jobs = createJobs(cluster.prepare('a'))
   for (let i = 0; i < 120; i++) jobs.schedule(`tenant-${i}`, '0 3 * * *', nothing)
@@ -48,7 +48,7 @@ test('fifty jobs that were registered before the start write their first record 
   expect(turns).toEqual([50, 50, 20])
 })
 
-test('a thousand waiting schedules do not wake together, and a late subscriber gets a thousand statuses in each turn [slow]', async () => {
+test('idle schedules stagger their wake-ups, and statuses$ replays 1,000 statuses per turn [slow]', async () => {
   const cluster = new SimulatedCluster()
   const jobs = createJobs(cluster.start('a'))
   for (let i = 0; i < 1001; i++) jobs.schedule(`tenant-${i}`, '0 3 * * *', nothing)
@@ -83,7 +83,7 @@ describe('registration', () => {
     ['0 3 * * *', { maxAttempts: 0 }, /"maxAttempts" must be a whole number of at least 1/],
     ['0 3 * * *', { timeoutMs: Infinity }, /"timeoutMs" must be a number from 1 to/],
     ['0 3 * * *', { role: '' }, /"role" must be a non-empty string/],
-  ])('schedule throws for %j with %j', (expression, options, message) => {
+  ])('schedule throws a ConfigError for expression %j with options %j', (expression, options, message) => {
     const schedule = () => jobs.schedule('report', expression, nothing, options)
     expect(schedule).toThrow(ConfigError)
     expect(schedule).toThrow(message)
@@ -93,31 +93,31 @@ describe('registration', () => {
     ['its name', ['0 3 * * *', nothing], '"0 3 * * *" and the function nothing'],
     ['its name in @ScheduledJob', ['0 3 * * *', undefined, nothing], '"0 3 * * *" and undefined'],
     ['its expression', ['report', nothing], '"report" and the function nothing'],
-  ])('schedule shows the right call for a job without %s', (_, args, given) => {
+  ])("schedule's error shows the correct usage when a job is missing %s", (_, args, given) => {
     const schedule = () => jobs.schedule(...(args as Parameters<typeof jobs.schedule>))
     expect(schedule).toThrow(ConfigError)
     expect(schedule).toThrow(`needs a name followed by a cron expression, like "report" and "0 3 * * *", not ${given};`)
   })
 
-  test('a node schedules a name only once at a time', () => {
+  test('schedule rejects a duplicate name until the first job is unsubscribed', () => {
     const first = jobs.schedule('report', '0 3 * * *', nothing)
     expect(() => jobs.schedule('report', '0 4 * * *', nothing)).toThrow(/already has a job named "report"/)
     first.unsubscribe()
     expect(() => jobs.schedule('report', '0 4 * * *', nothing)).not.toThrow()
   })
 
-  test('once rejects an invalid name or work', async () => {
+  test('once rejects an invalid name or work function', async () => {
     await expect(jobs.once('', nothing)).rejects.toThrow(/job name must be/)
     await expect(jobs.once('é'.repeat(101), nothing)).rejects.toThrow(/1 to 200 bytes/)
     await expect(jobs.once('a\0', nothing)).rejects.toThrow(/contains NUL/)
     await expect(jobs.once('import', undefined as never)).rejects.toThrow(/must be a function/)
   })
 
-  test('a second createJobs for one node throws', () => {
+  test('createJobs throws when called twice for the same node', () => {
     expect(() => createJobs(gossip)).toThrow(LifecycleError)
   })
 
-  test('once rejects if the node stops before the end, or has stopped', async () => {
+  test('once rejects if the node stops before the job finishes, or has already stopped', async () => {
     const stopping = new SimulatedCluster().start('a')
     const { once } = createJobs(stopping)
     const waiting = once('import', nothing)
@@ -134,8 +134,8 @@ const failureOf = async (work: JobWork, options?: OnceOptions): Promise<unknown>
   return failure
 }
 
-describe('the result of the work', () => {
-  /** The shape of the Observable of the web standard. */
+describe("a work function's return value", () => {
+  /** Mimics a web-standard Observable. */
   const standard = { [Symbol.toStringTag]: 'Observable', subscribe: nothing }
 
   test.each<[string, JobWork]>([
@@ -155,23 +155,26 @@ describe('the result of the work', () => {
     ['an Effect', () => ({ [Symbol.for('effect/Effect')]: {} })],
     ['a task of fp-ts', () => Task.of(1)],
     ['an Observable in a promise', () => Promise.resolve(timer(1))],
-  ])('fails the run if it is %s, which is never started', async (_, work) => {
+  ])("fails the run if it's %s, which would never be started", async (_, work) => {
     expect(await failureOf(work)).toMatch(/^JobError: .*returned a lazy value that was never started/)
   })
 
-  test.each([null, 'done', [1], Object.create(null), { subscribe: nothing }])('may be %p', async (result: unknown) => {
-    expect(await failureOf(() => Promise.resolve(result))).toBeUndefined()
-  })
+  test.each([null, 'done', [1], Object.create(null), { subscribe: nothing }])(
+    "is accepted if it's %p",
+    async (result: unknown) => {
+      expect(await failureOf(() => Promise.resolve(result))).toBeUndefined()
+    },
+  )
 })
 
-test('work that takes longer than timeoutMs fails, and its signal aborts', async () => {
+test('work that exceeds timeoutMs fails, and its signal is aborted', async () => {
   const aborted = jest.fn()
   const work: JobWork = ({ signal }) => new Promise(() => signal.addEventListener('abort', aborted))
   expect(await failureOf(work, { timeoutMs: 500 })).toMatch(/took longer than "timeoutMs" \(500 ms\)/)
   expect(aborted).toHaveBeenCalledTimes(1)
 })
 
-test('a starting node runs only the jobs with whileStarting, and says why the others wait', async () => {
+test('a starting node only runs jobs marked whileStarting, and reports why the others are waiting', async () => {
   const cluster = new SimulatedCluster()
   const gossip = cluster.prepare('a')
   const started = new Subject<void>()
@@ -196,7 +199,7 @@ test.each([
   { method: 'schedule', role: 'mail', described: 'role "mail"' },
   { method: 'once', role: 'mail', described: 'role "mail"' },
   { method: 'once', role: undefined, described: 'no role' },
-])('$method with $described reports that another service uses its name', ({ method, role, described }) => {
+])('$method with $described reports that another service uses the same job name', ({ method, role, described }) => {
   const fleet = new JobFleet(({ name, jobs, work }) => {
     const options = { role: name === 'orders' ? name : role }
     return method === 'once'
@@ -213,7 +216,7 @@ test.each([
   ])
 })
 
-test('close aborts a run, which a peer repeats, and then refuses further calls', async () => {
+test('close aborts the current run, which a peer repeats, and rejects further calls', async () => {
   const fleet = new JobFleet(() => undefined)
   const a = fleet.start('a')
   const b = fleet.start('b')
@@ -237,7 +240,7 @@ test('close aborts a run, which a peer repeats, and then refuses further calls',
   await expect(a.jobs.ready()).rejects.toThrow(LifecycleError)
 })
 
-test('a job that a request has registered runs outside the context of that request', async () => {
+test("a job registered during a request runs outside that request's async context", async () => {
   const storage = new AsyncLocalStorage<string>()
   const stores: unknown[] = []
   await storage.run('request', () => failureOf(() => stores.push(storage.getStore())))
@@ -247,7 +250,7 @@ test('a job that a request has registered runs outside the context of that reque
 test.each([
   [undefined, 'starting'],
   [false, 'ready'],
-])('with delaysReady %p, a node that still waits for the records is %s', (delaysReady, status) => {
+])('with delaysReady: %p, a node that is still loading the job records is %s', (delaysReady, status) => {
   const cluster = new SimulatedCluster()
   const gossip = cluster.prepare('a', { seeds: ['a'] })
   createJobs(gossip, { delaysReady })
@@ -258,7 +261,7 @@ test.each([
   expect(gossip.status).toBe('ready')
 })
 
-test('calls of once share one run until keepMs has passed', async () => {
+test('calls to once share a single run until keepMs has elapsed', async () => {
   const cluster = new SimulatedCluster()
   const { once } = createJobs(cluster.start('a'))
   const work = jest.fn()

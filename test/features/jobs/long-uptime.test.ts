@@ -1,4 +1,4 @@
-// What jobs do after hours and days. The tests skip the idle time, so that they need little CPU time.
+// Tests how jobs behave after hours or days of uptime. Idle time is skipped to save CPU.
 import type { JobStatus } from 'grapevine-rx/jobs'
 import { memoryStore } from 'grapevine-rx/testing'
 import { bucketOf } from '../../../src/features/shared-map/table/entry-table.js'
@@ -16,7 +16,10 @@ const listedJobs = ({ jobs }: Member): string[] => {
   return statuses.map(({ name }) => name)
 }
 
-/** A bucket of the map keeps only its ten newest expired entries, so the first of these names loses its record. */
+/**
+ * Twelve job names that hash to the same map bucket. A bucket only keeps its ten newest expired entries, so the first
+ * name's record gets purged.
+ */
 const names = range(1, 20_000)
   .map((user) => `sync-${user}`)
   .filter((name) => bucketOf(`once:${name}`) === 0)
@@ -26,7 +29,7 @@ describe.each([
   ['without a store', undefined],
   ['with a store', memoryStore],
 ])('%s', (_, createStore) => {
-  test('a once runs again after its record has expired and was purged', async () => {
+  test('a once job runs again after its record has expired and been purged', async () => {
     const fleet = new JobFleet(() => undefined)
     const store = createStore?.()
     fleet.storeFor = store && (() => store)
@@ -39,7 +42,7 @@ describe.each([
     expect([names.length, fleet.calls.map(({ job }) => job), fleet.diagnostics]).toEqual([12, [...names, names[0]], []])
   })
 
-  test('while the records fill 128 MiB, a once waits and says why, and it runs when they have expired [slow]', async () => {
+  test('a once job reports the 128 MiB record limit, and runs after old records expire [slow]', async () => {
     const fleet = new JobFleet(() => undefined)
     const store = createStore?.()
     fleet.storeFor = store && (() => store)
@@ -49,7 +52,7 @@ describe.each([
     const replica = write.mock.contexts[0] as MapReplica
     const [, record, expiresAt] = write.mock.lastCall!
     write.mockRestore()
-    // A few padded records take the place of half a million real ones.
+    // A few padded records stand in for half a million real ones.
     for (const bytes of [1_000_000, 10_000, 0]) {
       const padded = { ...(record as object), error: 'x'.repeat(bytes) }
       const fill = () => range(1, 200).forEach((i) => replica.write(`once:${bytes}-${i}`, padded, expiresAt))
@@ -67,7 +70,7 @@ describe.each([
   })
 })
 
-test('a once runs again while only a peer with a slow clock still has its expired record [slow]', async () => {
+test('a once job runs again even if a peer with a slow clock still has its expired record [slow]', async () => {
   const fleet = new JobFleet(() => undefined, { link: { latencyMs: 5 } })
   const { jobs, work } = fleet.start('a')
   fleet.start('b')
@@ -81,7 +84,7 @@ test('a once runs again while only a peer with a slow clock still has its expire
   expect(fleet.calls.map(({ job }) => job)).toEqual([...names, names[0]])
 })
 
-test('an attempt that runs for more than a week keeps its record, and is reported once a day', () => {
+test('an attempt that runs for over a week keeps its record and is reported daily', () => {
   const fleet = new JobFleet(() => undefined)
   const a = fleet.start('a')
   const skipDay = (): void => {
@@ -98,7 +101,7 @@ test('an attempt that runs for more than a week keeps its record, and is reporte
   expect(kindsOf(fleet.events)).toEqual(['started', 'completed'])
 })
 
-test('a node waits for an unresponsive runner until timeoutMs, also after gossip has forgotten that runner [slow]', () => {
+test('a node waits until timeoutMs for an unresponsive runner, even after gossip forgets the runner [slow]', () => {
   const main = ({ jobs, work }: Member) => jobs.schedule('report', '5 0 * * * *', work(hourMs), { timeoutMs: 60_000 })
   const fleet = new JobFleet(main, { options: { tuning: { failedGraceMs: 20_000 } } })
   fleet.startAll(['a', 'b'], 0)
@@ -112,7 +115,7 @@ test('a node waits for an unresponsive runner until timeoutMs, also after gossip
   expect([fleet.calls.length, kindsOf(fleet.diagnostics)]).toEqual([1, ['job-late', 'job-failed']])
 })
 
-test('after any number of interruptions, a process takes over a lease when it has run for 16 minutes [slow]', () => {
+test('a new process takes over a lease after 16 minutes of uptime, even after many interruptions [slow]', () => {
   const fleet = new JobFleet(({ jobs, work }) => jobs.once('import', work(dayMs), { maxAttempts: 50 }).catch(String))
   const database = new SimulatedDatabase(fleet.cluster.scheduler)
   fleet.storeFor = (host) => database.storeFor(host, () => fleet.cluster.time(host))

@@ -1,4 +1,4 @@
-// What a call of `once` does after its work has thrown, or has crashed too often.
+// Tests what `once` does after its work has thrown or has crashed too many times.
 import type { OnceOptions } from 'grapevine-rx/jobs'
 import { memoryStore } from 'grapevine-rx/testing'
 import { tap } from 'rxjs'
@@ -15,7 +15,10 @@ const setUp = ({ hasStore = true, failingAttempts = 1 } = {}) => {
   }
   const call = ({ jobs, work }: Member, options?: OnceOptions): Promise<string> =>
     jobs.once('migration', (run) => work(1000)(run).pipe(tap(failEarlyAttempts)), options).then(() => 'done', String)
-  /** Returns a moment after the call has ended, so that the next process starts later than that. */
+  /**
+   * Calls `once` and returns the result. Advances time a little afterwards, so that the next process starts strictly
+   * after the call ended.
+   */
   const resultOn = async (member: Member, options?: OnceOptions): Promise<string> => {
     const result = await fleet.cluster.settle(call(member, options))
     fleet.cluster.advanceBy(10)
@@ -24,8 +27,8 @@ const setUp = ({ hasStore = true, failingAttempts = 1 } = {}) => {
   return { fleet, call, resultOn }
 }
 
-describe.each([true, false])('a failed once (with a store: %s)', (hasStore) => {
-  test('runs once more for the processes that start later, and not for earlier ones', async () => {
+describe.each([true, false])('a failed once job (with a store: %s)', (hasStore) => {
+  test('is rerun once for processes that start later, but not for existing ones', async () => {
     const { fleet, call, resultOn } = setUp({ hasStore })
     fleet.startAll('ab', 1000)
     for (const host of 'aab') expect(await resultOn(fleet.on(host))).toEqual(failure)
@@ -35,7 +38,7 @@ describe.each([true, false])('a failed once (with a store: %s)', (hasStore) => {
     expect(fleet.messagesOf('job-repeated')).toEqual([expect.stringContaining('attempt 2')])
   })
 
-  test('runs again after five crashes, but only on a process that starts after the failure [slow]', async () => {
+  test('is rerun after five crashes only by a process that starts after the failure [slow]', async () => {
     const { fleet, call, resultOn } = setUp({ hasStore, failingAttempts: 0 })
     fleet.startAll('abcdef', 3000)
     for (const host of 'abcdef') void call(fleet.on(host))
@@ -47,7 +50,7 @@ describe.each([true, false])('a failed once (with a store: %s)', (hasStore) => {
     expect(fleet.calls.slice(5)).toMatchObject([{ node: 'repaired', attempt: 6 }])
   })
 
-  test('rejects a caller that has waited, even if its clock says that it started later', async () => {
+  test('rejects a caller that was already waiting, even if its clock says it started later', async () => {
     const { fleet, call, resultOn } = setUp({ hasStore })
     void call(fleet.start('a'))
     fleet.untilNextCall()
@@ -55,7 +58,7 @@ describe.each([true, false])('a failed once (with a store: %s)', (hasStore) => {
   })
 })
 
-test('each later process gets all retries of a failed once, up to maxAttempts', async () => {
+test('each later process gets a full set of retries for a failed once job, up to maxAttempts', async () => {
   const { fleet, resultOn } = setUp({ failingAttempts: Infinity })
   const options = { retry: { maxRetries: 1, firstDelayMs: 10 }, maxAttempts: 5 }
   for (const host of 'abcd') {
@@ -66,7 +69,7 @@ test('each later process gets all retries of a failed once, up to maxAttempts', 
 })
 
 test.each([30_000, 86_400_000])(
-  'a failed once runs again although a clock that was %i ms ahead has dated it',
+  'a failed once job is rerun even if the failure was timestamped by a clock %i ms ahead',
   async (clockOffsetMs) => {
     const { fleet, resultOn } = setUp()
     await resultOn(fleet.start('a', { clockOffsetMs }))
@@ -75,7 +78,7 @@ test.each([30_000, 86_400_000])(
   },
 )
 
-test('a later process without the role of a failed once gets its failure', async () => {
+test("a later process that lacks a failed once job's role gets the recorded failure", async () => {
   const { fleet, resultOn } = setUp()
   await resultOn(fleet.start('a', { options: { roles: ['worker'] } }), { role: 'worker' })
   expect(await resultOn(fleet.start('b'), { role: 'worker' })).toEqual(failure)

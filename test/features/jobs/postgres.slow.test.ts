@@ -1,4 +1,5 @@
-// Real nodes on a real PostgreSQL. They have no seeds, as in a lasting partition, so only the database coordinates them.
+// Runs real nodes against a real PostgreSQL server. The nodes have no seeds, as if permanently partitioned, so only the
+// database coordinates them.
 import { createGossip, type Gossip } from 'grapevine-rx'
 import { createJobs, JobError, type Jobs } from 'grapevine-rx/jobs'
 import { postgresStore } from 'grapevine-rx/storage'
@@ -23,7 +24,7 @@ const stopAll = () => Promise.all(running.splice(0).map(({ gossip, pool }) => go
 
 afterEach(stopAll)
 
-test('three nodes that never meet start each run once', async () => {
+test('three nodes that share only the database start each run exactly once', async () => {
   const nodes = await Promise.all([start(), start(), start()])
   for (const jobs of nodes) jobs.schedule('report', '* * * * * *', () => undefined)
   const starts$ = merge(...nodes.map(({ runs$ }) => runs$)).pipe(filter(({ kind }) => kind === 'started'))
@@ -31,7 +32,7 @@ test('three nodes that never meet start each run once', async () => {
   expect(timesMs.map((ms) => ms - timesMs[0]!)).toEqual([0, 1000, 2000, 3000])
 })
 
-test('after a restart of all nodes, once resolves only for work that has completed', async () => {
+test('after a full restart, once skips completed work but repeats failed and aborted work', async () => {
   const old = await start()
   await old.once('completed', () => undefined)
   await expect(old.once('thrown', () => Promise.reject(new Error('no\0 \ud800')))).rejects.toThrow(JobError)

@@ -1,4 +1,4 @@
-// The order of records, and what a node does with each record that it finds.
+// Tests how run records are ordered, and how a node reacts to each kind of record it finds.
 import { createJobs, type JobRun, type JobStatus, type JobWork, type ScheduleOptions } from 'grapevine-rx/jobs'
 import { SimulatedCluster, simulationEpochMs } from 'grapevine-rx/testing'
 import { NEVER, throwError } from 'rxjs'
@@ -38,15 +38,15 @@ test.each<[Fields, Fields]>([
   [{}, { state: 'claimed', node: 'z' }],
   [{ node: 'z' }, { processId: 2 }],
   [{ processId: 2 }, {}],
-])('a record with %j is later than one with %j', (later, earlier) => {
+])('a record with %j supersedes one with %j', (later, earlier) => {
   expect(compareRecords(record(later), record(earlier))).toBe(1)
   expect(compareRecords(record(earlier), record(later))).toBe(-1)
 })
 
-describe('the predecessors of a claim', () => {
+describe("a claim's predecessors", () => {
   const runners = (...ids: number[]) => ids.map((processId) => ({ processId, atMs: at(0) }))
 
-  test('are the last five different runners', () => {
+  test('are the last five distinct runners', () => {
     expect(predecessorsAfter(record({ predecessors: runners(2, 1, 3, 4, 5, 6) }))).toEqual(runners(1, 2, 3, 4, 5))
     expect(predecessorsAfter(record({ round: 0 }))).toEqual([])
   })
@@ -58,12 +58,12 @@ describe('the predecessors of a claim', () => {
     [[3, 4, 5, 6], {}, true],
     [[], { state: 'claimed' }, true],
     [[], { state: 'pending', attempt: 0 }, true],
-  ])('%j show whether it knew of a run with %j', (ids, last, knew) => {
+  ])('%j determine whether the claim follows from a run with %j', (ids, last, knew) => {
     expect(followsFrom(record({ processId: 2, predecessors: runners(...ids) }), record(last))).toBe(knew)
   })
 })
 
-describe('the clock of the cluster', () => {
+describe('ClusterClock', () => {
   const clockAmong = (...offsetsMs: number[]) => {
     const own = { monotonicMs: 0, wallMs: 0, isCurrent: true }
     const report = jest.fn()
@@ -77,14 +77,14 @@ describe('the clock of the cluster', () => {
     [[-9000, 9000], 0],
     [[9000], 9000],
     [[-9000], -9000],
-  ])('of a new node at 0 with peers at %j shows %d', (offsetsMs, nowMs) => {
+  ])('on a new node at time 0 with peers at %j reads %d', (offsetsMs, nowMs) => {
     const { clock, report } = clockAmong(...offsetsMs)
     expect([clock.nowMs(), clock.nowMs(), clock.isOwnWrong]).toEqual([nowMs, nowMs, nowMs !== 0])
     expect(report).toHaveBeenCalledTimes(nowMs === 0 ? 0 : 1)
   })
 
   test.each([true, false])(
-    'keeps its time if one of two clocks jumps, and judges it only if current: %p',
+    'ignores a local clock jump with one peer, and flags it only if up to date (isCurrent: %p)',
     (isCurrent) => {
       const { clock, own } = clockAmong(-10)
       clock.nowMs()
@@ -93,12 +93,12 @@ describe('the clock of the cluster', () => {
     },
   )
 
-  test('takes a time for wrong only if it is over a minute ahead of both medians', () => {
+  test("treats a time as being in the future only if it's over a minute ahead of both medians", () => {
     expect([69_000, 69_001].map((ms) => clockAmong(9000).clock.isInFuture(ms))).toEqual([false, true])
   })
 })
 
-describe('a single node with a job for each minute', () => {
+describe('a single node with a job scheduled every minute', () => {
   const finding = (
     fields: Fields,
     options?: ScheduleOptions,
@@ -169,7 +169,7 @@ describe('a single node with a job for each minute', () => {
   test.each([
     [0, 60_000],
     [1, 120_000],
-  ])('after %i crashes waits %i ms for an unresponsive runner, and says so once', (interruptions, graceMs) => {
+  ])('waits for an unresponsive runner and reports it once (crashes: %i, wait: %i ms)', (interruptions, graceMs) => {
     const { cluster, records, write, starts, reports } = finding({ interruptions, state: 'claimed' }, {}, () => NEVER)
     cluster.advanceBy(100)
     write({ interruptions })
@@ -179,7 +179,7 @@ describe('a single node with a job for each minute', () => {
     expect(records.get(key)).toMatchObject({ state: 'started', epoch: 1, round: 2, interruptions: interruptions + 1 })
   })
 
-  test('after any number of crashes waits no longer than a day for an unresponsive runner', () => {
+  test('waits at most a day for an unresponsive runner, even after many crashes', () => {
     const { cluster, gossip, write } = finding({ interruptions: 20, state: 'claimed' }, { maxAttempts: 50 })
     const warnings: string[] = []
     gossip.diagnostics$.subscribe(({ message }) => warnings.push(message))
@@ -188,8 +188,8 @@ describe('a single node with a job for each minute', () => {
     expect(warnings).toEqual([expect.stringContaining('waiting up to 86400 s')])
   })
 
-  test('takes over the run of an unresponsive runner at the end of that day [slow]', () => {
-    // Rare rounds save CPU time, and a node without peers needs none.
+  test('takes over from an unresponsive runner once the one-day limit is up [slow]', () => {
+    // Infrequent gossip rounds save CPU, and a node without peers doesn't need them.
     const tuning = { roundIntervalMs: 3_600_000, heartbeatIntervalMs: 3_600_000 }
     const cluster = new SimulatedCluster({ options: { tuning } })
     const { starts, reports } = finding({ interruptions: 20 }, { maxAttempts: 50 }, () => NEVER, cluster)
@@ -199,7 +199,7 @@ describe('a single node with a job for each minute', () => {
     expect(starts).toEqual(['run 0 attempt 2'])
   })
 
-  test('aborts an attempt that a competitor preempts, keeps that claim, and reports the conflict', () => {
+  test('aborts its attempt and reports the conflict when a competing claim wins', () => {
     const { cluster, jobs, records, write, reports } = finding(due, {}, () => NEVER)
     const events: string[] = []
     jobs.runs$.subscribe(({ kind }) => events.push(kind))
@@ -208,7 +208,7 @@ describe('a single node with a job for each minute', () => {
     expect([events, reports, records.get(key)]).toEqual([['started', 'aborted'], ['job-repeated'], record({})])
   })
 
-  test('reports an attempt that delays the next run, and leaves only after it', () => {
+  test('reports an attempt that delays the next run, and waits for it before leaving', () => {
     const { cluster, gossip, starts, reports } = finding({ ...pending, atMs: at(-60), failures: 1 }, {}, () => NEVER)
     cluster.advanceBy(59_000)
     expect(reports).toEqual([])
@@ -217,14 +217,14 @@ describe('a single node with a job for each minute', () => {
     expect([starts.length, reports, gossip.status]).toEqual([1, ['job-late'], 'draining'])
   })
 
-  test('does not count an attempt that close aborts as a crash', () => {
+  test("doesn't count an attempt aborted by close() as a crash", () => {
     const { cluster, jobs, records } = finding(due, {}, () => NEVER)
     cluster.advanceBy(100)
     void jobs.close()
     expect(records.get(key)).toMatchObject({ state: 'pending', attempt: 1, interruptions: 0 })
   })
 
-  test('lets a job that is scheduled anew wait for the attempt of the removed one', () => {
+  test("doesn't start a rescheduled job while its previous attempt is still running", () => {
     const { cluster, jobs, job } = finding(due, {}, () => NEVER)
     const work = jest.fn()
     cluster.advanceBy(100)
@@ -234,7 +234,7 @@ describe('a single node with a job for each minute', () => {
     expect(work).not.toHaveBeenCalled()
   })
 
-  test('reports once that a node with another expression has skipped its runs', () => {
+  test('reports once that a node with a different cron expression skipped its runs', () => {
     const { records, reports } = finding({ gap: { fromMs: at(0), untilMs: at(61) } })
     records.touch(key)
     expect(reports).toEqual(['job-skipped'])
@@ -244,7 +244,7 @@ describe('a single node with a job for each minute', () => {
   test.each([
     ['the last valid record', at(-120), '2025-12-31T23:59:00.000Z'],
     ['its registration, if its own clock was wrong', at(3600), '2026-01-01T00:01:00.000Z'],
-  ])('reports the runs that a reset skips since %s', (_, atMs, from) => {
+  ])('reports the runs that a reset skipped, counting from %s', (_, atMs, from) => {
     const role = 'worker'
     const { cluster, gossip, write } = finding({ ...completed, role, atMs, nextMs: atMs + 60_000 }, { role })
     const messages: string[] = []
@@ -258,13 +258,13 @@ describe('a single node with a job for each minute', () => {
     expect(messages).toEqual([expect.stringContaining(`from ${from} to just before 2026-01-01T00:01:01`)])
   })
 
-  test('restores a valid record that a node with a slow clock has reset', () => {
+  test('restores a valid record that was reset by a node with a slow clock', () => {
     const { records, write } = finding(completed)
     write({ epoch: 2, atMs: at(-600) })
     expect(records.get(key)).toEqual(record({ ...completed, epoch: 3 }))
   })
 
-  test('starts over after its record has expired, and reports the missed runs', () => {
+  test('starts over after its record expires, and reports the missed runs', () => {
     const old = { ...completed, atMs: at(-120), nextMs: at(-60) }
     const { cluster, records, write, starts, reports } = finding(old)
     write(old, at(0))
@@ -273,7 +273,7 @@ describe('a single node with a job for each minute', () => {
     expect([records.get(key), starts, reports]).toMatchObject([{ epoch: 2, round: 0 }, [], ['job-skipped']])
   })
 
-  test('keeps a record for a week after it is due, or for keepMs after its end', () => {
+  test("keeps a record for a week after it's due, or for keepMs after it completes", () => {
     const { records } = finding({})
     const expiries = [{}, { nextMs: at(60) }, { retryAtMs: at(9) }, completed].map((one) =>
       records.expiryOf(record(one), 1000),
@@ -286,14 +286,14 @@ describe('a single node with a job for each minute', () => {
     [{ retry: { maxRetries: 6, firstDelayMs: 10 } }, fail, 7],
     [{ retry: { firstDelayMs: 10 }, maxAttempts: 2 }, fail, 2],
     [{ retry: { maxRetries: 1 }, timeoutMs: 10 }, () => NEVER, 2],
-  ])('with %j limits the attempts of failing work, and reports each', (options, work, attempts) => {
+  ])('limits attempts at failing work and reports each failure, given %j', (options, work, attempts) => {
     const { cluster, records, reports } = finding(due, options, work)
     cluster.advanceBy(2000)
     expect(records.get(key)).toMatchObject({ state: 'failed', attempt: attempts })
     expect(reports).toEqual(Array(attempts).fill('job-failed'))
   })
 
-  test('backs off before a retry, and shows its time', () => {
+  test('backs off before a retry, and exposes the retry time as nextRunAt', () => {
     const { cluster, jobs, starts } = finding({ ...pending, attempt: 2, failures: 2 }, { retry: {} }, fail)
     let status: JobStatus | undefined
     jobs.statuses$.subscribe((next) => {
@@ -307,7 +307,7 @@ describe('a single node with a job for each minute', () => {
   })
 })
 
-describe('two nodes', () => {
+describe('with two nodes,', () => {
   const startTwo = (latencyMs = 1) => {
     const fleet = new JobFleet(() => undefined, { link: { latencyMs } })
     const a = fleet.start('a')
@@ -317,7 +317,7 @@ describe('two nodes', () => {
   }
   const atSecond2 = '2 * * * * *'
 
-  test('claim a run in the order of the owners of "schedule:NAME", half a second apart', () => {
+  test('the owner of "schedule:NAME" can claim a run immediately, and the other node after 500 ms', () => {
     const { fleet, a } = startTwo()
     const names = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h']
     for (const name of names) a.jobs.schedule(name, atSecond2, a.work())
@@ -328,7 +328,7 @@ describe('two nodes', () => {
     )
   })
 
-  test('start one attempt if their claims cross', () => {
+  test('only one attempt starts if their claims cross', () => {
     const { fleet, a, b } = startTwo()
     for (const { jobs, work } of [a, b]) jobs.schedule('report', atSecond2, work())
     fleet.cluster.advanceBy(400)
@@ -338,7 +338,7 @@ describe('two nodes', () => {
     expect(fleet.seconds).toEqual([2])
   })
 
-  test('use up no attempt if the claimer begins to drain before its work', () => {
+  test('no attempt is used up if the claimer starts draining before the work starts', () => {
     const { fleet, a, b } = startTwo(40)
     for (const { jobs, work } of [a, b]) jobs.schedule('report', atSecond2, work())
     fleet.cluster.advanceBy(520)
@@ -347,7 +347,7 @@ describe('two nodes', () => {
     expect(fleet.untilNextCall()).toMatchObject({ node: second.name, attempt: 1 })
   })
 
-  test.each(['crash', 'leave', 'restart'])('repeat a run within seconds of a %s of its runner', (fault) => {
+  test.each(['crash', 'leave', 'restart'])("a run is repeated within seconds of its runner's %s", (fault) => {
     const { fleet, a, b } = startTwo()
     for (const { jobs, work } of [a, b]) jobs.schedule('report', atSecond2, work(60_000))
     const { node } = fleet.untilNextCall()
@@ -359,7 +359,7 @@ describe('two nodes', () => {
     expect(kindsOf(fleet.diagnostics)).toEqual(['job-repeated'])
   })
 
-  test('after a pause, a node does not claim a run by its stale record', () => {
+  test("a node that resumes from a pause doesn't claim a run based on a stale record", () => {
     const { fleet, a, b } = startTwo(40)
     for (const { jobs, work } of [a, b]) jobs.schedule('report', '2,3 * * * * *', work(), { catchUpMs: 0 })
     fleet.cluster.advanceBy(510)
@@ -373,7 +373,7 @@ describe('two nodes', () => {
     expect([fleet.seconds, fleet.messagesOf('job-skipped')]).toEqual([[2, 3], []])
   })
 
-  test('after a pause, a node does not take over from a runner that has recovered meanwhile', () => {
+  test("a node that resumes from a pause doesn't take over from a runner that has since recovered", () => {
     const { fleet, a, b } = startTwo(40)
     const { cluster } = fleet
     for (const { jobs, work } of [a, b]) jobs.schedule('report', '2 0 * * * *', work(1000))
@@ -389,7 +389,7 @@ describe('two nodes', () => {
     expect(kindsOf(fleet.events)).toEqual(['started', 'completed'])
   })
 
-  test('after a pause, neither ready nor once answers before the node has caught up', async () => {
+  test("ready() and once() don't resolve after a pause until the node has caught up", async () => {
     const { fleet, a, b } = startTwo(40)
     await fleet.cluster.settle(a.jobs.once('known', a.work()))
     fleet.cluster.pause('a')

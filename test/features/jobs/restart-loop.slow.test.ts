@@ -1,15 +1,15 @@
-// The platform kills each process after the same time, until a migration has completed.
+// Simulates a restart loop: the platform kills each process after a fixed lifetime, until a migration completes.
 import type { OnceOptions } from 'grapevine-rx/jobs'
 import { memoryStore } from 'grapevine-rx/testing'
 import { JobFleet, kindsOf } from './fleet.js'
 
 interface Loop extends OnceOptions {
   readonly lifeMs: number
-  /** Their starts are spread evenly over a life. */
+  /** The number of concurrent processes. Their starts are staggered evenly over one lifetime. */
   readonly replicas?: number
 }
 
-/** Runs up to seven starts of each replica. The work leaves only 2 s of a life unused. */
+/** Starts each replica up to seven times. The work takes all but 2 s of a process's lifetime. */
 const runLoop = async ({ lifeMs, replicas = 1, ...options }: Loop) => {
   const fleet = new JobFleet(({ jobs, work }) => jobs.once('migration', work(lifeMs - 2000), options).catch(String))
   const store = memoryStore()
@@ -29,11 +29,11 @@ test.each<Loop>([
   ...[10_000, 17_000, 31_000, 70_000, 300_000].map((lifeMs) => ({ lifeMs })),
   { lifeMs: 45_000, replicas: 3 },
   { lifeMs: 300_000, maxAttempts: 10 },
-])('work that fits into a life completes within seven starts: %j', async (loop) => {
+])("work that fits within a process's lifetime completes within seven starts: %j", async (loop) => {
   expect((await runLoop(loop)).isCompleted).toBe(true)
 })
 
-test('maxAttempts bounds the attempts of a restart loop, and a process says why it waits', async () => {
+test("maxAttempts limits the attempts in a restart loop, and a process reports why it's waiting", async () => {
   const { fleet, isCompleted } = await runLoop({ lifeMs: 70_000, maxAttempts: 4 })
   expect([isCompleted, fleet.calls.length]).toEqual([false, 4])
   expect(fleet.messagesOf('job-late')).toEqual([expect.stringContaining('or been up for 60 s')])

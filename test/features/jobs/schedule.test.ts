@@ -3,7 +3,7 @@ import { Schedule } from '../../../src/features/jobs/schedule.js'
 
 const hourMs = 3_600_000
 
-/** The times of a schedule in a period, in UTC and without their date. */
+/** Returns a schedule's run times in the `hours` after `from`, as UTC times of day. */
 const timesOf = (schedule: Schedule, from: string, hours: number): string[] => {
   const times: string[] = []
   const endMs = Date.parse(from) + hours * hourMs
@@ -32,31 +32,28 @@ test.each<[string, keyof typeof days, string[]]>([
   ['30 23 * * *', 'spring in Nuuk', ['01:00']],
   ['@daily', 'spring in Santiago', ['04:00']],
   ['15,45 2 * * *', 'spring on Lord Howe', ['15:30', '15:45']],
-])('each fixed time of %j is due once in %s', (expression, day, times) => {
+])('each fixed time in %j is due exactly once across the DST change (%s)', (expression, day, times) => {
   const [timezone, from] = days[day]
   expect(timesOf(new Schedule(expression, timezone, 0), from, 20)).toEqual(times)
 })
 
-test.each(['0 * * * *', '@hourly', '0 0/1 * * *'])(
-  '%j is due every hour, also when the clocks change',
-  (expression) => {
-    const schedule = new Schedule(expression, 'Europe/Berlin', 0)
-    expect(timesOf(schedule, '2027-03-27T23:30Z', 3)).toEqual(['00:00', '01:00', '02:00'])
-    expect(timesOf(schedule, '2027-10-30T23:30Z', 3)).toEqual(['00:00', '01:00', '02:00'])
-  },
-)
+test.each(['0 * * * *', '@hourly', '0 0/1 * * *'])('%j is due every hour, even across a DST change', (expression) => {
+  const schedule = new Schedule(expression, 'Europe/Berlin', 0)
+  expect(timesOf(schedule, '2027-03-27T23:30Z', 3)).toEqual(['00:00', '01:00', '02:00'])
+  expect(timesOf(schedule, '2027-10-30T23:30Z', 3)).toEqual(['00:00', '01:00', '02:00'])
+})
 
-test('a step may begin at a number, as in @Cron', () => {
+test('a cron step can start from a number (0/5), as in @Cron', () => {
   expect(timesOf(new Schedule('0 0/5 * * * *', 'UTC', 0), '2027-01-01T00:00Z', 0.2)).toEqual(['00:05', '00:10'])
 })
 
-test('of the runs that are more than catchUpMs late, only the newest starts', () => {
+test('only the newest run that is more than catchUpMs late is started', () => {
   const schedule = new Schedule('*/10 * * * * *', 'UTC', 5000)
   const starts = [10_000, 25_000, 25_001, 995_000].map((nowMs) => schedule.catchUp(10_000, nowMs))
   expect(starts).toEqual([10_000, 10_000, 20_000, 980_000])
 })
 
-test('the next time and the time to catch up with do not depend on when a node asks [slow]', () => {
+test("after() and catchUp() agree on the run times no matter when they're called [slow]", () => {
   const someOf = (...values: number[]) => fc.subarray(values, { minLength: 1 })
   const offsets = fc.oneof(
     fc.nat(14 * hourMs),

@@ -1,4 +1,5 @@
-// Jobs with a store. Most processes here never meet, as in a lasting partition, so only the database can coordinate them.
+// Tests jobs with a store. Most processes here never meet, as if permanently partitioned, so only the database can
+// coordinate them.
 import { ConfigError } from 'grapevine-rx'
 import { createJobs, JobError, type ScheduleOptions } from 'grapevine-rx/jobs'
 import { memoryStore, SimulatedCluster } from 'grapevine-rx/testing'
@@ -19,7 +20,7 @@ const withDatabase = (main: (member: Member) => unknown = nothing) => {
   }
   fleet.storeFor = storeFor
   const stored = (key = 'schedule:report') => JSON.parse(database.rowOf(recordsName, key)?.state ?? '{}') as RunRecord
-  /** Gives a fate to the next save of a record in this state. */
+  /** Applies `fate` to the next save of a record in the given state, and calls `action` at that moment. */
   const onSave = (state: RunRecord['state'], fate: Fate, action = nothing): void => {
     database.fateOf = ({ writes }) => {
       if (writes[0]?.state?.includes(`"${state}"`) !== true) return undefined
@@ -28,7 +29,7 @@ const withDatabase = (main: (member: Member) => unknown = nothing) => {
       return fate
     }
   }
-  /** Advances the time while the database refuses all processes, or one. */
+  /** Advances time while the database refuses calls from every process, or just from `only`. */
   const outage = (ms: number, only?: string): void => {
     database.fateOf = ({ host }) => ((only ?? host) === host ? 'refused' : undefined)
     cluster.advanceBy(ms)
@@ -37,7 +38,7 @@ const withDatabase = (main: (member: Member) => unknown = nothing) => {
   return { fleet, cluster, database, storeFor, stored, onSave, outage }
 }
 
-/** Separate processes, one second before the run at second 2. */
+/** Starts isolated processes, and advances to one second before their run is due at 2 s. */
 const beforeRun = (hosts: string, durationMs: number, options?: ScheduleOptions) => {
   const parts = withDatabase(({ jobs, work }) => jobs.schedule('report', '2 0 * * * *', work(durationMs), options))
   for (const host of hosts) parts.fleet.start(host, alone)
@@ -45,15 +46,18 @@ const beforeRun = (hosts: string, durationMs: number, options?: ScheduleOptions)
   return parts
 }
 
-describe('a constraint that refuses the row of a job', () => {
-  test.each(['started', 'completed'] as const)('as %s rejects once with that cause', async (state) => {
-    const { cluster, storeFor, onSave } = withDatabase()
-    const jobs = createJobs(cluster.start('a'), { store: storeFor('a') })
-    onSave(state, 'violates a constraint')
-    await expect(cluster.settle(jobs.once('migrate', nothing), 3000)).rejects.toThrow('violates a constraint')
-  })
+describe("a constraint violation on a job's row", () => {
+  test.each(['started', 'completed'] as const)(
+    'makes once() reject with that error when saving the %s state',
+    async (state) => {
+      const { cluster, storeFor, onSave } = withDatabase()
+      const jobs = createJobs(cluster.start('a'), { store: storeFor('a') })
+      onSave(state, 'violates a constraint')
+      await expect(cluster.settle(jobs.once('migrate', nothing), 3000)).rejects.toThrow('violates a constraint')
+    },
+  )
 
-  test('is reported as a failure of a scheduled job, which runs after the repair', () => {
+  test('is reported as job-failed for a scheduled job, which runs once the problem is fixed', () => {
     const { fleet, cluster, onSave } = beforeRun('a', 0)
     onSave('started', 'violates a constraint')
     cluster.advanceBy(8000)
@@ -62,8 +66,8 @@ describe('a constraint that refuses the row of a job', () => {
   })
 })
 
-describe('a claim', () => {
-  test('wins on one side of a partition, lasts while it is renewed, and causes no calls after its end', () => {
+describe('a claim in the store', () => {
+  test('has one winner in a partition, lasts while renewed, and makes no store calls after the run', () => {
     const { fleet, cluster, database } = beforeRun('ab', 45_000)
     cluster.advanceBy(55_000)
     database.fateOf = jest.fn()
@@ -72,9 +76,9 @@ describe('a claim', () => {
     expect(database.fateOf).not.toHaveBeenCalled()
   })
 
-  describe.each(['started', 'completed'] as const)('whose save as %s', (state) => {
+  describe.each(['started', 'completed'] as const)('when saving the %s state', (state) => {
     test.each(['reply lost', 'resent', 'not durable'] as const)(
-      'has the fate "%s" makes one durable attempt',
+      'results in one durable attempt despite the fault "%s"',
       (fate) => {
         const { fleet, cluster, database, stored, onSave } = beforeRun('a', 0, { maxAttempts: 1 })
         onSave(state, fate)
@@ -85,7 +89,7 @@ describe('a claim', () => {
     )
   })
 
-  test('wins in one of two clusters that share the store', () => {
+  test('has one winner when two clusters share the store', () => {
     const { fleet, cluster, storeFor } = beforeRun('a', 500)
     fleet.storeFor = (host) => ({ ...storeFor(host), shareWith: 'simulation' })
     const guest = fleet.start('b', { ...alone, options: { cluster: 'batch' } })
@@ -93,14 +97,14 @@ describe('a claim', () => {
     expect([fleet.seconds, guest.gossip.status, fleet.diagnostics]).toEqual([[2], 'ready', []])
   })
 
-  test('changes nothing if it arrives after its timeout, and after its retry', () => {
+  test('has no effect if it arrives after it has timed out and been retried', () => {
     const { fleet, cluster, stored, onSave } = beforeRun('a', 0)
     onSave('started', { requestMs: 7000, replyMs: 1 })
     cluster.advanceBy(9000)
     expect([fleet.seconds, stored().state]).toEqual([[2], 'completed'])
   })
 
-  test.each(['a', 'b', 'c'])('comes from a peer if only %s cannot reach the database', (host) => {
+  test.each(['a', 'b', 'c'])("is made by a peer if only node %s can't reach the database", (host) => {
     const { fleet, cluster, outage } = withDatabase(({ jobs, work }) => jobs.schedule('report', '2 0 * * * *', work()))
     fleet.startThree()
     cluster.advanceBy(1000)
@@ -109,7 +113,7 @@ describe('a claim', () => {
   })
 
   test.each(['refused', 'hangs', 'violates a constraint'] as const)(
-    'that always has the fate "%s" delays no other job',
+    'doesn\'t delay other jobs if all its saves hit the fault "%s"',
     async (fate) => {
       const { fleet, cluster, database } = withDatabase()
       database.fateOf = ({ method, ids }) => (method === 'save' && ids.includes('once:stuck') ? fate : undefined)
@@ -121,7 +125,7 @@ describe('a claim', () => {
     },
   )
 
-  test('starts no work if its process is paused before it reads the reply', () => {
+  test("doesn't start the work if it's taken over while its process is paused awaiting the reply", () => {
     const { fleet, cluster, onSave } = beforeRun('a', 0)
     onSave('started', { requestMs: 1, replyMs: 10 }, () => cluster.pause('a'))
     cluster.advanceBy(2000)
@@ -132,7 +136,7 @@ describe('a claim', () => {
     expect(fleet.calls).toMatchObject([{ node: 'b', attempt: 2 }])
   })
 
-  test('follows the clocks of peers that have only just joined', () => {
+  test("is timed by the peers' clocks, even if those peers have only just joined", () => {
     const { fleet, cluster } = withDatabase()
     const { jobs, work } = fleet.start('a', { clockOffsetMs: 600_000 })
     jobs.schedule('report', '2 10 * * * *', work())
@@ -143,7 +147,7 @@ describe('a claim', () => {
     expect(fleet.diagnostics.map(({ message }) => message)).toContainEqual(expect.stringContaining('10 min ahead'))
   })
 
-  test('follows the clocks of peers after all of them were corrected [slow]', () => {
+  test("is timed by the peers' clocks after they have all been corrected [slow]", () => {
     const { fleet, cluster } = withDatabase()
     for (const host of 'bcdefgh') fleet.start(host, { clockOffsetMs: -600_000 })
     const { jobs, work } = fleet.start('a')
@@ -154,7 +158,7 @@ describe('a claim', () => {
     expect(fleet.seconds).toEqual([40])
   })
 
-  test('waits during an outage, says so, and uses up no attempt', () => {
+  test('waits out an outage and reports it, without using up an attempt', () => {
     const { fleet, outage } = beforeRun('a', 0, { maxAttempts: 1 })
     outage(12_000)
     expect([fleet.calls, kindsOf(fleet.diagnostics)]).toEqual([[], ['store-failed', 'job-late']])
@@ -163,7 +167,7 @@ describe('a claim', () => {
 })
 
 describe('a lease', () => {
-  test('aborts the work 20 s after its last renewal, and passes on within 45 s', () => {
+  test('aborts the work 20 s after its last renewal, and is taken over within 45 s', () => {
     const { fleet, cluster, outage, stored } = beforeRun('ab', 600_000)
     const first = fleet.untilNextCall()
     cluster.advanceBy(5100)
@@ -174,7 +178,7 @@ describe('a lease', () => {
     expect(stored()).toMatchObject({ state: 'started', attempt: 2, interruptions: 1 })
   })
 
-  test('does not pass on during an outage for all, so the runner still records its end', () => {
+  test("isn't taken over during a total outage, so the runner can still record the outcome", () => {
     const { fleet, cluster, outage, stored } = beforeRun('ab', 9000)
     cluster.advanceBy(9500)
     outage(40_000)
@@ -182,7 +186,7 @@ describe('a lease', () => {
     expect([fleet.seconds, stored().state]).toEqual([[2], 'completed'])
   })
 
-  test('does not age while the database takes no writes', () => {
+  test("doesn't age while the database is rejecting writes", () => {
     const { fleet, cluster, database, outage, stored } = beforeRun('ab', 9000)
     const { node } = fleet.untilNextCall()
     cluster.advanceBy(3000)
@@ -196,7 +200,7 @@ describe('a lease', () => {
   test.each([
     { watcher: 'a peer', options: { seeds: ['a'] } },
     { watcher: 'a separate process', options: alone },
-  ])('lasts if each call of its runner waits 3 s for a connection, while $watcher saves its age', ({ options }) => {
+  ])("survives the runner's calls waiting 3 s for a connection while $watcher saves the lease's age", ({ options }) => {
     const { fleet, cluster, database } = beforeRun('a', 40_000)
     fleet.untilNextCall()
     fleet.start('b', options)
@@ -205,7 +209,7 @@ describe('a lease', () => {
     expect(kindsOf(fleet.events)).toEqual(['started', 'completed'])
   })
 
-  test('passes on early in a life if each process lives for 12 s, and every tenth call fails', () => {
+  test('is taken over in time to finish when processes live for 12 s and every tenth call fails', () => {
     const { fleet, cluster, database } = withDatabase(({ jobs, work }) =>
       jobs.once('migration', work(5000)).catch(nothing),
     )
@@ -221,7 +225,7 @@ describe('a lease', () => {
     expect(kindsOf(fleet.events)).toContain('completed')
   })
 
-  test('also aborts the fifth attempt of a once, because a later process may repeat it [slow]', () => {
+  test('aborts even the fifth attempt at a once job, because a later process may repeat it [slow]', () => {
     const { fleet, outage } = withDatabase(({ jobs, work }) => jobs.once('migration', work(600_000)).catch(nothing))
     for (const host of 'abcde') fleet.start(host, alone)
     for (let i = 0; i < 4; i++) fleet.crash(fleet.untilNextCall().node)
@@ -230,7 +234,7 @@ describe('a lease', () => {
     expect(fifth.endMs - fifth.startMs).toBeCloseTo(20_000, -2)
   })
 
-  test('ends at the next renewal if the row has a later record', () => {
+  test('is lost at the next renewal if the row holds a newer record', () => {
     const { fleet, cluster, database, stored } = beforeRun('a', 600_000)
     fleet.untilNextCall()
     database.edit(recordsName, 'schedule:report', { state: JSON.stringify({ ...stored(), state: 'failed' }) })
@@ -238,7 +242,7 @@ describe('a lease', () => {
     expect([kindsOf(fleet.events), stored().state]).toEqual([['started', 'aborted'], 'failed'])
   })
 
-  test.each(['leave', 'close'])('with maxAttempts 1 is not followed by another attempt: %s', (fault) => {
+  test.each(['leave', 'close'])("isn't taken over after %s() when maxAttempts is 1", (fault) => {
     const { fleet, cluster, stored } = beforeRun('a', 600_000, { maxAttempts: 1 })
     fleet.untilNextCall()
     if (fault === 'leave') void cluster.gossip('a').leave({ timeoutMs: 10 })
@@ -249,7 +253,7 @@ describe('a lease', () => {
     expect(stored().interruptions).toBe(fault === 'close' ? 0 : 1)
   })
 
-  test('is released before a leave times out, so the next attempt starts at once', () => {
+  test('is released before leave() times out, so the next attempt starts promptly', () => {
     const { fleet, cluster, stored } = withDatabase(({ jobs, work }) =>
       jobs.schedule('report', '2 0 * * * *', work(600_000)),
     )
@@ -264,7 +268,7 @@ describe('a lease', () => {
     expect(kinds).toEqual(['leave-timeout'])
   })
 
-  test('does not keep close waiting during an outage', async () => {
+  test("doesn't block close() during an outage", async () => {
     const { fleet, cluster, database } = beforeRun('a', 600_000)
     fleet.untilNextCall()
     database.fateOf = () => 'refused'
@@ -272,7 +276,7 @@ describe('a lease', () => {
     expect(fleet.nowMs).toBeLessThan(3000)
   })
 
-  test('needs no polls while the peers hear of its renewals, and passes on within 45 s of a lost machine [slow]', () => {
+  test("isn't polled while peers hear of renewals, and is taken over within 45 s of losing the machine [slow]", () => {
     const { fleet, cluster, database } = withDatabase(({ jobs, work }) =>
       jobs.schedule('report', '2 0 * * * *', work(600_000)),
     )
@@ -287,8 +291,8 @@ describe('a lease', () => {
   })
 })
 
-describe('an attempt that no process may repeat', () => {
-  test('goes on during an outage for all', () => {
+describe("an attempt that can't be repeated", () => {
+  test('keeps running during a total outage', () => {
     const { fleet, cluster, outage, stored } = beforeRun('a', 30_000, { maxAttempts: 1 })
     fleet.untilNextCall()
     outage(25_000)
@@ -296,7 +300,7 @@ describe('an attempt that no process may repeat', () => {
     expect([kindsOf(fleet.events), stored().state]).toEqual([['started', 'completed'], 'completed'])
   })
 
-  test('replaces "interrupted" by its success, and its own caller waits for that', async () => {
+  test('overwrites an "interrupted" outcome when it succeeds, and resolves for its own caller', async () => {
     const { fleet, cluster, outage, stored } = withDatabase()
     const call = ({ jobs, work }: Member) => jobs.once('import', work(45_000), { maxAttempts: 1 }).catch(String)
     const ownResult = call(fleet.start('a'))
@@ -311,7 +315,7 @@ describe('an attempt that no process may repeat', () => {
   test.each([
     { claim: 'the next run', laterMs: 1000, events: ['started'] },
     { claim: 'the same run', laterMs: 0, events: ['started', 'aborted'] },
-  ])('has the events $events after another node has claimed $claim', ({ laterMs, events }) => {
+  ])('emits $events if another node claims $claim', ({ laterMs, events }) => {
     const { fleet, cluster, database, stored } = beforeRun('a', 600_000, { maxAttempts: 1 })
     fleet.untilNextCall()
     const claim = { ...stored(), processId: 1, round: 2, atMs: stored().atMs + laterMs }
@@ -321,7 +325,7 @@ describe('an attempt that no process may repeat', () => {
   })
 })
 
-test('a process makes four calls at a time for jobs that are due together, and ends a claim before it begins another', () => {
+test('jobs due together make at most four concurrent store calls, finishing claims before starting new ones', () => {
   const { fleet, cluster, database } = withDatabase(({ jobs, work }) => {
     for (const i of range(1, 12)) jobs.schedule(`tenant-${i}`, '2 0 * * * *', work(60_000))
   })
@@ -338,8 +342,8 @@ test('a process makes four calls at a time for jobs that are due together, and e
   expect(fleet.calls[0]!.startMs).toBeLessThan(2000 + 4 * 80)
 })
 
-describe('after the end of all processes', () => {
-  test('the last process has reported no loss, because the store has its records', async () => {
+describe('when every process stops,', () => {
+  test("the last one doesn't report data loss, because the records are in the store", async () => {
     const { fleet, cluster } = withDatabase()
     const { gossip, jobs } = fleet.start('a')
     await cluster.settle(jobs.once('import', nothing))
@@ -349,7 +353,7 @@ describe('after the end of all processes', () => {
     expect(onDiagnostic).not.toHaveBeenCalled()
   })
 
-  test('the runs that were due meanwhile follow catchUpMs', () => {
+  test('the runs missed during the downtime are subject to catchUpMs', () => {
     const { fleet, cluster } = withDatabase(({ jobs, work }) =>
       jobs.schedule('report', '*/2 * * * * *', work(), { catchUpMs: 2000 }),
     )
@@ -391,7 +395,7 @@ describe('after the end of all processes', () => {
     ])
   })
 
-  test('once makes an end that it finds durable before it resolves', async () => {
+  test('once makes a completion that it finds in the store durable before resolving', async () => {
     const { fleet, cluster, database, stored, onSave } = withDatabase()
     onSave('completed', 'not durable', () => cluster.pause('a'))
     void fleet.start('a').jobs.once('import', nothing)
@@ -402,7 +406,7 @@ describe('after the end of all processes', () => {
   })
 })
 
-describe('a deploy that adds the store', () => {
+describe('a deploy that adds a store', () => {
   const withOldProcess = (main?: (member: Member) => unknown) => {
     const parts = withDatabase(main)
     parts.fleet.storeFor = undefined
@@ -411,7 +415,7 @@ describe('a deploy that adds the store', () => {
     return { ...parts, old }
   }
 
-  test('copies the records that have ended, and once waits for that', async () => {
+  test('copies finished records to the store, and once() waits for its record to be copied', async () => {
     const { fleet, cluster, stored, old } = withOldProcess()
     void old.jobs.once('running', old.work(60_000))
     await cluster.settle(Promise.all(['called', 'unknown'].map((name) => old.jobs.once(name, old.work()))))
@@ -421,7 +425,7 @@ describe('a deploy that adds the store', () => {
     expect([stored('once:unknown').state, stored('once:running'), fleet.calls.length]).toEqual(['completed', {}, 3])
   })
 
-  test('leaves a run to an old process that claims it during a slow save, and repeats it if that process crashes', () => {
+  test('yields a run to an old process that claims it during a slow save, and repeats it after a crash', () => {
     const { fleet, cluster, old, onSave } = withOldProcess()
     const schedule = ({ jobs, work }: Member) => void jobs.schedule('report', '2 0 * * * *', work(60_000))
     schedule(fleet.start('new'))
@@ -433,7 +437,7 @@ describe('a deploy that adds the store', () => {
     expect(fleet.calls[1]).toMatchObject({ node: 'new', attempt: 2 })
   })
 
-  test('neither skips nor repeats a run, also with a kill of all afterwards [slow]', async () => {
+  test('neither skips nor repeats a run, even if every process is then killed [slow]', async () => {
     const { fleet, cluster, storeFor } = withDatabase(({ jobs, work }) =>
       jobs.schedule('report', '* * * * * *', work(300)),
     )
@@ -449,20 +453,20 @@ describe('a deploy that adds the store', () => {
   })
 })
 
-test('a row of a later release is kept and reported', () => {
+test('a row written by a newer release is left untouched and reported as unknown-format', () => {
   const { fleet, cluster, database, stored } = beforeRun('a', 0)
   database.edit(recordsName, 'schedule:report', { state: '{"format":2}' })
   cluster.advanceBy(2000)
   expect([fleet.calls, stored(), kindsOf(fleet.diagnostics)]).toEqual([[], { format: 2 }, ['unknown-format']])
 })
 
-describe('a store is refused', () => {
-  test('together with a file', () => {
+describe('a store is rejected', () => {
+  test('when combined with the file option', () => {
     const gossip = new SimulatedCluster().prepare('a')
     expect(() => createJobs(gossip, { store: memoryStore(), file: 'jobs.json' })).toThrow('either "file" or "store"')
   })
 
-  test('after an outage, before the process claims a run in it, and the node drains', () => {
+  test('if it proves to be the wrong one after an outage, and the node drains without claiming a run', () => {
     const { fleet, cluster } = withDatabase()
     const other = new SimulatedDatabase(cluster.scheduler)
     other.fateOf = () => 'refused'

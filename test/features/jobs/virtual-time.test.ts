@@ -1,4 +1,4 @@
-// No promise settles during `advanceBy`, so an asynchronous job would stand still in silence.
+// Promises can't settle during `advanceBy`, so an async job would stall silently unless the simulator threw.
 import { createJobs, type JobWork, type ScheduleOptions } from 'grapevine-rx/jobs'
 import { SimulatedCluster, withCluster } from 'grapevine-rx/testing'
 
@@ -20,7 +20,7 @@ describe.each<[string, JobWork, ScheduleOptions]>([
   ['asynchronous work', asyncWork, {}],
   ['asynchronous work and a timeout', asyncWork, { timeoutMs: 100 }],
 ])('a job with %s', (_, work, options) => {
-  test('makes advanceBy throw, and the test can go on with advanceByAsync', async () => {
+  test('makes advanceBy throw, after which the test can continue with advanceByAsync', async () => {
     const { cluster, calls, problems } = scheduling(work, options)
     expect(() => cluster.advanceBy(3000)).toThrow(advice)
     await cluster.advanceByAsync(5000)
@@ -29,7 +29,7 @@ describe.each<[string, JobWork, ScheduleOptions]>([
   })
 })
 
-test('an asynchronous job fails a marble test', () => {
+test('an async job makes a marble test throw, with advice to use advanceByAsync', () => {
   const marbleTest = () =>
     withCluster({ nodes: ['a'], columnMs: 1000 }, ({ cluster, timeline }) => {
       createJobs(cluster.gossip('a')).schedule('report', everyTwoSeconds, asyncWork)
@@ -38,7 +38,7 @@ test('an asynchronous job fails a marble test', () => {
   expect(marbleTest).toThrow(advice)
 })
 
-test('advanceBy may pass over a promise that has had its chance to settle', async () => {
+test("advanceBy doesn't throw for a pending promise that has already had a chance to settle", async () => {
   const { cluster, calls } = scheduling(() => new Promise(() => undefined), {})
   await cluster.advanceByAsync(3000)
   cluster.advanceBy(5000)
