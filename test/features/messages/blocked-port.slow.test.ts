@@ -1,12 +1,13 @@
-// A node whose port is blocked stays a member over the connections that it opens itself.
+// A node whose port is blocked stays in the cluster through its outbound connections.
 import { createMessages } from 'grapevine-rx/messages'
 import { SimulatedCluster } from 'grapevine-rx/testing'
 import { interval } from 'rxjs'
 import { attach, numbers, outcomeOf } from './simulated.js'
 
-// A seed at another address than that of its node, such as a load balancer, gets a connection of its own for each exchange.
+// If a seed's address differs from the one its node advertises, as with a load balancer, each exchange opens a new
+// connection.
 test.each([1, 2, 3, 4])(
-  'a port that refuses connections ends no stream, although its node keeps opening short connections to a seed (seed %i)',
+  'a stream survives a port that refuses connections while its node keeps redialing a seed (random seed %i)',
   (seed) => {
     const cluster = new SimulatedCluster({ seed })
     cluster.network.setDns('pod-a', ['a'])
@@ -34,7 +35,7 @@ describe.each(['drop', 'reject'] as const)('a node that starts behind a blocked 
     { peers: 3, latencyMs: 1 },
     { peers: 3, latencyMs: 80 },
   ])(
-    'is ready and has a broadcast of each peer within 5 s (peers: $peers, links: $latencyMs ms)',
+    'is ready and gets a broadcast from every peer within 5 s (peers: $peers, latency: $latencyMs ms)',
     ({ peers, latencyMs }) => {
       const cluster = new SimulatedCluster({ link: { latencyMs } })
       const senders = cluster.startMany(['a', 'b', 'c'].slice(0, peers)).map((gossip) => createMessages(gossip))

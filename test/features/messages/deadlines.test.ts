@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { VirtualTimeScheduler } from 'rxjs'
 import { Deadlines } from '../../../src/features/messages/calls/deadlines.js'
 
-test('each item expires once and on time, unless it is cancelled before', () => {
+test("each item expires exactly once and on time, unless it's cancelled first", () => {
   const item = fc.record({
     addedMs: fc.nat(30),
     delayMs: fc.constantFrom(0, 10, 20),
@@ -27,7 +27,7 @@ test('each item expires once and on time, unless it is cancelled before', () => 
   )
 })
 
-test('items with the same delay share a timer, which ends with the last of them', () => {
+test('items with the same delay share one timer, which is cancelled along with the last item', () => {
   const scheduler = new VirtualTimeScheduler()
   const deadlines = new Deadlines<string>(scheduler, () => undefined)
   for (const item of ['a', 'b']) deadlines.add(item, 10)

@@ -5,11 +5,11 @@ import { advanceAsync, attach, numbers, silenceDials, startThree } from './simul
 
 const kilobyte = 'x'.repeat(1000)
 
-/** Leaves out the gaps that may be empty. */
+/** Filters out gaps with an unknown count, since they may not mean that anything was lost. */
 const certain = (received: readonly unknown[]): unknown[] =>
   received.filter((one) => typeof one !== 'object' || (one as Gap).count !== undefined)
 
-describe('an interruption of 30 s only delays broadcasts', () => {
+describe('broadcasts are delayed but not lost by 30 s of disruption:', () => {
   test.each<[string, (cluster: SimulatedCluster) => void]>([
     ['a partition', (cluster) => cluster.network.partition(['b'])],
     ['a paused receiver', (cluster) => cluster.pause('b')],
@@ -31,7 +31,7 @@ describe('an interruption of 30 s only delays broadcasts', () => {
   })
 })
 
-test('a minute of steady messages, some always unacknowledged, loses none and keeps its connection [slow]', async () => {
+test('a minute of messages with some always unacknowledged causes no loss or disconnect [slow]', async () => {
   const { cluster, a, b } = startThree({}, { link: { latencyMs: 100 } })
   const disconnected = jest.spyOn(cluster.gossip('a'), 'suspect')
   for (const i of numbers(600)) {
@@ -57,13 +57,13 @@ test('a sender replaces a connection that silently drops everything, as after a 
   expect(b.received).toEqual([0, 1])
 })
 
-test('a message arrives within 6 s if the port of its receiver is blocked during the handshake [slow]', () => {
+test("a message arrives within 6 s if the receiver's port is blocked during the handshake [slow]", () => {
   const { cluster, a } = startThree({}, { link: { latencyMs: 80 } })
   cluster.start('d')
   const d = attach(cluster, 'd')
-  cluster.advanceBy(15_000) // the first connections are closed again
+  cluster.advanceBy(15_000) // lets the initial connections close
   a.send(d.name, 'x', 1)
-  cluster.advanceBy(300) // the answer to the salt is on its way
+  cluster.advanceBy(300) // the reply to the handshake's salt is now in flight
   cluster.network.blockInbound('d')
   cluster.advanceBy(6000)
   expect(d.received).toEqual([1])
@@ -71,13 +71,13 @@ test('a message arrives within 6 s if the port of its receiver is blocked during
 
 test.each([
   { namespaces: ['one'], withinMs: 9000 },
-  // Namespaces share a connection, but the messages without one dial their own, which reveals the block sooner.
+  // Namespaces share a connection, but messages without a namespace dial their own, which reveals the block sooner.
   { namespaces: ['one', 'two'], withinMs: 9000 },
   { namespaces: ['one', undefined], withinMs: 5000 },
 ])(
-  'messages of $namespaces arrive within $withinMs ms if a port is blocked just after it has accepted a connection [slow]',
+  'messages in $namespaces arrive within $withinMs ms if the port is blocked right after accepting [slow]',
   ({ namespaces, withinMs }) => {
-    // These round trips allow a handshake more than 10 s.
+    // This latency pushes the handshake timeout above 10 s.
     const cluster = new SimulatedCluster({ seed: 7, link: { latencyMs: 300 } })
     cluster.startMany(['a', 'b', 'c'])
     const senders = namespaces.map((namespace) => attach(cluster, 'a', { namespace }))
@@ -87,7 +87,7 @@ test.each([
     for (const [from, to] of ['ba', 'ca', 'cb']) cluster.network.setLink(from!, to!, { latencyMs: 1 })
     for (const sender of senders) {
       sender.send(cluster.gossip('b').name, 'x', 1)
-      cluster.advanceBy(1) // the connection is accepted, and the salt is not sent yet
+      cluster.advanceBy(1) // the connection has been accepted, but the salt hasn't been sent yet
       cluster.network.blockInbound('b')
       cluster.advanceBy(100)
     }
@@ -96,18 +96,18 @@ test.each([
   },
 )
 
-test('a connection closes after 10 s without traffic, and the next message opens another', () => {
+test('a connection closes after 10 s without traffic, and the next message opens a new one', () => {
   const { cluster, a, b } = startThree()
   const suspect = jest.spyOn(cluster.gossip('a'), 'suspect')
   cluster.advanceBy(11_000)
-  cluster.resetConnections('b') // a sender would notice this on an open connection
+  cluster.resetConnections('b') // the sender would notice this if the connection were still open
   cluster.advanceBy(100)
   a.send(b.name, 'x', 1)
   cluster.advanceBy(100)
   expect([b.received, suspect.mock.calls]).toEqual([[1], []])
 })
 
-test('send with a list reaches only those peers, and one that has left causes no diagnostic', async () => {
+test('send to a list reaches only the listed peers, with no diagnostic for one that has left', async () => {
   const { cluster, a, b, c } = startThree()
   a.send([b.name], 'x', 1)
   cluster.leave('c')
@@ -117,7 +117,7 @@ test('send with a list reaches only those peers, and one that has left causes no
   expect([b.received, c.received, a.lost.length, a.diagnostics]).toEqual([[1, 2], [], 1, []])
 })
 
-test('a node with a lower maxPayloadBytes receives the larger messages of its peers', async () => {
+test('a node still receives messages that exceed its own maxPayloadBytes', async () => {
   const { cluster, b } = startThree({ maxPayloadBytes: 4096 })
   cluster.start('d')
   const d = attach(cluster, 'd')
@@ -127,8 +127,8 @@ test('a node with a lower maxPayloadBytes receives the larger messages of its pe
   expect(b.received.map((text) => (text as string).length)).toEqual([2_000_000, 4])
 })
 
-describe('losses', () => {
-  test('after a partition of 60 s, lost$, gaps$ and the metrics show the loss without a further message [slow]', async () => {
+describe('message loss', () => {
+  test('lost$, gaps$ and the metrics report losses after a 60 s partition, without further traffic [slow]', async () => {
     const { cluster, a, b } = startThree()
     const metrics = ['a', 'b'].map((host) =>
       nodeMetrics(cluster.gossip(host)).metrics.find(({ name }) => name === 'grapevine.lost_messages')!,
@@ -141,12 +141,12 @@ describe('losses', () => {
     cluster.network.heal()
     cluster.advanceBy(30_000)
     expect(a.lost.map(({ reason }) => reason)).toEqual([...Array<string>(5).fill('unreachable'), 'gone'])
-    expect(certain(b.received)).toEqual([5, 1].map((count) => ({ peer: a.name, count }))) // the expired queue, and the message after it
+    expect(certain(b.received)).toEqual([5, 1].map((count) => ({ peer: a.name, count }))) // one gap for the expired queue, and one for the message sent after it
     expect(metrics[0]!.read()).toContainEqual({ attributes: { direction: 'sent' }, value: 6 })
     expect(metrics[1]!.read()).toContainEqual({ attributes: { direction: 'received' }, value: 6 })
   })
 
-  test('a sender that leaves while a peer is paused reports the broadcasts that it drops', async () => {
+  test('a sender that leaves while a peer is paused reports the dropped broadcasts', async () => {
     const { cluster, a, b } = startThree()
     cluster.pause('b')
     cluster.advanceBy(10_000)
@@ -157,7 +157,7 @@ describe('losses', () => {
     expect(a.diagnostics).toMatchObject([{ kind: 'messages-lost', peer: b.name, count: 1 }])
   })
 
-  test('a peer that returns after it was forgotten sees a gap, and then new messages [slow]', async () => {
+  test('a peer that returns after being forgotten sees a gap, then new messages [slow]', async () => {
     const { cluster, a, b } = startThree({}, { options: { tuning: { failedGraceMs: 10_000 } } })
     cluster.network.partition(['b'])
     cluster.advanceBy(30_000)
@@ -171,7 +171,7 @@ describe('losses', () => {
     expect(b.received.filter((value) => typeof value === 'string')).toEqual(['new'])
   })
 
-  test('a live peer that acknowledges nothing causes a warning after 10 s, and a loss after 45 s [slow]', async () => {
+  test('a live peer that never acknowledges causes a warning after 10 s and a loss after 45 s [slow]', async () => {
     const { cluster, a, b } = startThree()
     cluster.network.setLink('a', 'b', { mtuBytes: 5000 })
     a.broadcast('x', 'x'.repeat(6000))
@@ -181,7 +181,7 @@ describe('losses', () => {
     expect([a.lost, a.diagnostics[1]]).toMatchObject([[{ reason: 'unreachable' }], { kind: 'messages-lost', count: 1 }])
   })
 
-  test('a large message that a wrong MTU holds up is reported within 30 s, and arrives after a repair', async () => {
+  test('a large message blocked by a bad MTU is reported within 30 s, and arrives once the link is fixed', async () => {
     const { cluster, a, b } = startThree()
     cluster.network.setLink('a', 'b', { mtuBytes: 1400 })
     const values = ['before', kilobyte.repeat(5), 'after']
@@ -200,7 +200,7 @@ describe('losses', () => {
   })
 
   test.each(['leave', 'restart'] as const)(
-    'a %s of the peer ends its queue, and a lost broadcast causes no warning',
+    "a peer's %s discards its queue, and the lost broadcast doesn't cause a warning",
     async (how) => {
       const { cluster, a, b } = startThree()
       cluster[how]('b')
@@ -220,7 +220,7 @@ describe('queue limits', () => {
     expect([b.received.length, c.received.length, a.lost]).toEqual([12_000, 12_000, []])
   })
 
-  test('a burst that overflows one namespace causes no loss and no gap in another', () => {
+  test("a burst that overflows one namespace doesn't cause a loss or gap in another", () => {
     const options = { maxUnackedBytes: 4096 }
     const { cluster, a, b } = startThree(options)
     const [sender, receiver] = ['a', 'b'].map((host) => attach(cluster, host, { ...options, namespace: 'library' }))
@@ -231,7 +231,7 @@ describe('queue limits', () => {
     expect([b.received.at(-1), receiver!.received]).toEqual([{ peer: a.name, count: 16 }, ['unharmed']])
   })
 
-  test('a paused peer misses what exceeds an eighth of the limit and sees the gap in place; other peers miss nothing', () => {
+  test('only a paused peer misses messages beyond an eighth of the limit, and it sees a gap in their place', () => {
     const { cluster, a, b, c } = startThree({ maxUnackedBytes: 8 * 4096 })
     cluster.pause('b')
     a.send(b.name, 'unconfirmed')
@@ -281,7 +281,7 @@ describe('queue limits', () => {
     expect([b.received, c.received, a.lost]).toEqual([numbers(100), numbers(100), []])
   })
 
-  test('sendPaced resolves while the queue holds less than a sixteenth of the limit', async () => {
+  test('sendPaced only resolves while the queue holds less than a sixteenth of the limit', async () => {
     const { cluster, a, b } = startThree({ maxUnackedBytes: 16 * 4096 })
     cluster.pause('b')
     const resolved: number[] = []
@@ -293,7 +293,7 @@ describe('queue limits', () => {
     expect(resolved).toEqual(numbers(6))
   })
 
-  test('concurrent calls of sendPaced lose nothing, even beyond the limit', async () => {
+  test('concurrent sendPaced calls lose nothing, even when they exceed the limit', async () => {
     const { cluster, a, b } = startThree({ maxUnackedBytes: 4096 })
     const sending = numbers(100).map((i) => a.sendPaced(b.name, 'x', i))
     cluster.advanceBy(100)
@@ -301,7 +301,7 @@ describe('queue limits', () => {
     expect(b.received).toEqual(numbers(100))
   })
 
-  test('sendPaced stops waiting when its node closes, and the message appears on lost$', async () => {
+  test('sendPaced stops waiting on close(), and the message is reported on lost$', async () => {
     const { cluster, a, b } = startThree({ maxUnackedBytes: 4096 })
     cluster.pause('b')
     const waits = [a.sendPaced(b.name, 'x', kilobyte.repeat(5)), a.close()]

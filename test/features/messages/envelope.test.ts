@@ -1,9 +1,9 @@
 import fc from 'fast-check'
 import { encode, envelopesIn, frameOf, payloadOf } from '../../../src/features/messages/delivery/frame.js'
 
-test('a frame carries any text and binary values unchanged', () => {
+test('arbitrary text and binary values survive a round trip through a frame', () => {
   const leaf = fc.oneof(
-    // Not `fc.string({ unit: 'binary' })`, which takes a second to set up.
+    // Avoids `fc.string({ unit: 'binary' })`, which takes a second to set up.
     fc.array(fc.oneof(fc.nat(0x7f), fc.nat(0xffff), fc.nat(0x10ffff))).map((codes) => String.fromCodePoint(...codes)),
     fc.uint8Array().map((bytes) => Buffer.from(bytes)),
     fc.constantFrom(null, '\0', '\ud800', 'é'.repeat(10_000)),
@@ -20,7 +20,7 @@ test('a frame carries any text and binary values unchanged', () => {
   )
 })
 
-test('a frame has the documented bytes', () => {
+test('a frame matches the documented wire format', () => {
   const frame = frameOf([
     encode({ kind: 'request', id: 7, topic: 'price', body: { headers: { tenant: 'x' } }, timeoutMs: 500 }),
     encode({ kind: 'next', id: 3, body: { value: 'm' } }, { placeholder: 'm', parts: [Buffer.from('ab')] }),
@@ -30,7 +30,7 @@ test('a frame has the documented bytes', () => {
   )
 })
 
-test('the size of a frame is linear in the size of a deep value with long keys and many binary parts', () => {
+test('frame size stays linear for a deeply nested value with long keys and many binary parts', () => {
   const parts = Array.from({ length: 1000 }, () => Buffer.of(1))
   const value = Array.from({ length: 500 }).reduce((inner) => ({ ['key'.repeat(100)]: inner }), parts)
   const { body, binaries } = payloadOf(value)
@@ -46,6 +46,6 @@ test.each([
   ['a header that is no string', '[["message","x",{"headers":{"a":1}}]]'],
   ['a missing binary part', '[{"fields":["message","x",{"value":"m"}],"placeholder":"m","sizes":[5]}]'],
   ['a binary part without a size', '[{"fields":["message","x",{"value":"m"}],"placeholder":"m","sizes":[]}]'],
-])('a frame with %s is refused', (_, text) => {
+])('a frame with %s is rejected', (_, text) => {
   expect(() => envelopesIn(Buffer.from(`${text}\0`))).toThrow()
 })

@@ -1,4 +1,4 @@
-// Each broadcast arrives, or its receiver sees a gap, also where the sender never had a queue for that receiver.
+// Every broadcast either arrives or shows up as a gap, even if the sender never had a queue for that receiver.
 import type { SimulatedCluster } from 'grapevine-rx/testing'
 import { NEVER } from 'rxjs'
 import { endpointKey } from '../../../src/features/messages/delivery/registration.js'
@@ -7,7 +7,7 @@ import { advanceAsync, attach, numbers, startThree } from './simulated.js'
 const possibleGap = (peer: string | undefined) => ({ peer, count: undefined })
 
 test.each([1, 80, 300])(
-  'a calm deploy over links of %i ms causes no gap, and a ready node gets each later broadcast [slow]',
+  'a graceful deploy at %i ms latency causes no gaps, and a new node gets every broadcast once ready [slow]',
   async (latencyMs) => {
     const { cluster, a, b } = startThree({}, { link: { latencyMs } })
     let sent = 0
@@ -38,7 +38,7 @@ describe('a receiver that leaves before a new sender has reached it', () => {
     const { cluster, b } = startThree()
     cluster.start('d')
     const d = attach(cluster, 'd')
-    cluster.advanceBy(15_000) // the first connections are closed again
+    cluster.advanceBy(15_000) // lets the initial connections close
     fault(cluster.network)
     d.broadcast('x', 0)
     cluster.runUntil(() => isBroadcaster(cluster, 'b', d.name), 1000, 10)
@@ -56,7 +56,7 @@ describe('a receiver that leaves before a new sender has reached it', () => {
     expect(leaveMs).toBeLessThan(3000)
   })
 
-  test('sees a gap after 5 s if the broadcast finds no way', () => {
+  test("sees a gap after 5 s if the broadcast can't be delivered", () => {
     const { received, sender, leaveMs } = leaveAfterBroadcast((network) => {
       const { connections } = network.transportAt({ host: 'd', port: 7000 })!
       jest.spyOn(connections!, 'dial$').mockReturnValue(NEVER)
@@ -86,31 +86,31 @@ describe('a sender that starts while the receiver is paused', () => {
     return { cluster, d, resumeAfter }
   }
 
-  test('delivers its broadcasts, or tells their number [slow]', () => {
+  test('either delivers its broadcasts or reports how many were missed [slow]', () => {
     const { d, resumeAfter } = broadcastDuringPause()
     expect([numbers(3), [{ peer: d.name, count: 3 }]]).toContainEqual(resumeAfter(1000))
   })
 
-  test('tells their number in its goodbye [slow]', () => {
+  test('reports how many broadcasts were missed when it leaves [slow]', () => {
     const { cluster, d, resumeAfter } = broadcastDuringPause()
     cluster.leave('d')
     expect(resumeAfter(5000)).toEqual([{ peer: d.name, count: 3 }])
   })
 
-  test('causes a gap without a number if it crashes', () => {
+  test('causes a gap with an unknown count if it crashes', () => {
     const { cluster, d, resumeAfter } = broadcastDuringPause()
     cluster.crash('d')
     expect(resumeAfter(5000)).toEqual([possibleGap(d.name)])
   })
 
-  test('causes a gap without a name if gossip has forgotten it before the receiver wakes [slow]', () => {
+  test("causes a gap with an unknown peer if it's forgotten before the receiver resumes [slow]", () => {
     const { cluster, resumeAfter } = broadcastDuringPause()
     cluster.leave('d')
     expect(resumeAfter(70_000)).toEqual([possibleGap(undefined)])
   })
 })
 
-test('a sender that closes its messages tells the number of the broadcasts that it could not deliver', () => {
+test("a sender that calls close() tells the receiver how many broadcasts it couldn't deliver", () => {
   const { cluster, a, b } = startThree()
   cluster.network.partition(['b'])
   cluster.advanceBy(8000)
@@ -122,7 +122,7 @@ test('a sender that closes its messages tells the number of the broadcasts that 
   expect(b.received).toEqual([{ peer: a.name, count: 2 }])
 })
 
-test('a sender that had closed its messages before the receiver started causes no gap when it leaves', () => {
+test("a sender that called close() before the receiver started doesn't cause a gap when it leaves", () => {
   const { cluster, a } = startThree()
   a.broadcast('x', 1)
   void a.close()
@@ -135,7 +135,7 @@ test('a sender that had closed its messages before the receiver started causes n
   expect([d.received, d.diagnostics]).toEqual([[], []])
 })
 
-test('a sender that opens and closes its messages again keeps the gap of the first ones [slow]', () => {
+test('a gap is still reported if the sender reopens and closes its messages in the meantime [slow]', () => {
   const { cluster, a, b } = startThree()
   cluster.network.partition(['b'])
   cluster.advanceBy(8000)
@@ -150,7 +150,7 @@ test('a sender that opens and closes its messages again keeps the gap of the fir
   expect(b.received).toEqual([{ peer: a.name, count: 1 }])
 })
 
-test('a sender that restarts without a goodbye causes one gap, and no diagnostic [slow]', () => {
+test('a sender that restarts without leaving causes one gap and no diagnostic [slow]', () => {
   const { cluster, a, b } = startThree()
   cluster.restart('a')
   attach(cluster, 'a')
@@ -158,7 +158,7 @@ test('a sender that restarts without a goodbye causes one gap, and no diagnostic
   expect([b.received, b.diagnostics]).toEqual([[possibleGap(a.name)], []])
 })
 
-test('a peer that fails causes a gap after 25 s, and another when it returns [slow]', () => {
+test('a failed peer causes one gap after 25 s, and another when it returns [slow]', () => {
   const { cluster, a, b } = startThree()
   cluster.network.partition(['a'])
   cluster.advanceBy(25_000)
@@ -170,9 +170,9 @@ test('a peer that fails causes a gap after 25 s, and another when it returns [sl
   expect(b.received).toEqual([possibleGap(a.name), possibleGap(a.name)])
 })
 
-test('a peer that returns after gossip has forgotten it causes another gap, but a new process of its name does not [slow]', () => {
+test("a forgotten peer causes another gap when it returns, but a new process with its name doesn't [slow]", () => {
   const { cluster, a, b, c } = startThree({}, { options: { tuning: { failedGraceMs: 60_000 } } })
-  // A peer that has broadcast would reveal the loss by itself.
+  // Use a peer that has never broadcast, because a broadcaster would reveal the loss anyway.
   cluster.start('d')
   const d = attach(cluster, 'd')
   cluster.advanceBy(5000)
@@ -190,10 +190,10 @@ test('a peer that returns after gossip has forgotten it causes another gap, but 
   expect(b.received).toEqual([possibleGap(d.name)])
 })
 
-describe('a peer that crashes for good', () => {
+describe('a peer that crashes and never returns', () => {
   const graceMs = 120_000
 
-  test('causes one gap, and none when gossip forgets it [slow]', () => {
+  test("causes one gap, with no second one when it's forgotten [slow]", () => {
     const { cluster, a, b } = startThree({}, { options: { tuning: { failedGraceMs: graceMs } } })
     cluster.crash('a')
     cluster.advanceBy(graceMs + 20_000)
@@ -201,7 +201,7 @@ describe('a peer that crashes for good', () => {
     expect(b.received).toEqual([possibleGap(a.name)])
   })
 
-  test('causes its gap also if gossip forgets it early, to make room for another peer [slow]', () => {
+  test("still causes a gap if it's forgotten early to make room for another peer [slow]", () => {
     const { cluster, a, b } = startThree({}, { options: { limits: { maxPeers: 2 } } })
     cluster.crash('a')
     cluster.advanceBy(8000)
@@ -212,7 +212,7 @@ describe('a peer that crashes for good', () => {
     expect(b.received).toEqual([possibleGap(a.name)])
   })
 
-  test('has each broadcast reported on lost$ until gossip forgets it [slow]', () => {
+  test("appears on lost$ for every broadcast until it's forgotten [slow]", () => {
     const { cluster, a, b } = startThree({}, { options: { tuning: { failedGraceMs: graceMs } } })
     cluster.crash('a')
     for (const waitMs of [10_000, graceMs - 15_000, 20_000]) {
@@ -227,7 +227,7 @@ describe('a peer that crashes for good', () => {
   })
 })
 
-test('quiet senders cause no gap after 1,000 other endpoints have come and gone, also when they leave [slow]', () => {
+test('idle senders cause no gaps after 1,000 other endpoints come and go, even when they leave [slow]', () => {
   const { cluster, a, b, c } = startThree()
   cluster.start('d')
   const passEndpoints = (count: number): void => {
@@ -239,7 +239,7 @@ test('quiet senders cause no gap after 1,000 other endpoints have come and gone,
       cluster.advanceBy(80)
     }
   }
-  cluster.advanceBy(15_000) // the connections of the senders close
+  cluster.advanceBy(15_000) // lets the senders' connections close
   passEndpoints(1010)
   a.broadcast('x', 1)
   cluster.leave('c')

@@ -27,7 +27,7 @@ const join = async (name: string, options: MessagesOptions = {}): Promise<Member
   return member
 }
 
-/** Nodes that know where the others take messages. */
+/** Starts the named nodes, and waits until they all know each other's message endpoints. */
 const joinAll = async (...names: readonly string[]): Promise<Messages[]> => {
   for (const name of names) await join(name)
   await allMeet()
@@ -48,7 +48,7 @@ const next = <T>(messages: Messages, topic: string, count: number): Promise<T[]>
     ),
   )
 
-test('a broadcast reaches all peers, and not its sender', async () => {
+test('a broadcast reaches every peer, but not its sender', async () => {
   const [a, b, c] = (await joinAll('a', 'b', 'c')) as [Messages, Messages, Messages]
   const own: unknown[] = []
   a.of$('chat').subscribe((message) => own.push(message))
@@ -61,7 +61,7 @@ test('a broadcast reaches all peers, and not its sender', async () => {
   expect(own).toEqual([])
 })
 
-test('the messages of one sender arrive in order, each once', async () => {
+test('messages from one sender arrive in order, without duplicates', async () => {
   const [a, b] = (await joinAll('a', 'b')) as [Messages, Messages]
   const numbers = Array.from({ length: 5000 }, (_, i) => i)
   const heard = next<number>(b, 'count', numbers.length)
@@ -72,7 +72,7 @@ test('the messages of one sender arrive in order, each once', async () => {
   expect(await heard).toEqual(numbers)
 })
 
-test('binary values arrive as they were sent', async () => {
+test('binary values arrive with their bytes intact', async () => {
   const [a, b] = (await joinAll('a', 'b')) as [Messages, Messages]
   const heard = next<unknown>(b, 'file', 2)
   a.send('b', 'file', {
@@ -90,7 +90,7 @@ test('binary values arrive as they were sent', async () => {
 })
 
 describe('requests', () => {
-  test('the first value of an Observable answers a request of a peer or of the node itself', async () => {
+  test("a handler's first emitted value answers both remote and local requests", async () => {
     const [a, b] = (await joinAll('a', 'b')) as [Messages, Messages]
     for (const messages of [a, b])
       messages.answer<number, string>('double', (n, { peer }) => of(`${peer}: ${2 * n}`, 'no'))
