@@ -41,7 +41,7 @@ const minPauseMs = 50
  * Updates the counters. We use the heartbeat timer to measure pauses, because a separate timer would wake an idle
  * process.
  */
-export const counting = (
+export const updateStats = (
   outcomes$: Observable<Outcome>,
   heartbeats$: Observable<unknown>,
   { counters, now, settings }: State<'counters'>,

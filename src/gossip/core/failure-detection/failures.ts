@@ -24,7 +24,7 @@ const unconfirmedFactor = 2
  * When a suspected peer runs out of time to refute the suspicion, declares the peer failed and emits it. The deadline
  * is recomputed on every report and evaluation.
  */
-export const failures = (
+export const declareFailures = (
   suspects$: Observable<Replica>,
   evaluations$: Observable<Evaluation>,
   state: State<'own' | 'peers' | 'lossRate' | 'roundTrips'>,

@@ -35,7 +35,7 @@ const askedPeers = 3
  * streams don't report a change. The view becomes stale if a peer reports us as failed or our first requests go
  * unanswered.
  */
-export const viewRefreshes = (
+export const refreshViewAfterPause = (
   delays$: Observable<Delay>,
   control$: Observable<Merged>,
   state: ViewState,

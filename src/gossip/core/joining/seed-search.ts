@@ -50,7 +50,7 @@ const searchRounds = 5
  * @param occasions$ Emits when we may have lost our last peer.
  * @param newSeeds$ Emits when the seed list changes.
  */
-export const seedSearch = (
+export const searchSeeds = (
   occasions$: Observable<unknown>,
   newSeeds$: Observable<unknown>,
   ask: Exchange,
@@ -89,7 +89,7 @@ export const seedSearch = (
   })
 
 /** Records the result of each attempt to reach a seed. Emits problems only while we don't know any member. */
-export const seedResults = (outcomes$: Observable<Outcome>, state: SeedState): Observable<CoreDiagnostic> =>
+export const recordSeedResults = (outcomes$: Observable<Outcome>, state: SeedState): Observable<CoreDiagnostic> =>
   outcomes$.pipe(
     handle((outcome, emit) => {
       const seed = state.seeds.at(formatAddress(outcome.request.to))
@@ -150,7 +150,7 @@ const recordResult = ({ seeds, joining }: SeedState, seed: Seed, outcome: Outcom
  * If all nodes moved at once, a seed's hostname is the only way to find them, so this emits seed requests while
  * exchanges keep failing.
  */
-export const moves = (
+export const handleAddressChanges = (
   addresses$: Observable<Address>,
   outcomes$: Observable<Outcome>,
   state: SeedState,

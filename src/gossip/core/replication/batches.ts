@@ -6,8 +6,8 @@ import type { PeerName } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
 import { type Outgoing, rumorWith, sendTo } from '../state/routing.js'
 import { maxHandedBytes } from '../state/tuning.js'
-import { forwardedDelta, type ForwardQueue, isLiveMember, newsIn, spendCredit, takeDeltas } from './forwarding.js'
-import { batchMs, type HandOverState, noteReturn } from './hand-overs.js'
+import { forwardedDelta, type ForwardQueue, isLiveMember, writesIn, spendCredit, takeDeltas } from './forwarding.js'
+import { batchMs, type HandOverState, ackOwnWrites } from './hand-overs.js'
 import type { Merged } from './incoming-deltas.js'
 
 type BatchState = HandOverState & State<'joining'>
@@ -24,9 +24,9 @@ type Parts = Map<PeerState, BatchPart>
  *
  * A collector sends the first batch down its own tree immediately, then one every `batchMs`. Relays forward without
  * waiting. Any node will act as a collector, so writers don't have to agree on which node to use. Rounds and
- * `renewalChecks` repair anything a relay drops.
+ * `checkRenewals` repair anything a relay drops.
  */
-export const batches = (
+export const forwardBatches = (
   merged$: Observable<Merged>,
   steps$: Observable<unknown>,
   state: BatchState,
@@ -56,7 +56,7 @@ export const batches = (
 
 const countWrites = ({ own, joining, now }: BatchState, { changes }: Merged): void => {
   if (!joining.hasJoined) return
-  for (const { peer, fromVersion = 0 } of newsIn(changes))
+  for (const { peer, fromVersion = 0 } of writesIn(changes))
     own.rewrites.count(peer.maxVersion - fromVersion, now.monotonicMs)
 }
 
@@ -65,7 +65,7 @@ const queueParts = (state: BatchState, { message }: Merged, relayed: Parts): voi
   if (message.type !== 'rumor' || message.via === undefined) return
   const { own, peers, batching } = state
   const { via, deltas } = message
-  noteReturn(state, deltas)
+  ackOwnWrites(state, deltas)
   if (peers.childrenFor(via).length === 0) return
 
   const parts = via === own.name ? batching.collected : relayed
@@ -94,7 +94,7 @@ const sendDownTree = (state: BatchState, via: PeerName, queue: ForwardQueue): Ou
   while (queue.size > 0) {
     const deltas = takeDeltas(state, queue, (member, version) => forwardedDelta(state, member, version, maxHandedBytes))
     if (deltas.length === 0) continue
-    if (via === state.own.name) noteReturn(state, deltas)
+    if (via === state.own.name) ackOwnWrites(state, deltas)
     // Share one message among the children so it's only encoded once.
     const batch = rumorWith(state, deltas, via)
     for (const child of state.peers.childrenFor(via)) {

@@ -1,6 +1,6 @@
 import { filter, interval, map, merge, tap } from 'rxjs'
 import { expireDue } from '../../../../src/gossip/core/expiry/expire.js'
-import { renewalChecks } from '../../../../src/gossip/core/expiry/renewal-checks.js'
+import { checkRenewals } from '../../../../src/gossip/core/expiry/renewal-checks.js'
 import { delta, set } from '../support/make.js'
 import { inFramesOf, rumor, type Scene, senderOf } from '../support/scene.js'
 
@@ -24,7 +24,7 @@ const reader = (scene: Scene, { writes = 'a', pauses = '', answers = {} }) => {
     filter((effect) => effect.kind === 'update' && effect.update.kind === 'expired'),
     map(() => 'e'),
   )
-  return merge(asked$, expiries$, renewalChecks({ steps$, delays$, merged$ }, ask, state, scheduler))
+  return merge(asked$, expiries$, checkRenewals({ steps$, delays$, merged$ }, ask, state, scheduler))
 }
 
 test('a node asks nothing while renewals arrive in time', () =>

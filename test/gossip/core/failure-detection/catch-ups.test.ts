@@ -1,5 +1,5 @@
 import { NEVER } from 'rxjs'
-import { catchUps } from '../../../../src/gossip/core/failure-detection/catch-ups.js'
+import { catchUpWithPeers } from '../../../../src/gossip/core/failure-detection/catch-ups.js'
 import { inFramesOf } from '../support/scene.js'
 import { meet } from '../support/state.js'
 import { lagTwice, measureRoundTrip } from '../support/round-trips.js'
@@ -16,7 +16,7 @@ test.each([
     measureRoundTrip(state.roundTrips, roundTripMs)
     act('-h-h-h-h-h', { h: () => meet(state, 'p', { heartbeat: p.heartbeat + 1 }) })
 
-    const requests$ = catchUps(hot('p', { p }), silence, ask, state, scheduler)
+    const requests$ = catchUpWithPeers(hot('p', { p }), silence, ask, state, scheduler)
     see(asked$, probes)
     see(counts(requests$), helpRequests, { n: 6 })
   }),
@@ -30,7 +30,7 @@ test('a catch-up asks again soon after the round trips have fallen', () =>
 
     measureRoundTrip(state.roundTrips, 5000)
     act(roundTrips, { f: () => [1, 1].forEach((ms) => measureRoundTrip(state.roundTrips, ms)) })
-    see(catchUps(hot('p', peers('p')), silence, ask, state, scheduler), '----------')
+    see(catchUpWithPeers(hot('p', peers('p')), silence, ask, state, scheduler), '----------')
     see(asked$, expected)
   }))
 
@@ -39,6 +39,6 @@ test('a catch-up asks less often while the timers of the node are late', () =>
     const { ask, asked$ } = network()
     lagTwice(state.roundTrips, 250)
 
-    see(catchUps(hot('p', peers('p')), silence, ask, state, scheduler), '----------')
+    see(catchUpWithPeers(hot('p', peers('p')), silence, ask, state, scheduler), '----------')
     see(asked$, 'p---p---p-')
   }))

@@ -1,5 +1,5 @@
 import { map, NEVER } from 'rxjs'
-import { doubts, probeOf } from '../../../../src/gossip/core/failure-detection/probes.js'
+import { recordProbeResults, probeOf } from '../../../../src/gossip/core/failure-detection/probes.js'
 import type { Status } from '../../../../src/gossip/core/state/messages/message.js'
 import { failedProbesOf } from '../../../../src/gossip/core/state/peers/phi-of-peer.js'
 import type { Replica } from '../../../../src/gossip/core/state/peers/replica.js'
@@ -14,7 +14,7 @@ const counts = { s: [1, 0], u: [0, 1], b: [1, 1] } // silent, unreachable, both
 const doubtsOf = ({ state, act, network }: Scene, p: Replica, exchanges: string, answer: string) => {
   const { requests, outcomes$ } = network({ p: answer })
   act(exchanges, { x: () => requests.next(requestTo(p)) })
-  return doubts(outcomes$, NEVER, state)
+  return recordProbeResults(outcomes$, NEVER, state)
 }
 
 test.each([
@@ -85,7 +85,7 @@ test('the ack of a probe ends the doubts and the silence of a peer, even after i
     const { p } = peers('p')
     const { requests, outcomes$ } = network({ p: '--r' })
     failedProbesOf(state, p)
-    doubts(outcomes$, NEVER, state).subscribe()
+    recordProbeResults(outcomes$, NEVER, state).subscribe()
     const probes = '  ----x---'
     const looks = '   -----l-l'
     const expected = '-----d-a'
@@ -104,7 +104,7 @@ test('a node doubts a peer that another node has declared failed, unless it has 
     const digests = ' -o-f-'
     const expected = '---p-'
 
-    see(doubts(NEVER, receive(digests, { o: failedAt(0), f: failedAt(1) }), state), expected)
+    see(recordProbeResults(NEVER, receive(digests, { o: failedAt(0), f: failedAt(1) }), state), expected)
   }))
 
 describe('a reply without a newer heartbeat', () => {
@@ -115,7 +115,7 @@ describe('a reply without a newer heartbeat', () => {
       const { p } = peers('p')
       const { requests, outcomes$ } = network({ p: '--r' })
       const { rate } = state.lossRate
-      doubts(outcomes$, NEVER, state).subscribe()
+      recordProbeResults(outcomes$, NEVER, state).subscribe()
       act('-xs-l', {
         x: () => requests.next({ ...requestTo(p), purpose }),
         s: () => state.peers.setStatus(p, status),

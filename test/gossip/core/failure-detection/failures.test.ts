@@ -1,7 +1,7 @@
 import { map, sample, share } from 'rxjs'
-import { failures } from '../../../../src/gossip/core/failure-detection/failures.js'
+import { declareFailures } from '../../../../src/gossip/core/failure-detection/failures.js'
 import { phiEvaluations } from '../../../../src/gossip/core/failure-detection/phi-evaluations.js'
-import { heardSuspicions, suspectedByOthers } from '../../../../src/gossip/core/failure-detection/suspicions.js'
+import { heardSuspicions, recordSuspicions } from '../../../../src/gossip/core/failure-detection/suspicions.js'
 import { delta } from '../support/make.js'
 import { inFramesOf, like, rumor, type Scene, suspicion } from '../support/scene.js'
 import { meet } from '../support/state.js'
@@ -25,8 +25,8 @@ const messages = {
 
 const failuresAfter = ({ state, scheduler, peers, receive }: Scene, marbles: string, others = 'abcd') => {
   peers('p', ...others.split(''))
-  const suspects$ = suspectedByOthers(heardSuspicions(receive(marbles, messages), state), state).pipe(share())
-  return failures(suspects$, phiEvaluations(suspects$, state, scheduler), state, scheduler)
+  const suspects$ = recordSuspicions(heardSuspicions(receive(marbles, messages), state), state).pipe(share())
+  return declareFailures(suspects$, phiEvaluations(suspects$, state, scheduler), state, scheduler)
 }
 
 // prettier-ignore

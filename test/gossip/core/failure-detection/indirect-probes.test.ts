@@ -1,8 +1,8 @@
 import { map, merge, NEVER } from 'rxjs'
-import { doubts } from '../../../../src/gossip/core/failure-detection/probes.js'
+import { recordProbeResults } from '../../../../src/gossip/core/failure-detection/probes.js'
 import {
-  help,
-  indirectProbes,
+  serveIndirectProbes,
+  probeIndirectly,
   probeMessages,
   type Unreached,
 } from '../../../../src/gossip/core/failure-detection/indirect-probes.js'
@@ -31,12 +31,12 @@ describe('a node whose probe of p has failed', () => {
     peers(...helpers.split(''))
     failedProbesOf(state, p)[failure] = 1
     const { ask, outcomes$ } = network({ p: own })
-    doubts(outcomes$, NEVER, state).subscribe()
+    recordProbeResults(outcomes$, NEVER, state).subscribe()
     const unreachable = { a: probe('a', 'unreachable'), b: probe('b', 'unreachable'), c: probe('c', 'unreachable') }
     const acks = { k: probe('a', 'ack'), s: probe('outsider', 'ack'), g: probe('a', 'ack', generationAt(1)) }
     const messages$ = probeMessages(receive(results, { ...unreachable, ...acks }), state)
     const evaluations$ = hot(evaluations, { l: { peer: p, phi: 2.9 }, h: { peer: p, phi: 3 } })
-    return indirectProbes(evaluations$, messages$, ask, state, scheduler)
+    return probeIndirectly(evaluations$, messages$, ask, state, scheduler)
   }
   const helpersOf = ({ unreachableFrom }: Unreached) => unreachableFrom.join('')
 
@@ -122,7 +122,7 @@ describe('a helper', () => {
       peers('p')
       const { ask, asked$, outcomes$ } = network({ p: answer })
       const messages$ = probeMessages(receive(requests, { a: probe('a', undefined), b: probe('b', undefined) }), state)
-      const results$ = help(messages$, outcomes$, ask, state, scheduler).pipe(
+      const results$ = serveIndirectProbes(messages$, outcomes$, ask, state, scheduler).pipe(
         map(({ message }) => (message as RumorMessage).probes?.[0]?.result),
       )
       see(merge(asked$, results$), expected, { p: 'p', k: 'ack', u: 'unreachable' })
@@ -139,7 +139,7 @@ describe('a helper', () => {
 
       act(overload, { l: () => lagTwice(state.roundTrips, 300) })
       const messages$ = probeMessages(receive(requests, { a: probe('a', undefined) }), state)
-      help(messages$, outcomes$, ask, state, scheduler).subscribe()
+      serveIndirectProbes(messages$, outcomes$, ask, state, scheduler).subscribe()
       see(outcomes$.pipe(map(({ request }) => request.route ?? 'open')), expected, { n: 'new', o: 'open' })
     }))
 
@@ -153,9 +153,13 @@ describe('a helper', () => {
       const expected = '   --------s-'
 
       const messages$ = probeMessages(receive(requests, { a: probe('a', undefined) }), state)
-      const own$ = indirectProbes(hot(evaluations, { h: { peer: p, phi: 9 } }), NEVER, ask, state, scheduler)
-      see(merge(help(messages$, outcomes$, ask, state, scheduler), own$).pipe(map(({ kind }) => kind)), expected, {
-        s: 'send',
-      })
+      const own$ = probeIndirectly(hot(evaluations, { h: { peer: p, phi: 9 } }), NEVER, ask, state, scheduler)
+      see(
+        merge(serveIndirectProbes(messages$, outcomes$, ask, state, scheduler), own$).pipe(map(({ kind }) => kind)),
+        expected,
+        {
+          s: 'send',
+        },
+      )
     }))
 })

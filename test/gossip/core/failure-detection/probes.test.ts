@@ -1,8 +1,8 @@
 import { merge, mergeAll } from 'rxjs'
 import {
   disconnectedPeers,
-  doubtedPeers,
-  probes,
+  peersToReprobe,
+  sendProbes,
   silentPeers,
 } from '../../../../src/gossip/core/failure-detection/probes.js'
 import { Suspicion } from '../../../../src/gossip/core/state/evidence/suspicion.js'
@@ -21,7 +21,7 @@ test('a peer gets one probe at a time, until that is answered or overdue, and no
     const targets = ' ppqqp-p-qlp-p'
     const expected = 'p-q---p-q---p'
 
-    see(merge(asked$, probes(hot(targets, { p, q, l }), ask, state)), expected)
+    see(merge(asked$, sendProbes(hot(targets, { p, q, l }), ask, state)), expected)
   }))
 
 test('a peer that closed a connection is dialled again once, after 40 ms', () =>
@@ -74,7 +74,7 @@ describe('peers in doubt', () => {
 
       const each = all.map((peer) => ({ peer, phi: 1 }))
       const evaluations$ = hot(evaluations, { o: each.slice(0, 1), a: each }).pipe(mergeAll())
-      see(counts(doubtedPeers(evaluations$, state, scheduler)), expected, { o: 1, m: 8 })
+      see(counts(peersToReprobe(evaluations$, state, scheduler)), expected, { o: 1, m: 8 })
     }))
 
   test('are not probed while helpers probe them, nor once their suspicion is confirmed', () =>
@@ -93,7 +93,7 @@ describe('peers in doubt', () => {
         s: suspect('a'),
         c: suspect('abc'),
       })
-      see(doubtedPeers(hot(evaluations, { p: { peer: p, phi: 9 } }), state, scheduler), expected)
+      see(peersToReprobe(hot(evaluations, { p: { peer: p, phi: 9 } }), state, scheduler), expected)
     }))
 })
 
@@ -103,5 +103,5 @@ test('a node at maxPeers probes a confirmed suspect itself', () =>
     peers(...Array.from({ length: state.settings.maxPeers - 1 }, (_, i) => `n${i}`))
     Object.assign(p.liveness, { suspicion: new Suspicion() })
     p.liveness.suspicion!.merge(suspicion('abc'), { awakeMs: 0, monotonicMs: 0, wallMs: 0 })
-    see(doubtedPeers(hot('pp-', { p: { peer: p, phi: 9 } }), state, scheduler), 'pp-')
+    see(peersToReprobe(hot('pp-', { p: { peer: p, phi: 9 } }), state, scheduler), 'pp-')
   }))

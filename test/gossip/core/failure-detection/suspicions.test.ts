@@ -2,10 +2,10 @@ import { map, NEVER, share } from 'rxjs'
 import { phiEvaluations } from '../../../../src/gossip/core/failure-detection/phi-evaluations.js'
 import {
   heardSuspicions,
-  refutations,
-  suspectedByOthers,
-  suspectedHere,
-  suspectNotices,
+  refuteSuspicions,
+  recordSuspicions,
+  raiseSuspicions,
+  notifySuspects,
   suspicionRumors,
 } from '../../../../src/gossip/core/failure-detection/suspicions.js'
 import { ofKind } from '../../../../src/lib/pure/operators.js'
@@ -36,7 +36,7 @@ const hearing = ({ state, peers, receive }: Scene, marbles: string, s = suspicio
     e: { ...digest('p'), origin: ended },
   })
   const heard$ = heardSuspicions(merged$, state)
-  return { merged$, heard$, suspects$: suspectedByOthers(heard$, state).pipe(share()) }
+  return { merged$, heard$, suspects$: recordSuspicions(heard$, state).pipe(share()) }
 }
 
 const rumorsOf = (scene: Scene, marbles: string) => {
@@ -75,7 +75,7 @@ describe('the suspicion of a peer', () => {
       const expected = '--a---b-----'
 
       const { suspects$, merged$ } = hearing(scene, messages)
-      const notices$ = suspectNotices(suspects$, scene.hot(''), merged$, scene.state).pipe(
+      const notices$ = notifySuspects(suspects$, scene.hot(''), merged$, scene.state).pipe(
         map(({ message }) => (message as RumorMessage).suspicions),
       )
       scene.see(notices$, expected, { a: [suspicion('a')], b: [suspicion('ab')] })
@@ -84,7 +84,7 @@ describe('the suspicion of a peer', () => {
   test('is sent over the connection of a rumor of the suspect, if those of its exchanges with a seed have ended', () =>
     inFramesOf(50, (scene) => {
       const { suspects$, merged$ } = hearing(scene, 'e-p-eeeee-s')
-      scene.see(suspectNotices(suspects$, scene.hot(''), merged$, scene.state), '----------n', {
+      scene.see(notifySuspects(suspects$, scene.hot(''), merged$, scene.state), '----------n', {
         n: like({ origin: pooled }),
       })
     }))
@@ -94,7 +94,7 @@ describe('the suspicion of a peer', () => {
       const { p } = peers('p')
       failedProbesOf(state, p).unreachable = 1
       const unreached$ = hot('-----u', { u: { kind: 'unreached', peer: p, unreachableFrom: ['a'] } as const })
-      const reports$ = suspectedHere(unreached$, NEVER, state).pipe(map((peer) => peer.suspicionReport))
+      const reports$ = raiseSuspicions(unreached$, NEVER, state).pipe(map((peer) => peer.suspicionReport))
       // 5 s of silence, and three intervals of 2 s under way
       see(reports$, '-----s', { s: like({ heartbeat: 1 + 5 + 6, unansweredBy: [], unreachableFrom: ['me', 'a'] }) })
     }))
@@ -114,7 +114,7 @@ describe('the suspicion of a peer', () => {
           failedProbesOf(state, peer).unanswered += 1
         },
       })
-      const confirmed$ = suspectedHere(NEVER, hot(evaluations, { e: { peer, phi: 3 } }), state)
+      const confirmed$ = raiseSuspicions(NEVER, hot(evaluations, { e: { peer, phi: 3 } }), state)
       see(confirmed$.pipe(map(({ suspicionReport }) => suspicionReport)), expected, {
         c: like({ heartbeat: 50, unansweredBy: ['a', 'me'] }),
       })
@@ -123,7 +123,7 @@ describe('the suspicion of a peer', () => {
 
 describe('a refutation', () => {
   const refuting = (scene: Scene, marbles: string, report?: SuspicionReport) =>
-    refutations(hearing(scene, marbles, report).heard$, scene.state).pipe(share())
+    refuteSuspicions(hearing(scene, marbles, report).heard$, scene.state).pipe(share())
   const ofMe = ({ state: { own } }: Scene, heartbeat: number) => ({
     ...suspicion('a'),
     name: 'me',

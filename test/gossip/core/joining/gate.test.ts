@@ -1,5 +1,5 @@
 import { filter, map, merge, NEVER, of } from 'rxjs'
-import { gate } from '../../../../src/gossip/core/joining/gate.js'
+import { admitMessages } from '../../../../src/gossip/core/joining/gate.js'
 import { filterMap } from '../../../../src/lib/pure/operators.js'
 import type { WireError } from '../../../../src/gossip/core/state/messages/codec.js'
 import type { Incoming } from '../../../../src/gossip/core/state/routing.js'
@@ -15,7 +15,7 @@ const expectGate = (
   const inputs$ = hot(inputs, values as Record<string, Incoming | WireError>)
   const messages$ = inputs$.pipe(filter((input) => 'message' in input))
   const errors$ = inputs$.pipe(filterMap((error) => ('kind' in error ? { error, origin } : undefined)))
-  const passed$ = gate(messages$, errors$, state).pipe(map(({ kind }) => kind))
+  const passed$ = admitMessages(messages$, errors$, state).pipe(map(({ kind }) => kind))
   see(passed$, passed, { M: 'message', E: 'echo', V: 'rival' })
   see(effects$.pipe(filterMap((effect) => (effect.kind === 'reply' ? effect.message : undefined))), replies, values)
   see(diagnostics$, reports, values)
@@ -67,7 +67,7 @@ test('the gate tells an echo from similar digests, refuses a later process of it
 test('the gate remembers a bounded number of reported addresses', () =>
   inFramesOf(1, ({ state, diagnostics$, counts, see }) => {
     const senders = [...Array(1100).keys(), 1099, 0].map((i) => digest(`p${i}`, { cluster: 'staging' }))
-    see(counts(merge(diagnostics$, gate(of(...senders), NEVER, state))), 'n', { n: 1101 })
+    see(counts(merge(diagnostics$, admitMessages(of(...senders), NEVER, state))), 'n', { n: 1101 })
   }))
 
 test('the gate reports a misconfigured address again after an hour, so an old report hides no new fault', () =>

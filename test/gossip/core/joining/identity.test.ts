@@ -1,5 +1,5 @@
 import { ignoreElements, map, merge, share, tap } from 'rxjs'
-import { checkOwnName, laterProcesses } from '../../../../src/gossip/core/joining/name-claim.js'
+import { checkOwnName, watchNameConflicts } from '../../../../src/gossip/core/joining/name-claim.js'
 import { type Arrival, incomingDeltas } from '../../../../src/gossip/core/replication/incoming-deltas.js'
 import type { Delta } from '../../../../src/gossip/core/state/messages/message.js'
 import { addressOf, delta, row } from '../support/make.js'
@@ -18,7 +18,7 @@ const hearing = (scene: Scene, marbles: string, gossip: Record<string, () => Arr
   )
   return {
     asked$,
-    reports$: merge(diagnostics$, laterProcesses(merged$, ask, state, scheduler).pipe(ignoreElements())),
+    reports$: merge(diagnostics$, watchNameConflicts(merged$, ask, state, scheduler).pipe(ignoreElements())),
   }
 }
 const deltas = (...all: readonly Partial<Delta>[]) =>

@@ -1,6 +1,6 @@
 import { ignoreElements, map, merge, NEVER, tap } from 'rxjs'
-import { joining, joinRequests, recordJoinProgress } from '../../../../src/gossip/core/joining/joining.js'
-import { seedResults, seedSearch } from '../../../../src/gossip/core/joining/seed-search.js'
+import { joinCluster, joinRequests, recordJoinProgress } from '../../../../src/gossip/core/joining/joining.js'
+import { recordSeedResults, searchSeeds } from '../../../../src/gossip/core/joining/seed-search.js'
 import { formatAddress, type SeedAddress } from '../../../../src/lib/pure/address.js'
 import type { Delta } from '../../../../src/gossip/core/state/messages/message.js'
 import { addressOf, delta, set } from '../support/make.js'
@@ -23,10 +23,12 @@ test.each<[string, SeedAddress[], string, string]>([
     state.seeds.replace(seeds, 0)
     const { ask, outcomes$ } = network({ s: answer })
     see(
-      merge(seedSearch(hot('x'), NEVER, ask, state, scheduler), seedResults(outcomes$, state)).pipe(ignoreElements()),
+      merge(searchSeeds(hot('x'), NEVER, ask, state, scheduler), recordSeedResults(outcomes$, state)).pipe(
+        ignoreElements(),
+      ),
       '-'.repeat(20),
     )
-    see(joining(NEVER, hot('s'.repeat(20)), state, scheduler), expected, joined)
+    see(joinCluster(NEVER, hot('s'.repeat(20)), state, scheduler), expected, joined)
   }),
 )
 
@@ -41,10 +43,12 @@ test.each([
     const steps$ = hot('s'.repeat(20))
     act(refusals, { x: () => state.seeds.refused(formatAddress(addressOf('s')), false) })
     see(
-      merge(seedSearch(hot('x'), NEVER, ask, state, scheduler), seedResults(outcomes$, state)).pipe(ignoreElements()),
+      merge(searchSeeds(hot('x'), NEVER, ask, state, scheduler), recordSeedResults(outcomes$, state)).pipe(
+        ignoreElements(),
+      ),
       '-'.repeat(20),
     )
-    see(joining(NEVER, steps$, state, scheduler), expected, joined)
+    see(joinCluster(NEVER, steps$, state, scheduler), expected, joined)
   }),
 )
 
@@ -66,7 +70,7 @@ describe('a node that finds a cluster', () => {
   ])('joins %s', (_, arrivals, expected, requests) =>
     inFramesOf(10, ({ state, scheduler, receive, see }) => {
       const merged$ = receive(arrivals, messages).pipe(tap((merged) => recordJoinProgress(state, merged)))
-      see(joining(merged$, NEVER, state, scheduler), expected, joined)
+      see(joinCluster(merged$, NEVER, state, scheduler), expected, joined)
       see(joinRequests(merged$, state).pipe(map(({ to }) => to.host)), requests)
     }),
   )

@@ -1,5 +1,5 @@
 import { map, merge, tap } from 'rxjs'
-import { checkOwnName, nameRefusals, incumbentChecks } from '../../../../src/gossip/core/joining/name-claim.js'
+import { checkOwnName, yieldNameIfRefused, probeIncumbent } from '../../../../src/gossip/core/joining/name-claim.js'
 import { addressOf, delta } from '../support/make.js'
 import { inFramesOf, like, refusal, rumor } from '../support/scene.js'
 
@@ -14,7 +14,7 @@ test.each([
     const { ask, asked$ } = network({ h: answer })
     const e = rumor('a', { deltas: [delta({ name: 'me', generation: 1, address: addressOf('h') })] })
     const merged$ = receive(messages, { e, m: rumor('h') }).pipe(tap((merged) => checkOwnName(state, merged)))
-    see(merge(asked$, incumbentChecks(merged$, ask, state, scheduler).pipe(map(() => 't'))), expected)
+    see(merge(asked$, probeIncumbent(merged$, ask, state, scheduler).pipe(map(() => 't'))), expected)
   }),
 )
 
@@ -33,6 +33,6 @@ test.each([
     act('p', {
       p: () => requests.next({ purpose: 'probe', to: sender.address, digest: { complete: false, rows: [] } }),
     })
-    see(nameRefusals(outcomes$, state), expected, { y: like({ kind: 'yielded', rival: sender.address }) })
+    see(yieldNameIfRefused(outcomes$, state), expected, { y: like({ kind: 'yielded', rival: sender.address }) })
   }),
 )

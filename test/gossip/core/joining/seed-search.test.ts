@@ -1,5 +1,5 @@
 import { map, merge, NEVER } from 'rxjs'
-import { moves, seedSearch } from '../../../../src/gossip/core/joining/seed-search.js'
+import { handleAddressChanges, searchSeeds } from '../../../../src/gossip/core/joining/seed-search.js'
 import { addressOf } from '../support/make.js'
 import { inFramesOf, requestTo, type Scene } from '../support/scene.js'
 
@@ -7,7 +7,7 @@ import { inFramesOf, requestTo, type Scene } from '../support/scene.js'
 const searching = ({ state, scheduler, hot, network }: Scene, seeds: string, answer: string, occasions = 'x') => {
   state.seeds.replace(seeds.split('').map(addressOf), 0)
   const { ask, asked$ } = network(Object.fromEntries(seeds.split('').map((host) => [host, answer])))
-  return merge(asked$.pipe(map(() => 's')), seedSearch(hot(occasions), NEVER, ask, state, scheduler))
+  return merge(asked$.pipe(map(() => 's')), searchSeeds(hot(occasions), NEVER, ask, state, scheduler))
 }
 
 test.each([
@@ -44,6 +44,6 @@ test('a node that has moved asks a seed at once, and for five rounds whenever an
     const expected = ' --s--s----s-----'
 
     act(failures, { f: () => requests.next(requestTo(p)) })
-    const requests$ = moves(hot(addresses, { m: addressOf('new') }), outcomes$, state, scheduler)
+    const requests$ = handleAddressChanges(hot(addresses, { m: addressOf('new') }), outcomes$, state, scheduler)
     see(requests$.pipe(map(({ to }) => to.host)), expected)
   }))

@@ -1,5 +1,5 @@
 import { filter, map, mergeWith, NEVER, observeOn, share } from 'rxjs'
-import { batches } from '../../../../src/gossip/core/replication/batches.js'
+import { forwardBatches } from '../../../../src/gossip/core/replication/batches.js'
 import { type Arrival, incomingDeltas } from '../../../../src/gossip/core/replication/incoming-deltas.js'
 import type { RumorMessage } from '../../../../src/gossip/core/state/messages/message.js'
 import { inVirtualTime, type VirtualTime } from '../../../support/virtual-time.js'
@@ -25,7 +25,7 @@ const sentBy$ = ({ hot, scheduler }: VirtualTime, role: 'collector' | 'relay', h
     w: rumor('p0', { via, deltas: write('unknown', 1, 'a') }),
   }
   const merged$ = incomingDeltas(hot(heard, arrivals), state).pipe(mergeWith(NEVER), share())
-  return batches(merged$, merged$.pipe(observeOn(scheduler)), state, scheduler).pipe(
+  return forwardBatches(merged$, merged$.pipe(observeOn(scheduler)), state, scheduler).pipe(
     filter((sent) => sent.kind === 'send' && sent.to.host === child?.name),
     map(({ message }) =>
       (message as RumorMessage).deltas.flatMap(({ entries }) => entries.map(({ key }) => key)).join(''),

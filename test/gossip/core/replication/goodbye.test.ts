@@ -1,6 +1,6 @@
 import { map, NEVER } from 'rxjs'
 import { missedGoodbyeChecks } from '../../../../src/gossip/core/replication/extra-exchanges.js'
-import { goodbyes } from '../../../../src/gossip/core/replication/pushes.js'
+import { announceLeave } from '../../../../src/gossip/core/replication/pushes.js'
 import { incomingDeltas } from '../../../../src/gossip/core/replication/incoming-deltas.js'
 import type { RumorMessage } from '../../../../src/gossip/core/state/messages/message.js'
 import type { NodeState } from '../../../../src/gossip/core/state/node-state.js'
@@ -39,7 +39,7 @@ describe('a node that leaves', () => {
       state.writes.limitPerSecond = 1
       write(state, 20, 100)
       const merged$ = incomingDeltas(time.hot(initiators).pipe(map((name) => digest(name))), state)
-      const sent$ = goodbyes(time.hot(leaves), merged$, state).pipe(inWords)
+      const sent$ = announceLeave(time.hot(leaves), merged$, state).pipe(inWords)
       time.expectObservable(sent$).toBe(sent, { a: 'a: me left 20', y: 'y: me left 20' })
     }))
 
@@ -49,7 +49,7 @@ describe('a node that leaves', () => {
       const sent = '  -(12g)'
       const state = node(time)
       write(state, 100, 1000)
-      const sent$ = goodbyes(time.hot(leaves), NEVER, state).pipe(inWords)
+      const sent$ = announceLeave(time.hot(leaves), NEVER, state).pipe(inWords)
       time.expectObservable(sent$).toBe(sent, { 1: 'a: me alive 65', 2: 'a: me alive 35', g: 'a: me left 16' })
     }))
 
@@ -61,7 +61,7 @@ describe('a node that leaves', () => {
       const state = node(time)
       time.hot(departures).subscribe((name) => meet(state, name, { status: 'left' }))
       time
-        .expectObservable(goodbyes(time.hot(leaves), NEVER, state).pipe(inWords))
+        .expectObservable(announceLeave(time.hot(leaves), NEVER, state).pipe(inWords))
         .toBe(sent, { g: 'a: me left 0, y left 0' })
     }))
 
@@ -69,7 +69,7 @@ describe('a node that leaves', () => {
     inVirtualTime((time) => {
       const state = node(time)
       state.claim.incumbent = senderOf('me')
-      time.expectObservable(goodbyes(time.hot('-l|'), NEVER, state)).toBe('--|')
+      time.expectObservable(announceLeave(time.hot('-l|'), NEVER, state)).toBe('--|')
     }))
 })
 

@@ -2,7 +2,7 @@ import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { map, share, Subject, VirtualTimeScheduler } from 'rxjs'
 import { type Arrival, incomingDeltas } from '../../../../src/gossip/core/replication/incoming-deltas.js'
-import { pulls } from '../../../../src/gossip/core/replication/pulls.js'
+import { pullMissingWrites } from '../../../../src/gossip/core/replication/pulls.js'
 import { declinedNames } from '../../../../src/gossip/core/state/digests/digest.js'
 import type { Delta, DeltasMessage, PullMessage } from '../../../../src/gossip/core/state/messages/message.js'
 import { inVirtualTime, type VirtualTime } from '../../../support/virtual-time.js'
@@ -15,7 +15,7 @@ import { measureRoundTrip } from '../support/round-trips.js'
 const node = ({ hot, scheduler }: VirtualTime, arriving: string, arrivals: Record<string, Arrival>) => {
   const state = stateWith(scheduler, { probeTimeoutMs: 2, exchangeTimeoutMs: 10 })
   for (const name of ['a', 'b', 'p', 'q']) meet(state, name)
-  const sent$ = pulls(incomingDeltas(hot(arriving, arrivals), state).pipe(share()), state, scheduler).pipe(
+  const sent$ = pullMissingWrites(incomingDeltas(hot(arriving, arrivals), state).pipe(share()), state, scheduler).pipe(
     map((sent) => ({
       ...(sent.message as PullMessage),
       way: sent.kind === 'send' ? `address ${sent.to.host}` : sent.origin.from,
@@ -213,7 +213,7 @@ test('a node releases the connection of a source of pulls that is gone, when it 
   const scheduler = new VirtualTimeScheduler()
   const state = stateWith(scheduler)
   const arrivals = new Subject<Arrival>()
-  const subscription = pulls(incomingDeltas(arrivals, state).pipe(share()), state, scheduler).subscribe()
+  const subscription = pullMissingWrites(incomingDeltas(arrivals, state).pipe(share()), state, scheduler).subscribe()
   const offer = (name: string): WeakRef<object> => {
     const arrival = announces(name, announcement(name, 1))
     arrivals.next(arrival)
@@ -234,8 +234,8 @@ test('a node pulls from each of 100 sources, and again from the first one, which
   const state = stateWith(scheduler)
   const arrivals = new Subject<Arrival>()
   const pulled: string[] = []
-  const subscription = pulls(incomingDeltas(arrivals, state).pipe(share()), state, scheduler).subscribe(({ message }) =>
-    pulled.push(...(message as PullMessage).rows.map(({ name }) => name)),
+  const subscription = pullMissingWrites(incomingDeltas(arrivals, state).pipe(share()), state, scheduler).subscribe(
+    ({ message }) => pulled.push(...(message as PullMessage).rows.map(({ name }) => name)),
   )
   const names = Array.from({ length: 100 }, (_, i) => `p${i}`)
   for (const name of names) {

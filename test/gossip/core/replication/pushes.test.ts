@@ -1,7 +1,7 @@
 import { distinctUntilChanged, filter, map, merge, mergeWith, NEVER, observeOn, share, take, tap, timer } from 'rxjs'
-import { pullAnswers } from '../../../../src/gossip/core/replication/answers.js'
+import { answerPulls } from '../../../../src/gossip/core/replication/answers.js'
 import { incomingDeltas } from '../../../../src/gossip/core/replication/incoming-deltas.js'
-import { pushes, throttling } from '../../../../src/gossip/core/replication/pushes.js'
+import { pushLocalWrites, throttleWrites } from '../../../../src/gossip/core/replication/pushes.js'
 import type { DeltasMessage, RumorMessage } from '../../../../src/gossip/core/state/messages/message.js'
 import type { Outgoing } from '../../../../src/gossip/core/state/routing.js'
 import type { Settings } from '../../../../src/gossip/core/state/settings.js'
@@ -34,12 +34,12 @@ const writer = (
   const pulls$ = hot(pulls).pipe(
     map((version) => pull('p0', { windowBytes, rows: [row({ name, generation, maxVersion: Number(version) })] })),
   )
-  const answers$ = pullAnswers(incomingDeltas(pulls$, state), state, scheduler).pipe(share())
+  const answers$ = answerPulls(incomingDeltas(pulls$, state), state, scheduler).pipe(share())
   // A node makes a step after each of its timers, too.
   const steps$ = merge(writes$, answers$, timer(0, 1, scheduler).pipe(observeOn(scheduler), take(50)))
   return {
     state,
-    sent$: merge(answers$, throttling(answers$, state, scheduler), pushes(steps$, state, scheduler)).pipe(
+    sent$: merge(answers$, throttleWrites(answers$, state, scheduler), pushLocalWrites(steps$, state, scheduler)).pipe(
       mergeWith(NEVER),
     ),
   }

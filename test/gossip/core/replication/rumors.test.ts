@@ -1,11 +1,6 @@
 import { map, mergeMap, toArray } from 'rxjs'
 import { incomingDeltas } from '../../../../src/gossip/core/replication/incoming-deltas.js'
-import {
-  roundAfterJoin,
-  type Rumor,
-  rumorPushes,
-  rumorsOfNews,
-} from '../../../../src/gossip/core/replication/rumors.js'
+import { roundAfterJoin, type Rumor, pushRumors, rumorsOfNews } from '../../../../src/gossip/core/replication/rumors.js'
 import { Suspicion } from '../../../../src/gossip/core/state/evidence/suspicion.js'
 import type { RumorMessage } from '../../../../src/gossip/core/state/messages/message.js'
 import type { Replica } from '../../../../src/gossip/core/state/peers/replica.js'
@@ -27,7 +22,7 @@ const node = ({ hot, scheduler }: VirtualTime, settings: Partial<Settings> = {},
       mergeMap(names),
       map((name): Rumor => ({ kind: 'rumor', peer: state.peers.get(name)!, ...rest })),
     )
-    return rumorPushes(rumors$, state, scheduler).pipe(
+    return pushRumors(rumors$, state, scheduler).pipe(
       map((sent) => ({ ...(sent.message as RumorMessage), to: sent.kind === 'send' ? sent.to.host : '' })),
     )
   }

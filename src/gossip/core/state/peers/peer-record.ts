@@ -3,14 +3,14 @@ import type { Environment } from '../environment.js'
 import type { Failure } from '../events.js'
 import type { Delta, Status, SuspicionReport } from '../messages/message.js'
 import { Liveness } from './liveness.js'
-import { Sent } from './sent.js'
+import { SendState } from './sent.js'
 
 /** One generation of a peer, and its status. `Replica` adds its values. All times are on the monotonic clock. */
 export class PeerRecord {
   readonly name: string
   readonly generation: number
   readonly liveness: Readonly<Liveness>
-  readonly sent: Readonly<Sent>
+  readonly sent: Readonly<SendState>
   address: Address
   status: Status = 'alive'
   statusSinceMs: number
@@ -32,7 +32,7 @@ export class PeerRecord {
     this.name = first.name
     this.generation = first.generation
     this.liveness = new Liveness(first.heartbeat, environment)
-    this.sent = new Sent(environment.settings)
+    this.sent = new SendState(environment.settings)
     this.address = first.address
     this.statusSinceMs = environment.now.monotonicMs
     this.changedMs = environment.now.monotonicMs

@@ -1,6 +1,6 @@
 import { Backoff } from '../../../../lib/pure/pacing.js'
 import type { Generation } from '../generation.js'
-import { entryBytesOf, isCut } from '../maps/entry.js'
+import { entryBytesOf, isTruncated } from '../maps/entry.js'
 import type { Delta } from '../messages/message.js'
 import type { OwnPeer } from '../own/own-peer.js'
 import type { Settings } from '../settings.js'
@@ -9,7 +9,7 @@ import type { Settings } from '../settings.js'
 const congestionRounds = 1
 
 /** What this node has sent to one peer, and how much more it may send. */
-export class Sent {
+export class SendState {
   pushed: Readonly<PushTarget> | undefined
   /** How much of our map the peer has, according to its last digest row for us. */
   ackedVersion = 0
@@ -41,7 +41,7 @@ export class Sent {
 
   /** Records our answer to a pull. Whatever is left of the window becomes the new credit. */
   pulled(deltas: readonly Delta[], windowBytes: number, own: OwnPeer, nowMs: number): void {
-    this.forwardCreditBytes = deltas.some(isCut) ? 0 : windowBytes - entryBytesOf(deltas)
+    this.forwardCreditBytes = deltas.some(isTruncated) ? 0 : windowBytes - entryBytesOf(deltas)
     const delta = deltas.find(({ name }) => name === own.name)
     if (delta !== undefined && this.pushed?.generation === own.generation) this.pushed.pulled(delta, windowBytes, nowMs)
   }
@@ -90,14 +90,14 @@ export class PushTarget {
   pulled(delta: Delta, windowBytes: number, nowMs: number): void {
     this.sentVersion = Math.max(this.sentVersion, delta.toVersion)
     this.toldVersion = delta.senderMaxVersion
-    this.creditBytes = isCut(delta) ? 0 : windowBytes - entryBytesOf([delta])
+    this.creditBytes = isTruncated(delta) ? 0 : windowBytes - entryBytesOf([delta])
     // Reset the announcement backoff when the peer catches up, and also on its first pull. That pull may have been
     // stuck in transit while the peer got the writes elsewhere. In that case, it won't pull again until we announce
     // more.
-    if (!isCut(delta) || !this.congestion.awaitsPull(nowMs)) this.announcements.succeeded()
+    if (!isTruncated(delta) || !this.congestion.awaitsPull(nowMs)) this.announcements.succeeded()
     // After a truncated answer, the peer usually pulls the rest unprompted, so delay the next announcement.
-    if (isCut(delta)) this.announcements.failed(nowMs)
-    this.congestion.pulled(delta.entries.length, isCut(delta), nowMs)
+    if (isTruncated(delta)) this.announcements.failed(nowMs)
+    this.congestion.pulled(delta.entries.length, isTruncated(delta), nowMs)
   }
 }
 
@@ -115,7 +115,7 @@ const memoryRounds = 4
  */
 export class Congestion {
   /** When the peer last got a truncated answer, or `undefined` if it has since caught up. */
-  #cutMs: number | undefined
+  #truncatedMs: number | undefined
   #behindMs = 0
   /** How many writes the peer pulled recently, and over how long. */
   #writes = 0
@@ -126,8 +126,8 @@ export class Congestion {
   /** When the congestion will end unless the peer pulls again, or `-Infinity` if the path isn't congested. */
   get untilMs(): number {
     const { roundIntervalMs, exchangeTimeoutMs } = this.settings
-    const isCongested = this.#cutMs !== undefined && this.#behindMs >= congestionRounds * roundIntervalMs
-    return isCongested ? (this.#cutMs as number) + exchangeTimeoutMs : -Infinity
+    const isCongested = this.#truncatedMs !== undefined && this.#behindMs >= congestionRounds * roundIntervalMs
+    return isCongested ? (this.#truncatedMs as number) + exchangeTimeoutMs : -Infinity
   }
 
   /** How many writes per second the peer pulls while it's behind. */
@@ -137,15 +137,15 @@ export class Congestion {
 
   /** Whether we expect another pull, because the peer recently got a truncated answer. */
   awaitsPull(nowMs: number): boolean {
-    return nowMs - (this.#cutMs ?? -Infinity) <= this.settings.exchangeTimeoutMs
+    return nowMs - (this.#truncatedMs ?? -Infinity) <= this.settings.exchangeTimeoutMs
   }
 
-  /** Records how many writes the peer pulled. `isCut` means that more remain. */
-  pulled(writes: number, isCut: boolean, nowMs: number): void {
+  /** Records how many writes the peer pulled. `isTruncated` means that more remain. */
+  pulled(writes: number, isTruncated: boolean, nowMs: number): void {
     const { roundIntervalMs } = this.settings
     const isContinued = this.awaitsPull(nowMs)
-    const gapMs = nowMs - (this.#cutMs ?? -Infinity)
-    this.#cutMs = isCut ? nowMs : undefined
+    const gapMs = nowMs - (this.#truncatedMs ?? -Infinity)
+    this.#truncatedMs = isTruncated ? nowMs : undefined
     if (!isContinued) {
       this.#behindMs = 0
       this.#writes = 0

@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import type { Copy } from '../../../../../src/gossip/core/state/maps/copy.js'
+import type { ReplicaMap } from '../../../../../src/gossip/core/state/maps/copy.js'
 import { liveMap } from '../../support/make.js'
 import { step, Story, type Step } from './story.js'
 
@@ -38,7 +38,7 @@ describe('under any interleaving of writes, expiry, collection, cuts, loss, repe
   })
 
   it('the versions of a copy keep their order, also at its limit of keys and after the node has stopped waiting', () => {
-    const isOrdered = ({ wholeVersion, gcVersion, maxVersion, resync }: Readonly<Copy>): boolean => {
+    const isOrdered = ({ wholeVersion, gcVersion, maxVersion, resync }: Readonly<ReplicaMap>): boolean => {
       if (wholeVersion > maxVersion) return false
       if (resync === undefined) return gcVersion <= maxVersion
       return resync.maxVersion <= maxVersion && maxVersion <= resync.goal && gcVersion <= resync.goal
