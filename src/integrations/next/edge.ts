@@ -4,5 +4,5 @@
  * @module
  */
 
-/** Returns the handler unchanged. */
+/** Returns a promise that resolves to the unchanged handler. */
 export const shareTags = <H>(handler: H): Promise<H> => Promise.resolve(handler)

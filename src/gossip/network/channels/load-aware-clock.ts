@@ -13,8 +13,8 @@ interface Load {
 }
 
 /**
- * A clock for timing peers' responses. It stops while this process is paused or overloaded, and slows down when round
- * trips are long.
+ * A clock for timing peers' responses. It stops while one of this node's timers is more than 125 ms late, which happens
+ * during a pause or an overload. It also slows down when round trips are long.
  *
  * Under load, a late response may just be waiting for CPU time. Timing out would make us reconnect or use a relay,
  * which would add load and cause more timeouts.
