@@ -26,7 +26,7 @@ export const parseFlags = (argv: readonly string[], program = new Command('npm r
     .parse(argv, { from: 'user' })
     .opts<Flags>()
 
-/** Resolves to whether the users have noticed nothing that the library could prevent, and the control run has shown losses. */
+/** Runs the chaos test. Resolves to `true` if users saw no preventable damage and the control run did show losses. */
 export const runChaosTest = async ({ short, build, only = '', log }: Flags): Promise<boolean> => {
   if (build) buildServer()
   if (log !== undefined) writeFileSync(log, '')
@@ -68,7 +68,7 @@ export const runChaosTest = async ({ short, build, only = '', log }: Flags): Pro
   return problems.length === 0
 }
 
-/** Starts the application, and takes it through the events one after the other. */
+/** Starts the application and runs the events against it, one at a time. */
 const stage = async (
   roles: readonly Role[],
   events: readonly ChaosEvent[],

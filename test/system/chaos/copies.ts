@@ -1,4 +1,4 @@
-/** Reads the state of the chat, from a web process as a browser does, and from the database. */
+/** Reads the chat's state, either from a web process (as a browser would) or from the database. */
 import type { ClusterFeedMessage } from '../../../src/gossip/index.js'
 import type { Copy, Likes, WebCopy } from './damage.js'
 import type { Pod } from './deployment.js'
@@ -23,7 +23,7 @@ export const copyOn = async ({ name, url }: Pod): Promise<WebCopy> => {
   }
 }
 
-/** A feed begins with the whole state, which takes several messages if it is large. */
+/** Reads a feed's initial snapshot, which spans several messages if the state is large. */
 const snapshotOf = async (url: string): Promise<ClusterFeedMessage[]> => {
   const { body } = await fetch(url, { headers: { authorization: 'Bearer reader' } })
   let text = ''

@@ -1,7 +1,11 @@
-// The control run loses no confirmed write, and repeats no attempt of the job. So these tests show that the chaos test would notice that.
+// The control run doesn't lose confirmed writes or duplicate job attempts, so these tests prove that the chaos test
+// would detect those failures.
 import { type Evidence, wrongLikes, wrongRuns, wrongState } from './damage.js'
 
-/** The lobby has 5 likes by ada before the event. A reply is a worker and its count, as in `ada 6`, or `failed`. */
+/**
+ * Returns the damage that `wrongLikes` finds, given that ada had counted 5 likes for the lobby before the event. Each
+ * reply is either a worker and its count, such as `ada 6`, or `failed`.
+ */
 const damageOfLikes = (replies: readonly string[], after: Record<string, number>): readonly string[] => {
   const likes = replies.map((reply) => {
     const [worker, count] = reply.split(' ')
@@ -13,7 +17,7 @@ const damageOfLikes = (replies: readonly string[], after: Record<string, number>
   return wrongLikes(evidence, [{ holder: 'web', likes: likesOf(after) }]).others
 }
 
-test('the chaos test notices a lost or doubled like, and lets a failed one count or not', () => {
+test('wrongLikes detects lost and double-counted likes, and allows a failed like to count or not', () => {
   expect(damageOfLikes(['ada 7', 'failed', 'ada 6', 'bob 1'], { ada: 7, bob: 1 })).toEqual([])
   expect(damageOfLikes(['ada 6', 'failed', 'ada 8'], { ada: 8 })).toEqual([])
   expect(damageOfLikes(['ada 6', 'ada 6'], { ada: 6 })).toEqual(['ada has given the count 6 to two likes of lobby'])
@@ -23,7 +27,7 @@ test('the chaos test notices a lost or doubled like, and lets a failed one count
   expect(damageOfLikes(['ada 6', 'ada 8'], { ada: 8 })).toEqual(['web counts a like of lobby twice'])
 })
 
-test('the chaos test notices a confirmed flag that one web process lacks', () => {
+test('wrongState detects a confirmed flag that is missing from one web process', () => {
   const written = new Map(Object.entries({ confirmed: true, failed: undefined }))
   const copies = [
     { holder: 'web-1', flags: new Map(), likes: new Map(), presence: new Map() },
@@ -34,7 +38,7 @@ test('the chaos test notices a confirmed flag that one web process lacks', () =>
   ])
 })
 
-test('the chaos test lets a new attempt repeat the run of a killed worker, but no attempt may begin twice', () => {
+test("wrongRuns allows a retry of a killed worker's run, but detects an attempt that starts twice", () => {
   const run = 'census 1970-01-01T00:00:00.000Z'
   const killed = { name: 'killed' }
   const other = { name: 'other' }

@@ -1,20 +1,26 @@
-/** Counts what the users have noticed of an event. It reads only what they get, what the store has, and what the job prints. */
+/**
+ * Counts the damage that users saw during an event, based only on what they received, what's in the store, and what the
+ * job printed.
+ */
 import type { Line, Pod } from './deployment.js'
 import { type Activity, type Exchange, type Resident, rooms, type Users } from './users.js'
 
-/** The likes that each worker has counted, by the name of the worker and then by the room. */
+/** Like counts, keyed by worker name and then by room. */
 export type Likes = ReadonlyMap<string, Readonly<Record<string, number>>>
 
-/** What a web process shows, or what the store has. */
+/** The chat's state according to a web process or the store. */
 export interface Copy {
   readonly holder: string
   readonly likes: Likes
 }
 
-/** What a web process shows. The flags have no store, because its polls would repair a write that gossip has lost. */
+/**
+ * The chat's state according to a web process. The flags aren't persisted, because polling a store would repair writes
+ * that gossip had lost, and hide the loss.
+ */
 export interface WebCopy extends Copy {
   readonly flags: ReadonlyMap<string, unknown>
-  /** The entries of each user, by the room. */
+  /** Presence entries, keyed by room and then by user. */
   readonly presence: ReadonlyMap<string, ReadonlyMap<string, readonly unknown[]>>
 }
 
@@ -22,16 +28,16 @@ export interface WebCopy extends Copy {
 export interface Fault {
   readonly pod: Pod
   readonly kind: 'paused' | 'killed'
-  /** When the chaos test had read all that the process printed before. */
+  /** A time by which the chaos test had read everything that the process printed before the fault. */
   readonly atMs: number
-  /** The users who were connected to it. */
+  /** The users who were connected to the process when it was killed. */
   readonly residents: readonly Resident[]
 }
 
-/** What an event has left behind. */
+/** Everything that was recorded during an event. */
 export interface Evidence extends Activity {
   readonly residents: readonly Resident[]
-  /** What the processes have printed since the chaos test began. */
+  /** The output of all processes since the chaos test started. */
   readonly lines: readonly Line[]
   readonly startMs: number
   readonly endMs: number
@@ -39,18 +45,21 @@ export interface Evidence extends Activity {
   readonly likesBefore: Likes
 }
 
-/** Of `total` things, these went wrong. */
+/** How many of the `total` items checked went wrong. */
 export interface Count {
   readonly total: number
-  /** The number of those that the faulty process has taken with it. No library could save them. */
+  /** The number of failures that the paused or killed process itself caused, which no library could prevent. */
   readonly own: number
-  /** Describes each of the others. */
+  /** A description of each remaining failure. */
   readonly others: readonly string[]
 }
 
 const isServedBy = (pod: Pod | undefined, { slot }: Exchange): boolean => pod?.role === 'web' && slot === pod.slot
 
-/** A request belongs to the faulty process if the load balancer has sent it there, or if it was calling that process. */
+/**
+ * Counts failed requests. A failure is blamed on the faulty process if the load balancer routed the request there, or
+ * if the request failed while calling that process.
+ */
 export const failedRequests = ({ messages, flagWrites, likes, lines, startMs, fault }: Evidence): Count => {
   const requests = [...messages, ...flagWrites, ...likes]
   const failed = requests.filter(({ isOk }) => !isOk)
@@ -70,7 +79,10 @@ export const failedRequests = ({ messages, flagWrites, likes, lines, startMs, fa
   }
 }
 
-/** Each resident must get an accepted message of its room once, a refused one at most once, and none of another room. */
+/**
+ * Counts wrong deliveries. Residents must receive their room's accepted messages exactly once, its rejected messages at
+ * most once, and nothing from other rooms.
+ */
 export const wrongDeliveries = ({ messages, residents, fault }: Evidence): Count => {
   const killed = fault?.kind === 'killed' ? fault : undefined
   const others: string[] = []
@@ -90,7 +102,10 @@ export const wrongDeliveries = ({ messages, residents, fault }: Evidence): Count
   return { total, own, others }
 }
 
-/** The run of each second must begin once and end. One that the faulty process had begun may begin once more, as another attempt. */
+/**
+ * Counts wrong job runs. The job runs every second, and each run must start and finish exactly once, except that a run
+ * interrupted by the fault may be retried once.
+ */
 export const wrongRuns = ({ lines, startMs, endMs, fault }: Evidence): Count => {
   const others: string[] = []
   let total = 0
@@ -111,7 +126,10 @@ export const wrongRuns = ({ lines, startMs, endMs, fault }: Evidence): Count => 
   return { total, own, others }
 }
 
-/** Each confirmed like must have a count of its own in the key of its worker, and no count may fall. A failed like may count, too. */
+/**
+ * Counts lost and duplicated likes. Each confirmed like must get a distinct count from its worker, and counts must
+ * never decrease. A failed like may or may not be counted.
+ */
 export const wrongLikes = ({ likes, likesBefore }: Evidence, copies: readonly Copy[]): Count => {
   const others: string[] = []
   for (const room of rooms) {
@@ -136,7 +154,10 @@ export const wrongLikes = ({ likes, likesBefore }: Evidence, copies: readonly Co
   return { total: likes.filter(({ isOk }) => isOk).length, own: 0, others }
 }
 
-/** Compares each copy with the flags that were written and the users who are there. */
+/**
+ * Compares each web process's flags and presence lists with the flags that were written and the users who are
+ * connected.
+ */
 export const wrongState = (
   copies: readonly WebCopy[],
   { flags, residents }: Pick<Users, 'flags' | 'residents'>,

@@ -12,24 +12,24 @@ import { exampleFolder } from './example.js'
 
 export type Role = 'web' | 'worker'
 
-/** One process of the example. */
+/** A process running the example. */
 export interface Pod {
   readonly name: string
   readonly role: Role
-  /** Its place among the ports, and its name in the load balancer. */
+  /** Determines the process's ports, and doubles as its name in the load balancer. */
   readonly slot: number
   readonly url: string
   readonly process: RunningProcess
 }
 
-/** A line that a process has printed. */
+/** A line of output from a process. */
 export interface Line {
   readonly pod: Pod
   readonly text: string
   readonly atMs: number
 }
 
-/** Ports for this many processes at a time. New processes take the slots in turn. */
+/** The maximum number of processes that can run at the same time. New processes take free slots round-robin. */
 const slots = 7
 
 const newKey = (): string => randomBytes(32).toString('base64')
@@ -46,7 +46,7 @@ const isOk = (url: string): Promise<boolean> =>
 
 export const isReady = ({ url }: Pod): Promise<boolean> => isOk(`${url}/ready`)
 
-/** The processes of the example behind HAProxy, which does what a Kubernetes service or a cloud's load balancer would. */
+/** Runs the example's processes behind HAProxy, which stands in for a Kubernetes service or a cloud load balancer. */
 export class DeployedExample {
   readonly pods = new Set<Pod>()
   readonly lines: Line[] = []
@@ -65,7 +65,10 @@ export class DeployedExample {
   }
 
   private constructor(
-    /** The load balancer has the first port. The slots of the web processes follow, and then those of the workers. */
+    /**
+     * The load balancer's port. The web processes use the ports that follow it, and the workers use the ones after
+     * those.
+     */
     private readonly httpPort: number,
     private readonly gossipPort: number,
     private readonly preload: string | undefined,
@@ -85,20 +88,20 @@ export class DeployedExample {
     return [...this.pods].filter((pod) => pod.role === role)
   }
 
-  /** Starts the database and the first processes, and resolves when the job runs. */
+  /** Starts the database and the initial processes, and resolves once the job has started its first run. */
   async start(roles: readonly Role[]): Promise<void> {
     await this.#postgres.start()
     await Promise.all(roles.map((role) => this.add(role)))
     await until('the job runs', () => this.lines.some(({ text }) => text.includes(' begins ')))
   }
 
-  /** As Kubernetes does it: a new process becomes ready, and then the old one gets SIGTERM. */
+  /** Replaces a process as Kubernetes would: waits for the new one to be ready, then sends SIGTERM to the old one. */
   async replace(old: Pod): Promise<void> {
     await this.add(old.role)
     await this.end(old, 'SIGTERM')
   }
 
-  /** Starts a process, and resolves when it is ready and gets its share of the requests. */
+  /** Starts a process, and resolves once it's ready and, for a web process, the load balancer is routing to it. */
   async add(role: Role): Promise<void> {
     const pod = this.spawn(role)
     await until(`${pod.name} is ready`, () => isReady(pod))
@@ -134,7 +137,10 @@ export class DeployedExample {
     return pod
   }
 
-  /** Resolves when the process has ended. Throws if it had ended before, or does not end by the signal. */
+  /**
+   * Sends the signal and waits for the process to exit. Throws if it had already exited, or if the signal isn't what
+   * terminates it.
+   */
   async end(pod: Pod, signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
     if (!pod.process.kill(signal)) throw new Error(`${pod.name} has ended by itself`)
     const [code] = (await once(pod.process.child, 'close', { signal: AbortSignal.timeout(60_000) })) as [number | null]
@@ -142,7 +148,7 @@ export class DeployedExample {
     this.pods.delete(pod)
   }
 
-  /** Removes the lines that the processes have printed, and appends them to a file. */
+  /** Clears the collected output, and appends it to `file` if one is given. */
   flushLines(file: string | undefined): void {
     const lines = this.lines
       .splice(0)
@@ -158,7 +164,10 @@ export class DeployedExample {
   }
 }
 
-/** Without retries, so that the load balancer hides no failure. Each response names the slot that has got its request. */
+/**
+ * Returns the HAProxy config. Retries are off so that they can't hide failures, and each response's `x-slot` header
+ * says which slot handled the request.
+ */
 const balancerConfig = (port: number): string => {
   const each = (line: (slot: number) => string): string =>
     Array.from({ length: slots }, (_, slot) => line(slot)).join('\n')

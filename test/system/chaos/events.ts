@@ -4,10 +4,13 @@ import type { Fault } from './damage.js'
 import { type DeployedExample, isReady, type Pod, type Role, until } from './deployment.js'
 import type { Users } from './users.js'
 
-/** Something that happens to the running application. */
+/** A deploy or fault to inflict on the running application. */
 export interface ChaosEvent {
   readonly title: string
-  /** Resolves to the process that it has harmed, if any. Afterwards there are as many processes as before. */
+  /**
+   * Runs the event and resolves to the process that it paused or killed, if any. It must leave the number of processes
+   * unchanged.
+   */
   readonly run: (deployment: DeployedExample, users: Users) => Promise<Fault | undefined>
 }
 
@@ -64,7 +67,10 @@ export const wrongKey: ChaosEvent = {
   },
 }
 
-/** The process whose fault does the most harm: the one with the most users, or the one that has just begun a run of the job. */
+/**
+ * Picks the process where a fault does the most harm: the web process with the most users, or the worker that has just
+ * started a job run.
+ */
 const busiest = async (role: Role, deployment: DeployedExample, { residents }: Users): Promise<Pod> => {
   const usersOf = ({ name }: Pod): number => residents.filter(({ server }) => server === name).length
   if (role === 'web') return deployment.of('web').sort((a, b) => usersOf(b) - usersOf(a))[0]!

@@ -1,15 +1,15 @@
 import { join } from 'node:path'
 import { execaSync } from 'execa'
 
-/** The scripts of the repository run in its root. */
+/** The example's directory. This relies on npm scripts running from the repository root. */
 export const exampleFolder = join(process.cwd(), 'examples/nest-and-angular')
 
-/** Installs the built package in the example, as its users would. */
+/** Installs the built package into the example, the way a user would. */
 export const installExample = (): void => {
   execaSync(process.execPath, ['scripts/install-example.mjs', 'nest-and-angular'], { stdio: 'inherit' })
 }
 
-/** Builds the package and the example's server, without its page. */
+/** Builds the package and the example's server, but not its front end. */
 export const buildServer = (): void => {
   execaSync('npm', ['run', 'build'], { stdio: 'inherit' })
   installExample()

@@ -1,7 +1,7 @@
-// npm run chaos: see docs/internals/chaos-test.md.
+// Entry point for `npm run chaos`. See docs/internals/chaos-test.md.
 import { parseFlags, runChaosTest } from './chaos-test.js'
 
-// The processes of the chaos test end in a listener of `exit`, which a signal alone would skip.
+// Child processes are killed in an `exit` listener, which wouldn't run if we left signals to their default handlers.
 process.on('SIGINT', () => process.exit(130))
 process.on('SIGTERM', () => process.exit(143))
 

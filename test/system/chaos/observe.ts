@@ -8,21 +8,24 @@ import type { DeployedExample } from './deployment.js'
 import type { ChaosEvent } from './events.js'
 import type { Users } from './users.js'
 
-/** What the users have noticed of one event. */
+/** The damage that users saw during one event. */
 export interface Outcome {
   readonly title: string
   readonly counts: readonly Count[]
   readonly slowestMs: number
 }
 
-/** The load runs this long before and after each event. */
+/** How long the load runs before and after each event. */
 export const marginMs = 2000
-/** After the load has ended, late messages, runs and state get this long. */
+/** How long to wait for late messages, job runs and state updates after the load stops. */
 export const settleMs = 20_000
 
 export const damageOf = ({ counts }: Outcome): string[] => counts.flatMap(({ others }) => others)
 
-/** Runs one event under load. Waits up to `waitMs` for late messages, runs and state. */
+/**
+ * Runs one event under load and counts the damage, waiting up to `waitMs` for late messages, job runs and state
+ * updates.
+ */
 export const observe = async (
   { title, run }: ChaosEvent,
   deployment: DeployedExample,
@@ -51,7 +54,7 @@ export const observe = async (
     fault,
     likesBefore,
   }
-  // The store gets no time to catch up, because each confirmed like has waited for its commit.
+  // Read the store immediately. It needs no time to catch up, because likes are only confirmed after they're committed.
   const stored = await copyInStore(deployment.databaseUrl)
   const count = async (): Promise<Count[]> => {
     const copies = await Promise.all(deployment.of('web').map(copyOn))
@@ -64,7 +67,7 @@ export const observe = async (
     ]
   }
   await within(waitMs, async () => (await count()).slice(1).every(({ others }) => others.length === 0))
-  await delay(marginMs) // for a late duplicate
+  await delay(marginMs) // give late duplicates time to arrive
   const requests = [...activity.messages, ...activity.flagWrites, ...activity.likes]
   const slowestMs = Math.max(...requests.map(({ durationMs }) => durationMs))
   const counts = await count()

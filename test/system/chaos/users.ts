@@ -4,29 +4,29 @@ import { until } from './deployment.js'
 
 export const rooms = ['lobby', 'garden']
 
-/** A user who stays in a room for the whole chaos test. */
+/** A user who stays in one room for the whole chaos test. */
 export interface Resident {
   readonly name: string
   readonly room: string
   readonly socket: Socket
-  /** How often each text has arrived. */
+  /** How many times each message was received, keyed by its text. */
   readonly received: Map<string, number>
-  /** The process that has welcomed the user last, while the user is connected. */
+  /** The name of the process that the user is connected to, or `undefined` while disconnected. */
   server: string | undefined
 }
 
 /** An HTTP request and its outcome. */
 export interface Exchange {
-  /** The HTTP status, or why the connection has failed. */
+  /** The HTTP status, or the reason the connection failed. */
   readonly status: number | string
   readonly isOk: boolean
-  /** The slot that the load balancer has chosen. */
+  /** The slot that the load balancer routed the request to. */
   readonly slot: number | undefined
   readonly durationMs: number
   readonly body: string
 }
 
-/** The requests during one event. */
+/** The requests made during one event. */
 export interface Activity {
   readonly messages: (Exchange & { readonly room: string; readonly text: string })[]
   readonly flagWrites: Exchange[]
@@ -38,10 +38,12 @@ const likeIntervalMs = 50
 const newFlagIntervalMs = 100
 const residentCount = 24
 
-/** Real clients of the example: they use the load balancer, and never repeat a request. */
+/** Real clients for the example. They connect through the load balancer and never retry a request. */
 export class Users {
   readonly residents: readonly Resident[]
-  /** The last value of each flag; `undefined` if that write has failed, so that any value is right. */
+  /**
+   * The last value written to each flag, or `undefined` if that write failed, in which case any value is acceptable.
+   */
   readonly flags = new Map<string, boolean | undefined>()
   #serial = 0
   #flagWrites = 0
@@ -61,14 +63,14 @@ export class Users {
     return until('all users are connected', () => this.residents.every(({ server }) => server !== undefined))
   }
 
-  /** Writes messages, likes and flags, and lets visitors come and go, while `event` runs. */
+  /** Generates load while `event` runs: messages, likes, flag writes, and visitors who come and go. */
   async during(event: () => Promise<void>): Promise<Activity> {
     const activity: Activity = { messages: [], flagWrites: [], likes: [] }
     let isOver = false
     const repeat = async (pauseMs: number, step: () => Promise<unknown>): Promise<void> => {
       while (!isOver) await Promise.all([step(), delay(pauseMs)])
     }
-    // A slow request holds up no other, as with independent people.
+    // Don't await these requests in the loop, because real users don't wait for each other's slow requests.
     const requests: Promise<unknown>[] = []
     const load = [
       repeat(messageIntervalMs, () => Promise.resolve(requests.push(this.#say(activity)))),
@@ -121,13 +123,19 @@ export class Users {
     likes.push({ ...(await this.#request('POST', `/rooms/${room}/likes`, {})), room })
   }
 
-  /** Each write has a key of its own, so that no later write hides its loss. A key that is used again gets the other value. */
+  /**
+   * Writes a new flag, so that no later write can hide a lost one. After `maxFlags` writes, keys are reused with the
+   * opposite value.
+   */
   #addFlag(activity: Activity): Promise<void> {
     const write = this.#newFlags++
     return this.#writeFlag(activity, `new-${write % this.maxFlags}`, Math.floor(write / this.maxFlags) % 2 === 0)
   }
 
-  /** Each flag is written three times in a row and then left alone, so that its last value must outlive its writers. */
+  /**
+   * Toggles a flag. Each one is written three times in a row and then left alone, so its last value has to outlive the
+   * processes that wrote it.
+   */
   #switchFlag(activity: Activity): Promise<void> {
     const write = this.#flagWrites++
     return this.#writeFlag(activity, `flag-${Math.floor(write / 3) % this.maxFlags}`, write % 2 === 0)
@@ -140,7 +148,8 @@ export class Users {
   }
 
   async #request(method: string, path: string, json: object): Promise<Exchange> {
-    // On a client's second request, HAProxy passes on the crash of a server by closing silently, without naming the slot.
+    // Use a new connection for each request. If a server crashes while handling a reused one, HAProxy just closes it
+    // without saying which slot failed.
     const headers = { connection: 'close', authorization: 'Bearer writer', 'content-type': 'application/json' }
     const startMs = performance.now()
     try {

@@ -1,4 +1,5 @@
-// Loaded into the processes of the chaos test's control run. Their node does not drain, and leaves without waiting for its work.
+// Preloaded into the processes of the chaos test's control run. It patches their nodes to skip draining, and to leave
+// without waiting for pending work.
 const { createRequire } = require('node:module')
 
 const { createGossip } = createRequire(`${process.cwd()}/`)('grapevine-rx')

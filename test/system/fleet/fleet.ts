@@ -20,7 +20,10 @@ export interface Gateway extends Member {
 
 const outdir = 'node_modules/.cache/grapevine-rx-fleet'
 
-/** A loader would compile the sources again in each process, and take the CPU from the others. */
+/**
+ * Bundles the drill's programs up front. A TypeScript loader would recompile them in every process and starve the
+ * others of CPU.
+ */
 export const buildPrograms = (): void => {
   const options = { bundle: true, format: 'esm', outdir, outExtension: { '.js': '.mjs' } } as const
   const entryPoints = { gateway: 'test/system/fleet/gateway.ts', worker: 'examples/fleet/server/src/worker.ts' }
@@ -28,7 +31,7 @@ export const buildPrograms = (): void => {
   buildSync({ ...options, entryPoints: ['test/system/fleet/page.ts'] })
 }
 
-/** The processes and the page of the drill. It writes all that happens to them into the ledger. */
+/** Manages the drill's processes and its browser client, and records everything that happens to them in the ledger. */
 export class Fleet {
   readonly ledger = new Ledger()
   readonly gateways = new Set<Gateway>()
@@ -38,7 +41,10 @@ export class Fleet {
   /** @param ports The range of the gateways, which are the seeds. */
   constructor(private readonly ports: string) {}
 
-  /** One of the gateway's open jobs has no worker, as after a crash before its start. Rejects unless it finds that job. */
+  /**
+   * Starts a gateway whose open jobs include an orphan with no worker, as if the worker had crashed before the gateway
+   * started. Rejects if the gateway doesn't detect the orphan.
+   */
   async startGateway(): Promise<void> {
     const { unfinished, killedMs, startedMs } = this.ledger
     const orphan = `orphan-${startedMs.size}`
@@ -49,7 +55,7 @@ export class Fleet {
     await member.process.prints(`unleased ${orphan}`)
   }
 
-  /** Resolves when the worker has a job. */
+  /** Starts a worker, and resolves once it has picked up a job. */
   async startWorker(workMs: number): Promise<Member> {
     const env = {
       LEASE_MS: String(leaseMs),
@@ -62,7 +68,7 @@ export class Fleet {
     return worker
   }
 
-  /** The page reaches the newest gateway through a proxy. */
+  /** Opens the browser client, which connects to the newest gateway through a proxy. */
   async openPage(browser: Browser): Promise<void> {
     const proxy = createServer((socket) => {
       this.#gatewayOfPage = [...this.gateways].at(-1)!

@@ -12,14 +12,14 @@ export const startJobBoard = (env: Record<string, string> = {}) => {
   return { demo, url }
 }
 
-/** Locates the parts of the job board's page. */
+/** Returns locators and helpers for the job board's UI. */
 export const boardOn = (page: Page) => {
   const card = (name: string) => page.getByRole('article', { name })
   return {
     card,
     rows: (text: string) => page.getByRole('listitem').filter({ hasText: text }),
     hasStatus: (worker: string, status: string) => card(worker).getByText(status).waitFor(),
-    /** Waits for a job that has made progress, but has most of its work ahead. */
+    /** Waits until the worker has a job that is 10–29% done, so most of the work is still ahead. */
     isBusy: (worker: string) =>
       card(worker)
         .getByText(/^[12]\d%$/)
@@ -30,6 +30,6 @@ export const boardOn = (page: Page) => {
   }
 }
 
-// A signal alone would skip the exit listeners.
+// The default signal handlers would skip the exit listeners.
 process.on('SIGINT', () => process.exit(130))
 process.on('SIGTERM', () => process.exit(143))

@@ -1,6 +1,9 @@
 import { Ledger } from './ledger.js'
 
-/** The gateway starts at 1 s, and sees the lease of a job whose worker is killed at 10 s. */
+/**
+ * Returns the problems that the ledger finds in a gateway's reports, which are keyed by time. The gateway starts at 1 s
+ * and sees the lease of a job whose worker is killed at 10 s.
+ */
 const problemsOf = (reports: Record<number, string>, blockedUntilMs = 0): string[] => {
   const ledger = new Ledger()
   ledger.record('ada started video', 0)
@@ -12,7 +15,7 @@ const problemsOf = (reports: Record<number, string>, blockedUntilMs = 0): string
   return ledger.problems
 }
 
-test('the drill accepts a report after the kill, and a later one from a blocked reader', () => {
+test('Ledger accepts a timely loss report after a kill, and a late one if the reader was blocked', () => {
   expect(problemsOf({ 13_000: 'lost' })).toEqual([])
   expect(problemsOf({ 21_000: 'lost' }, 20_000)).toEqual([])
 })
@@ -25,6 +28,6 @@ test.each([
   [{}, 'did not report'],
   [{ 21_000: 'lost' }, 'did not report'],
   [{ 13_000: 'missed' }, 'did not report'],
-])('the drill refuses the reports %j', (reports, problem) => {
+])('Ledger flags a problem when a worker is killed at 10 s and the reports are %j', (reports, problem) => {
   expect(problemsOf(reports)).toContainEqual(expect.stringContaining(problem))
 })

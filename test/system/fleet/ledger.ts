@@ -1,10 +1,10 @@
 export const leaseMs = 3000
-/** How long a write, a catch-up or a line of output may take. */
+/** The delay allowed for a write, a catch-up or a line of output. */
 const slackMs = 2000
-/** A reader that is not disturbed reports a killed job within this time. */
+/** The deadline for reporting a killed job, for a reader that isn't blocked or reconnecting. */
 export const reportMs = leaseMs + slackMs
 
-/** A worker's own account of a job. */
+/** One run of a job, as reported by its worker. */
 interface Run {
   readonly worker: string
   readonly job: string
@@ -16,19 +16,19 @@ interface Report {
   readonly reader: string
   readonly kind: string
   readonly job: string
-  /** Of a lease that the reader `saw`. */
+  /** The lease holder. Only set for `saw` reports. */
   readonly worker: string | undefined
   readonly atMs: number
 }
 
-/** A time in which a reader was blocked or had to reconnect. It has no end for a gateway that has left. */
+/** A period when a reader was blocked or reconnecting. For a gateway that has left, it never ends. */
 interface Absence {
   readonly reader: string
   readonly fromMs: number
   readonly toMs: number
 }
 
-/** Compares what the gateways and the page report with what has happened to the workers. */
+/** Checks the reports from the gateways and the browser client against what actually happened to the workers. */
 export class Ledger {
   readonly runs: Run[] = []
   readonly absences: Absence[] = []
@@ -36,7 +36,7 @@ export class Ledger {
   readonly killedMs = new Map<string, number>()
   readonly #reports: Report[] = []
 
-  /** Takes a line of output: the name of a process, a verb, a job, and perhaps a worker. */
+  /** Records a line of output, which has the form `<process> <verb> <job> [<worker>]`. */
   record(line: string, atMs: number): void {
     const [name = '', kind = '', job = '', worker] = line.split(' ')
     if (kind === 'started') this.runs.push({ worker: name, job, beganMs: atMs, endedMs: Infinity })
@@ -71,7 +71,10 @@ export class Ledger {
     return this.killedMs.get(worker) ?? Infinity
   }
 
-  /** Each killed run justifies one report. So does one that ended just before the kill, because its deletion may not have left. */
+  /**
+   * Checks that a loss report is justified. Each killed run justifies one report, and so does a run that finished just
+   * before the kill, because the worker may not have sent the lease's deletion yet.
+   */
   #wasKilled({ reader, job, atMs }: Report): boolean {
     const killed = this.runs.filter(
       (run) => run.job === job && this.#killMsOf(run) <= Math.min(atMs, run.endedMs + slackMs),
@@ -92,14 +95,14 @@ export class Ledger {
   #lacksReport({ reader, job, worker, atMs: seenMs }: Report): boolean {
     const run = this.unfinished.find((one) => one.job === job && one.worker === worker)
     const killedMs = run === undefined ? Infinity : this.#killMsOf(run)
-    // The reader may only have seen an earlier run of the job on that worker.
+    // Skip runs that weren't killed, and sightings that may belong to an earlier run of the job on the same worker.
     if (killedMs === Infinity || seenMs < run!.beganMs - slackMs) return false
     const usualMs = killedMs + reportMs
     let deadlineMs = usualMs
     for (const { fromMs, toMs } of this.absences.filter((absence) => absence.reader === reader)) {
       if (fromMs <= deadlineMs) deadlineMs = Math.max(deadlineMs, toMs + reportMs)
     }
-    // A page that was away may only learn that the lease is gone.
+    // A browser client that was disconnected may only learn that the lease is gone, not that it expired.
     const ends = [...this.reportsOf('lost'), ...(deadlineMs > usualMs ? this.reportsOf('missed') : [])]
     const isInTime = ({ atMs }: Report): boolean => atMs >= killedMs && atMs <= deadlineMs
     return deadlineMs < Infinity && !ends.some((end) => end.reader === reader && end.job === job && isInTime(end))

@@ -1,4 +1,5 @@
-// npm run test:fleet: takes examples/fleet through faults at random times. Those of gateways and those of workers overlap.
+// Entry point for `npm run test:fleet`, which injects faults into examples/fleet at random times. Gateway faults and
+// worker faults can overlap.
 import { randomInt } from 'node:crypto'
 import { setTimeout as delay } from 'node:timers/promises'
 import { Command } from 'commander'
@@ -9,7 +10,7 @@ import { killProcesses } from '../../support/processes.js'
 import { buildPrograms, Fleet } from './fleet.js'
 import { reportMs } from './ledger.js'
 
-// The processes end in a listener of `exit`, which a signal alone would skip.
+// Child processes are killed in an `exit` listener, which wouldn't run if we left signals to their default handlers.
 process.on('SIGINT', () => process.exit(130))
 process.on('SIGTERM', () => process.exit(143))
 
@@ -19,7 +20,10 @@ const { minutes } = new Command('npm run test:fleet --')
   .parse()
   .opts<{ minutes: number }>()
 
-/** One worker stays, and has long jobs, because some faults show only after many renewals. */
+/**
+ * The job duration for the one worker that is never replaced. It's long because some bugs only appear after many lease
+ * renewals.
+ */
 const longJobMs = 120_000
 const drawJobMs = (): number => randomInt(4000, 9000)
 
@@ -75,7 +79,8 @@ const lastKillMs = Date.now()
 fleet.kill(stayingWorker)
 await delay(reportMs)
 
-// A reader that has stopped seeing leases would break no rule of the ledger.
+// The ledger wouldn't catch a reader that has stopped seeing leases altogether, so check that every reader noticed the
+// last kill.
 const losses = ledger.reportsOf('lost')
 const silentReaders = ['page', ...[...gateways].map(({ name }) => name)].filter(
   (name) => !losses.some(({ reader, atMs }) => reader === name && atMs > lastKillMs),

@@ -1,4 +1,4 @@
-// The page of the drill follows the leases in Angular, and logs its reports.
+// The drill's browser client. It watches the leases from Angular and logs its reports to the console.
 import '@angular/compiler'
 import { provideZonelessChangeDetection, runInInjectionContext } from '@angular/core'
 import { createApplication } from '@angular/platform-browser'

@@ -2,7 +2,7 @@ import { type ClusterStreams, ofKey } from 'grapevine-rx/operators'
 import { filter, map, merge, type Observable } from 'rxjs'
 import { jobOf, type Values } from '../../../examples/fleet/server/src/schema.js'
 
-/** What a gateway or the page has seen of its jobs, as lines for `Ledger.record`. */
+/** Emits the lease events that a gateway or the browser client sees, formatted as lines for `Ledger.record`. */
 export const reports$ = (cluster: Pick<ClusterStreams<Values>, 'updates$'>): Observable<string> => {
   const leases$ = cluster.updates$.pipe(ofKey('lease:*'))
   const seen$ = leases$.pipe(
@@ -13,7 +13,8 @@ export const reports$ = (cluster: Pick<ClusterStreams<Values>, 'updates$'>): Obs
     filter(({ reason }) => reason === 'missed'),
     map(({ key }) => `missed ${jobOf(key)}`),
   )
-  // The example's `lostJobs$` omits a job that another worker has taken over, but the ledger checks each expiry.
+  // The example's `lostJobs$` skips jobs that another worker has taken over, but the ledger needs to check every
+  // expiry.
   const lost$ = leases$.pipe(
     filter(({ kind }) => kind === 'expired'),
     map(({ key }) => `lost ${jobOf(key)}`),
