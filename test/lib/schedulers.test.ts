@@ -4,7 +4,7 @@ import { processScheduler, toSlot } from '../../src/lib/schedulers.js'
 beforeEach(() => jest.useFakeTimers({ now: 0 }))
 afterEach(() => jest.useRealTimers())
 
-/** Runs for that long; returns when each of the works ran. */
+/** Advances the fake timers by `ms`, and returns the times at which each named task ran. */
 const timesDuring = (ms: number, schedule: (run: (name: string) => () => void) => void): Record<string, number[]> => {
   const times: Record<string, number[]> = {}
   schedule((name) => () => {
@@ -15,7 +15,7 @@ const timesDuring = (ms: number, schedule: (run: (name: string) => () => void) =
   return times
 }
 
-test('the scheduler does not change a short delay', () => {
+test("processScheduler doesn't round short delays", () => {
   const times = timesDuring(1000, (run) => {
     processScheduler.schedule(run('at once'))
     processScheduler.schedule(run('soon'), 20)
@@ -24,15 +24,15 @@ test('the scheduler does not change a short delay', () => {
   expect(times['at once']![0]).toBeLessThanOrEqual(1)
 })
 
-test('a delay is never negative, because newer Node versions would print a warning', () => {
+test('toSlot clamps a negative delay to 0, because newer Node versions would print a warning', () => {
   expect(toSlot(-2)).toBe(0)
 })
 
-test('the longest delay is not extended to a slot, because Node would fire the timer at once', () => {
+test("toSlot doesn't round up the maximum delay, because Node would fire the timer immediately", () => {
   expect(toSlot(maxTimerMs)).toBe(maxTimerMs)
 })
 
-test('long timers that start at different times fire together, within a slot after their deadlines', () => {
+test('processScheduler coalesces long timers whose deadlines fall in the same slot', () => {
   const times = timesDuring(3000, (run) => {
     for (const [i, startMs] of [1, 7, 33, 50].entries()) {
       setTimeout(() => processScheduler.schedule(run(`node ${i}`), 1000), startMs)
@@ -41,7 +41,7 @@ test('long timers that start at different times fire together, within a slot aft
   expect(times).toEqual({ 'node 0': [1050], 'node 1': [1050], 'node 2': [1050], 'node 3': [1050] })
 })
 
-test('scheduled work runs once with its state, and its subscription then closes', () => {
+test('processScheduler runs work once with its state, then closes the subscription', () => {
   const work = jest.fn()
   const action = processScheduler.schedule(work, 500, 'state')
   jest.advanceTimersByTime(10_000)
@@ -49,7 +49,7 @@ test('scheduled work runs once with its state, and its subscription then closes'
   expect(action.closed).toBe(true)
 })
 
-test('rescheduling replaces the timer', () => {
+test('processScheduler replaces the pending timer when work is rescheduled', () => {
   const times = timesDuring(5000, (run) => {
     const told = run('work')
     processScheduler.schedule(function (isLast?: boolean) {
@@ -62,7 +62,7 @@ test('rescheduling replaces the timer', () => {
   expect(times).toEqual({ work: [1000, 3000] })
 })
 
-test('cancelled work does not run, and leaves no timer', () => {
+test("processScheduler doesn't run cancelled work, and clears its timer", () => {
   const work = jest.fn()
   processScheduler.schedule(work, 1000).unsubscribe()
   expect(jest.getTimerCount()).toBe(0)

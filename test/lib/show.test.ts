@@ -7,7 +7,7 @@ const withoutFrames = (cause: unknown): string[] =>
     .split('\n')
     .filter((line) => !line.startsWith('    at '))
 
-test('a printed error has its message, code, frames and causes, but no other properties', () => {
+test("stackOf prints an error's message, code, stack frames and causes, but no other properties", () => {
   const headers = { authorization: 'secret' }
   const cause = new AggregateError([{ message: 'refused', code: 7, headers }, { headers }, 'text'], 'all failed')
   const error = Object.assign(new TypeError('no answer', { cause }), { code: 'E_HTTP', headers })
@@ -21,28 +21,28 @@ test('a printed error has its message, code, frames and causes, but no other pro
   ])
 })
 
-test('the message of a thrown object shows none of its other properties', () => {
+test("messageOf doesn't reveal the values of a thrown object's other properties", () => {
   const headers = { authorization: 'secret' }
   expect(messageOf({ message: 'refused', headers })).toBe('refused')
   expect(stackOf(remoteErrorOf({ headers }))).not.toContain('secret')
   expect(messageOf({ headers })).toBe('an object with the keys ["headers"]')
 })
 
-test('a printed error ends at a cycle of causes, and after ten errors', () => {
+test('stackOf stops at a cycle of causes, or after ten errors', () => {
   const cyclic = new Error('again')
   cyclic.cause = cyclic
   expect(withoutFrames(cyclic)).toEqual(['Error: again'])
   expect(withoutFrames(new AggregateError(Array(100).keys()))).toHaveLength(10)
 })
 
-test('a message adds no frame to a printed error, even if the application has put its own text before it', () => {
+test("stackOf doesn't let a message forge a stack frame, even if the app has prefixed the message", () => {
   const error = new Error('no user x\n    at FORGED')
   expect(error.stack).toContain('\n    at FORGED')
   error.message = `cannot log in: ${error.message}`
   expect(stackOf(error)).not.toContain('\n    at FORGED')
 })
 
-test.each([jsonText, valueText])('%p of the command line escapes control characters, and stays valid JSON', (print) => {
+test.each([jsonText, valueText])("the CLI's %p escapes control characters and still prints valid JSON", (print) => {
   const value = { '\u009b': '\n\u001b\u007f\u2028' }
   expect(print(value)).toMatch(/^[\n -~]+$/)
   expect(JSON.parse(print(value))).toEqual(value)

@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { SortedMap } from '../../src/lib/sorted-map.js'
 
 describe('SortedMap', () => {
-  test('every version equals a sorted copy of a Map with the same changes', () => {
+  test('matches a sorted Map at every version, for any sequence of changes', () => {
     const changes = fc.array(fc.tuple(fc.nat(40).map(String), fc.option(fc.nat(), { freq: 3 })), { size: 'medium' })
     fc.assert(
       fc.property(changes, (list) => {
@@ -23,19 +23,22 @@ describe('SortedMap', () => {
     )
   })
 
-  test.each([0, 1, 32, 33, 1024, 1025, 1057])('from %i entries, it equals a map that got them one by one', (size) => {
-    const entries = new Map(Array.from({ length: size }, (_, i) => [String(i), i]))
-    const inserted = [...entries].reduce((map, entry) => map.with(...entry), SortedMap.empty<number>())
-    const changed = (first: SortedMap<number>) =>
-      [...entries].reduce((map, [key, i]) => (i % 3 ? map.without(key) : map.with(`${key}+`, i)), first.with('', 0))
-    const built = SortedMap.from(entries)
-    expect([...changed(built)]).toEqual([...changed(inserted)])
-    expect([built.size, ...built]).toEqual([size, ...inserted])
-    expect([...entries].every(([key, i]) => built.get(key) === i)).toBe(true)
-    expect(built === SortedMap.empty()).toBe(size === 0)
-  })
+  test.each([0, 1, 32, 33, 1024, 1025, 1057])(
+    'built from %i entries behaves like one that had them inserted one by one',
+    (size) => {
+      const entries = new Map(Array.from({ length: size }, (_, i) => [String(i), i]))
+      const inserted = [...entries].reduce((map, entry) => map.with(...entry), SortedMap.empty<number>())
+      const changed = (first: SortedMap<number>) =>
+        [...entries].reduce((map, [key, i]) => (i % 3 ? map.without(key) : map.with(`${key}+`, i)), first.with('', 0))
+      const built = SortedMap.from(entries)
+      expect([...changed(built)]).toEqual([...changed(inserted)])
+      expect([built.size, ...built]).toEqual([size, ...inserted])
+      expect([...entries].every(([key, i]) => built.get(key) === i)).toBe(true)
+      expect(built === SortedMap.empty()).toBe(size === 0)
+    },
+  )
 
-  test('a tree of several levels equals a Map while it grows, shrinks and grows again', () => {
+  test('matches a Map while a multi-level tree grows, shrinks and grows again', () => {
     const phase = fc.tuple(fc.boolean(), fc.nat(3000), fc.nat(3000), fc.constantFrom(1, -1, 7, 1009))
     fc.assert(
       fc.property(fc.array(phase, { minLength: 4 }), (phases) => {

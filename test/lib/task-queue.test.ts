@@ -1,7 +1,7 @@
 import { Subject } from 'rxjs'
 import { TaskQueue } from '../../src/lib/task-queue.js'
 
-test('a second subscriber sees the writes of the first after their cause, and in their order', () => {
+test("TaskQueue delivers a subscriber's writes to other subscribers in order, after the write that caused them", () => {
   const queue = new TaskQueue(() => undefined)
   const written = new Subject<number>()
   const write = (value: number): void => queue.run(() => written.next(value))
@@ -15,7 +15,7 @@ test('a second subscriber sees the writes of the first after their cause, and in
   expect(seen).toEqual([1, 2, 3, 4])
 })
 
-test('a task that throws is reported, and the later tasks still run', () => {
+test('TaskQueue reports a task that throws, and still runs later tasks', () => {
   const log: string[] = []
   const queue = new TaskQueue((cause) => log.push(String(cause)))
   queue.run(() => {

@@ -290,7 +290,7 @@ describe.each([1, 2, 3])('eight nodes using storeSeeds (random seed %i) [slow]',
     expect(shop.listedHosts).toHaveLength(5)
   })
 
-  test('keep their membership during an outage of the database, while a new node waits', async () => {
+  test('keep their membership during a database outage, while a new node waits to join', async () => {
     const shop = await setUp()
     const events = jest.fn()
     for (const host of shop.cluster.names) shop.cluster.gossip(host).membership$.subscribe(events)

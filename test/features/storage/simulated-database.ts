@@ -2,31 +2,34 @@ import { RowRefusedError, type Store, type StoreRow, type StoreWrite } from 'gra
 import { memoryStore } from 'grapevine-rx/testing'
 import { AsyncSubject, NEVER, type Observable, observeOn, type SchedulerLike } from 'rxjs'
 
-/** A call of a store's method. */
+/** A call to one of the store's methods. */
 export interface StoreCall {
   readonly host: string
   readonly method: 'load' | 'save' | 'list'
   readonly type: string
-  /** Of `load` and `save`. */
+  /** The row ids passed to `load` or `save`. Empty for `list`. */
   readonly ids: readonly string[]
   readonly writes: readonly StoreWrite[]
 }
 
-/** What happens to a call. */
+/** The simulated outcome of a store call. */
 export type Fate =
-  /** It fails at once, without an effect. */
+  /** The call fails without having any effect. */
   | 'refused'
-  /** It fails at once, and says that a retry would fail, too. */
+  /** The call fails with a `RowRefusedError`, which means that a retry would fail too. */
   | 'violates a constraint'
-  /** It has no effect and no end. */
+  /** The call has no effect and never completes. */
   | 'hangs'
-  /** It has its effect, and then fails. */
+  /** The call takes effect, but the caller gets an error. */
   | 'reply lost'
-  /** A save becomes visible, and fails before the standby has it. `failOver` undoes it, unless a later save has been committed. */
+  /**
+   * A save becomes visible, but fails before it reaches the standby. `failOver` undoes it unless a later save has
+   * committed.
+   */
   | 'not durable'
-  /** It has its effect and loses its reply. The client sends it again, and returns the second result. */
+  /** The call takes effect, but its reply is lost, so the client resends it and returns the second result. */
   | 'resent'
-  /** The times to the database and back. */
+  /** The call succeeds, with these latencies to the database and back. */
   | { readonly requestMs: number; readonly replyMs: number }
 
 type Work = (fate: Fate) => unknown
@@ -38,7 +41,7 @@ interface TypedWrite {
 
 const usual = { requestMs: 1, replyMs: 1 }
 
-/** A `fateOf` for a database that is short of connections. */
+/** Returns a `fateOf` that fails every tenth call, like a database that's running out of connections. */
 export const refusingEveryTenthCall = (): (() => Fate | undefined) => {
   let calls = 0
   return () => {
@@ -47,14 +50,16 @@ export const refusingEveryTenthCall = (): (() => Fate | undefined) => {
   }
 }
 
-/** The memory store behind a network, in virtual time. A call that is on its way has its effect, whatever becomes of its process. */
+/**
+ * A memory store behind a simulated network, in virtual time. Calls in flight still take effect if their process dies.
+ */
 export class SimulatedDatabase {
-  /** Decides about each call. `undefined` means a usual one. */
+  /** Decides the outcome of each call. Return `undefined` for a normal, successful call. */
   fateOf: (call: StoreCall) => Fate | undefined = () => undefined
   #store = memoryStore()
-  /** The rows that the synchronous standby has, by their type and id. */
+  /** The rows on the synchronous standby, keyed by type and id. */
   readonly #standby = new Map<string, TypedWrite>()
-  /** The writes that only the primary has, in their order. */
+  /** The writes that only the primary has, oldest first. */
   #unreplicated: TypedWrite[] = []
 
   constructor(private readonly scheduler: SchedulerLike) {}
@@ -79,13 +84,13 @@ export class SimulatedDatabase {
     return (this.#store.load(type, [id]) as StoreRow[])[0]
   }
 
-  /** Writes a row as an operator would, with the next version unless `fields` has one. */
+  /** Edits a row directly, as an operator would. Increments the version unless `fields` sets one. */
   edit(type: string, id: string, fields: Partial<StoreRow>): void {
     const row = this.rowOf(type, id) ?? { id, version: 0, state: null, meta: '{"format":1}' }
     this.#save(type, [{ ...row, version: row.version + 1, ...fields, expectedVersion: row.version }], usual)
   }
 
-  /** Promotes the standby. Returns the visible writes that are lost. */
+  /** Promotes the standby, and returns the writes that were visible on the primary but are now lost. */
   failOver(): StoreWrite[] {
     const lost = this.#unreplicated.map(({ write }) => write)
     this.#unreplicated = []
@@ -95,7 +100,10 @@ export class SimulatedDatabase {
     return lost
   }
 
-  /** As in PostgreSQL, a commit makes all earlier writes durable, and a save that writes no row does not wait for the standby. */
+  /**
+   * Applies a save. As in PostgreSQL, a commit makes all earlier writes durable, but a save that changes no rows
+   * doesn't wait for the standby.
+   */
   #save(type: string, writes: readonly StoreWrite[], fate: Fate): string[] {
     const saved = new Set(this.#store.save(type, writes) as string[])
     for (const write of writes) if (saved.has(write.id)) this.#unreplicated.push({ type, write })

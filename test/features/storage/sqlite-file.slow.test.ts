@@ -1,4 +1,5 @@
-// `sqliteStore` with the path of a file. A flag of Node hides `node:sqlite` from the tests that need a Node without it.
+// Tests `sqliteStore` with a file path. To simulate a Node version without `node:sqlite`, we disable that module with a
+// flag.
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
@@ -9,7 +10,8 @@ import { nodeWithSqlite } from '../../support/node-versions.js'
 const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-sqlite-'))
 const node = nodeWithSqlite()
 
-// SQLite removes its write-ahead log when the last connection closes.
+// The program under test. SQLite deletes its write-ahead log when the last connection closes, so the log tells us
+// whether the file is open.
 const contents = `
   import { existsSync } from 'node:fs'
   import { createGossip } from 'grapevine-rx'
@@ -42,20 +44,20 @@ beforeAll(() => {
 
 afterAll(() => rmSync(folder, { recursive: true }))
 
-test('the store closes its file when the node has stopped, and opens it again for the next node', () => {
+test('sqliteStore closes its file when the node stops, and reopens it for the next node', () => {
   const expected = [1, 2].map((count) => JSON.stringify({ count, wasOpen: true, isOpen: false }))
   expect(run('app.db')).toMatchObject({ stdout: expected.join('\n'), exitCode: 0 })
 })
 
-test('the store names a file that it cannot open', () => {
+test("sqliteStore includes the path in the error when it can't open its file", () => {
   expect(run('missing/app.db').stderr).toMatch(/sqliteStore cannot open .*missing.*: unable to open/)
   expect(run('/missing/env=prod/app.db').stderr).toContain('cannot open "/missing/env=prod/app.db"')
 })
 
-test('without node:sqlite, the store says what to install, and then loads the better-sqlite3 of the application', () => {
+test("without node:sqlite, sqliteStore asks for better-sqlite3 and loads the app's copy once it's installed", () => {
   expect(run('app.db', '--no-experimental-sqlite').stderr).toContain('or run "npm install better-sqlite3@12"')
 
-  // The real package may compile for minutes.
+  // Use a stub, because the real package can take minutes to compile.
   mkdirSync(join(folder, 'node_modules'))
   const driver = 'module.exports = function (path) { console.log(path); process.exit() }'
   writeFileSync(join(folder, 'node_modules/better-sqlite3.js'), driver)

@@ -1,4 +1,5 @@
-// Tests the store for SQLite on a Node that has node:sqlite. With the argument `create FILE`, it only creates the table when told to.
+// Tests `sqliteStore` on a Node version that has node:sqlite. When run with `create FILE`, it just waits for a message
+// from its parent and then creates the table.
 import { execaNode } from 'execa'
 import { RowRefusedError, sqliteStore } from 'grapevine-rx/storage'
 import { checkStore } from 'grapevine-rx/testing'
@@ -29,7 +30,7 @@ const checks = {
     const children = Array.from({ length: 4 }, () => execaNode(process.argv[1], ['create', file]))
     await Promise.all(children.map((child) => child.getOneMessage()))
     await Promise.all(children.map((child) => child.sendMessage('go')))
-    await Promise.all(children) // rejects if one of them fails
+    await Promise.all(children) // rejects if any child fails
   },
 
   'the store keeps the rules of a store': (store) => checkStore(store),

@@ -8,8 +8,8 @@ const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-sqlite-'))
 
 afterAll(() => rmSync(folder, { recursive: true }))
 
-// Node 20 has no node:sqlite.
-test('the store for SQLite passes its checks on Node 22', () => {
+// Runs in a child process, because Node 20 doesn't have node:sqlite.
+test('sqliteStore passes the checks in sqlite-program.mjs on Node 22', () => {
   const program = ['--import=tsx', 'test/features/storage/sqlite-program.mjs', 'check', join(folder, 'app.db')]
   const { stdout: output } = execaSync(nodeOf(22), ['--no-warnings', ...program])
   expect(output.split('\n')).toEqual([

@@ -1,4 +1,5 @@
-// A real PostgreSQL whose standby has the tables and the identity of the store, but no later commit.
+// Tests against a real PostgreSQL server with a lagging standby, which has the store's tables and identity but none of
+// the later commits.
 import { createGossip, type Gossip } from 'grapevine-rx'
 import { createJobs } from 'grapevine-rx/jobs'
 import { createSharedMap, ReplicationError } from 'grapevine-rx/shared-map'
@@ -54,34 +55,31 @@ afterAll(async () => {
   await server.remove()
 })
 
-test('a process that reaches only the standby says so, stays unready, confirms no write and repeats no job', async () => {
+test('a process connected to a standby reports it, stays unready, and neither confirms writes nor repeats jobs', async () => {
   const { gossip, orders, jobs } = await nodeAt('standby')
   const report = firstValueFrom(gossip.diagnostics$.pipe(filter(({ kind }) => kind === 'store-failed')))
   const work = jest.fn()
   const run = jobs.once('invoice', work, { whileStarting: true })
   orders.set('17', 'canceled')
-  // This outlasts the time after which a node turns from its store to its peers.
+  // This timeout is longer than a node waits for its store before falling back to its peers.
   await expect(orders.replicated({ timeoutMs: 6000 })).rejects.toThrow(ReplicationError)
   expect((await report).message).toContain('is a standby')
   expect([gossip.status, orders.isReady, work.mock.calls]).toEqual(['starting', false, []])
   await Promise.all([expect(run).rejects.toThrow('closed'), gossip.stop()])
 })
 
-describe.each(drivers)('with the package %s', (driver) => {
-  test('the standby answers no call of the store, even if no row matches', async () => {
+describe.each(drivers)('postgresStore with the %s driver', (driver) => {
+  test('rejects setUp, load and list on a standby, even if no rows match', async () => {
     const store = postgresStore(poolAt('standby', driver))
     await expect(store.setUp()).rejects.toThrow('is a standby')
     await expect(store.load('order', ['17'])).rejects.toThrow('is a standby')
     await expect(store.list('order')).rejects.toThrow('is a standby')
   })
 
-  test.each(['grapevine', `new-${driver}`])(
-    'the schema %s keeps the rules of a store behind pgpool-II',
-    async (schema) => {
-      const pool = poolAt('pgpool', driver)
-      const balancedRead = await queryOf(pool)(`SELECT id FROM grapevine.rows WHERE type = '${rowTypeOf('orders')}'`)
-      expect(balancedRead).toHaveLength(0)
-      await expect(checkStore(postgresStore(pool, { schema }))).resolves.toBe(undefined)
-    },
-  )
+  test.each(['grapevine', `new-${driver}`])('passes checkStore behind pgpool-II with the schema %s', async (schema) => {
+    const pool = poolAt('pgpool', driver)
+    const balancedRead = await queryOf(pool)(`SELECT id FROM grapevine.rows WHERE type = '${rowTypeOf('orders')}'`)
+    expect(balancedRead).toHaveLength(0)
+    await expect(checkStore(postgresStore(pool, { schema }))).resolves.toBe(undefined)
+  })
 })

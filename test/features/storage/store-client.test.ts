@@ -20,7 +20,7 @@ beforeEach(() => {
   reports = []
 })
 
-/** The client of a new node that meets no other. */
+/** Starts an isolated node and returns a store client for it. */
 const clientOf = (clusterName: string, overrides: Partial<Store> = {}): StoreClient => {
   const host = `host-${cluster.names.length}`
   const gossip = cluster.start(host, { seeds: [], options: { cluster: clusterName } })
@@ -31,7 +31,7 @@ const clientOf = (clusterName: string, overrides: Partial<Store> = {}): StoreCli
 
 const resultOf = <T>(source$: Observable<T>): Promise<T> => cluster.settle(firstValueFrom(source$))
 
-/** The id of the store, or the message of the refusal. */
+/** Resolves with the store's id if the client accepts the store, or with the error message if it doesn't. */
 const verdictOf = async (client: StoreClient): Promise<string> => {
   const verdict = await resultOf(client.identity$)
   return verdict.kind === 'accepted' ? verdict.storeId : verdict.error.message
@@ -40,7 +40,7 @@ const verdictOf = async (client: StoreClient): Promise<string> => {
 const storedIdentity = (): unknown => JSON.parse(database.rowOf(identityType, 'identity')?.state ?? 'null')
 
 describe('a new store', () => {
-  test('gets one id from nodes that start together', () => {
+  test('gets a single id when several nodes start together', () => {
     const clients = [1, 2, 3].map(() => clientOf('production'))
     for (const { identity$ } of clients) identity$.subscribe()
     cluster.advanceBy(50)
@@ -48,7 +48,7 @@ describe('a new store', () => {
     expect(reports).toEqual([])
   })
 
-  test('accepts no node while its id could still be lost in a failover', async () => {
+  test("isn't accepted while its id could still be lost in a failover", async () => {
     database.fateOf = () => 'not durable'
     const client = clientOf('production')
     client.identity$.subscribe()
@@ -59,7 +59,7 @@ describe('a new store', () => {
     expect(storedIdentity()).toEqual({ ...golden, storeId })
   })
 
-  test('is set up again after a failure, but not after a ConfigError', async () => {
+  test('has its setUp retried after a timeout, but not after a ConfigError', async () => {
     const setUp = jest.fn().mockReturnValueOnce(NEVER).mockRejectedValue(new ConfigError('wrong version'))
     const client = clientOf('production', { setUp })
     expect([await verdictOf(client), await verdictOf(client)]).toEqual(['wrong version', 'wrong version'])
@@ -69,8 +69,8 @@ describe('a new store', () => {
     ])
   })
 
-  test('is not blamed by a process that is short of CPU, unless it hangs', async () => {
-    // Connecting and each query take a turn of the event loop, and here each turn takes longer than the timeout.
+  test("isn't reported as failing by a CPU-starved process, unless it really hangs", async () => {
+    // Connecting and each query take one event loop turn, and here every turn lasts longer than the timeout.
     const tenRoundTrips$ = () => interval(1, cluster.time('host-0')).pipe(skip(9))
     const client = clientOf('production', { setUp: tenRoundTrips$, list: () => NEVER })
     cluster.core.costMs = 7500
@@ -90,24 +90,24 @@ describe('a new store', () => {
     ['prepares asynchronously', sqliteWith(Promise.resolve({})), 'needs a synchronous client'],
     ['reads asynchronously', sqliteWith({ all: async () => [] }), 'needs a synchronous client'],
     ['returns bigints', sqliteWith({ all: () => [{ one: 1n }] }), '"readBigInts"'],
-  ])('is refused if its client %s', async (_, store, cause) => {
+  ])('is rejected if its database client %s', async (_, store, cause) => {
     expect(await verdictOf(clientOf('production', store))).toContain(cause)
   })
 
-  test('is refused if its identity row violates a constraint', async () => {
+  test('is rejected if its identity row violates a constraint', async () => {
     database.fateOf = ({ method }) => (method === 'save' ? 'violates a constraint' : undefined)
     expect(await verdictOf(clientOf('production'))).toContain('a row violates a constraint')
   })
 })
 
-describe('the store of a cluster', () => {
+describe('a store that belongs to a cluster', () => {
   const setIdentity = (identity: object | null): void =>
     database.edit(identityType, 'identity', { state: identity && JSON.stringify(identity) })
 
   beforeEach(() => setIdentity(golden))
 
   test.each([{}, { shareWith: 'other' }, { adoptFrom: 'other' }])(
-    'refuses another cluster with the options %j',
+    'rejects a different cluster that has the options %j',
     async (options) => {
       const client = clientOf('staging', options)
       expect(await resultOf(client.save$('notes', [write]))).toMatchObject({ kind: 'store-failed' })
@@ -116,20 +116,20 @@ describe('the store of a cluster', () => {
     },
   )
 
-  test('accepts that cluster, and one that shares it, without a write', async () => {
+  test('accepts that cluster, and one that names it in shareWith, without writing anything', async () => {
     database.fateOf = ({ method }) => (method === 'save' ? 'refused' : undefined)
     expect(await verdictOf(clientOf('batch', { shareWith: 'production' }))).toBe(golden.storeId)
     expect(await verdictOf(clientOf('production'))).toBe(golden.storeId)
   })
 
-  test('is adopted once, with a new id', async () => {
+  test('gets a new id only once when another cluster takes it over with adoptFrom', async () => {
     const storeId = await verdictOf(clientOf('staging', { adoptFrom: 'production' }))
     expect(storeId).not.toBe(golden.storeId)
     expect(await verdictOf(clientOf('staging', { adoptFrom: 'production' }))).toBe(storeId)
     expect(await verdictOf(clientOf('production'))).toContain('belongs to cluster "staging"')
   })
 
-  test('is refused if its identity has a later format', async () => {
+  test('is rejected if its identity row has a newer format version', async () => {
     setIdentity({ format: 2 })
     expect(await verdictOf(clientOf('production'))).toMatch(/uses version 2 .* only version 1/)
   })
@@ -137,7 +137,7 @@ describe('the store of a cluster', () => {
   test.each([
     ['lost its id', null],
     ['a new id', { ...golden, storeId: 'other' }],
-  ])('is reported within a minute if it has %s', async (change, identity) => {
+  ])('is reported as store-mismatch within a minute if it has %s', async (change, identity) => {
     await verdictOf(clientOf('production'))
     setIdentity(identity)
     cluster.advanceBy(60_100)
@@ -148,7 +148,7 @@ describe('the store of a cluster', () => {
     ['each row must be an object, not null', null],
     ['the column "version" must be a number, not 1n', { ...write, version: 1n }],
     ['the column "state" must be a string or null, not {}', { ...write, state: {} }],
-  ])('is told that %s', async (problem, row) => {
+  ])('fails a load that returns a malformed row: %s', async (problem, row) => {
     const client = clientOf('production', { load: () => [row as unknown as StoreRow] })
     expect(await resultOf(client.load$('notes', ['a']))).toMatchObject({
       reason: `the store's "load" call failed: ${problem}`,
@@ -156,13 +156,13 @@ describe('the store of a cluster', () => {
   })
 })
 
-test.each([0, 2 ** 52])('1,000 writes that replace version %d all get different versions', (version) => {
+test.each([0, 2 ** 52])('nextVersion(%d) returns a different version on each of 1,000 calls', (version) => {
   const client = clientOf('production')
   const versions = Array.from({ length: 1000 }, () => client.nextVersion(version))
   expect(new Set([version, ...versions.filter(Number.isSafeInteger)]).size).toBe(1001)
 })
 
-test('an outage is reported once a minute, for as long as it lasts', async () => {
+test('a store outage is reported once a minute until it ends', async () => {
   const client = clientOf('production')
   await verdictOf(client)
   database.fateOf = () => 'refused'

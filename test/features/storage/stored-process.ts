@@ -1,23 +1,23 @@
-// One node with a shared map and jobs in PostgreSQL, for processes.slow.test.ts. Its arguments are its port, the port of its seed, and
-// the database.
+// Runs one node with a shared map and jobs stored in PostgreSQL, for processes.slow.test.ts. The arguments are the
+// node's port, the seed's port and the connection string.
 import { createGossip, type GossipError } from 'grapevine-rx'
 import { createJobs } from 'grapevine-rx/jobs'
 import { createSharedMap } from 'grapevine-rx/shared-map'
 import { postgresStore } from 'grapevine-rx/storage'
 import { poolOfGuide } from '../../support/postgres-pools.js'
 
-/** Writes the key of this name and waits for its commit, or runs the job of this name once. */
+/** A command from the test: write the key `name` and wait for the commit, or run the job `name` once. */
 export interface Order {
   readonly id: number
   readonly action: 'write' | 'run'
   readonly name: string
-  /** For a write. */
+  /** How long a write waits for its commit. Ignored for jobs. */
   readonly timeoutMs?: number | undefined
 }
 
 export type Notice =
   | { readonly kind: 'ready'; readonly keys: readonly string[] }
-  /** `outcome` is "confirmed", or the code of an error. */
+  /** `outcome` is either "confirmed" or an error code. */
   | { readonly kind: 'outcome'; readonly order: Order; readonly outcome: string }
   | { readonly kind: 'started'; readonly name: string; readonly attempt: number }
   | { readonly kind: 'store-failed'; readonly message: string }

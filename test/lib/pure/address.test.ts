@@ -15,7 +15,7 @@ describe('an address', () => {
     ['node_1-a:0', { host: 'node_1-a', port: 0 }],
     ['[::1]:9000', { host: '::1', port: 9000 }],
     ['[fe80::1%eth0]:1', { host: 'fe80::1%eth0', port: 1 }],
-  ])('%s is parsed and formatted', (text, address) => {
+  ])('written as %s is parsed and formatted back unchanged', (text, address) => {
     expect(parseAddress(text)).toEqual(address)
     expect(formatAddress(address)).toBe(text)
   })
@@ -40,7 +40,7 @@ describe('an address', () => {
     expect(parseAddress(text)).toBeUndefined()
   })
 
-  it('round-trips for any host and port', () => {
+  it('round-trips through formatAddress and parseAddress for any host and port', () => {
     const host = fc.oneof(fc.domain(), fc.ipV4(), fc.ipV6())
     fc.assert(
       fc.property(fc.record({ host, port: fc.nat(65_535) }), (address) => {
@@ -49,7 +49,7 @@ describe('an address', () => {
     )
   })
 
-  it('may be listened on at port 0, but not dialled', () => {
+  it('with port 0 is valid but not dialable', () => {
     expect(isAddress({ host: 'a', port: 0 })).toBe(true)
     expect(isDialable({ host: 'a', port: 0 })).toBe(false)
     expect(isDialable({ host: 'a', port: 1 })).toBe(true)
@@ -64,7 +64,7 @@ test.each([
   ['10.0.0.1:9000', '10.0.0.1'],
   ['[::1]:41000', '[::1]'],
   ['db-1.example:9000', 'db-1.example'],
-])('the host of %s is %s', (text, host) => {
+])('hostOf(%s) returns %s', (text, host) => {
   expect(hostOf(text)).toBe(host)
 })
 
@@ -76,11 +76,11 @@ test('parseAddress caches its results, and stays correct when the cache overflow
   }
 })
 
-test('an invalid address stays invalid when it is parsed again', () => {
+test('parseAddress still rejects an invalid address the second time it sees it', () => {
   for (let turn = 0; turn < 2; turn++) expect(parseAddress('10.0.0.1:99999')).toBeUndefined()
 })
 
-test('each of 5,000 addresses is read correctly twice, although the cache holds fewer', () => {
+test('parseAddress returns the right port on two passes over more addresses than its cache holds', () => {
   const ports = [...Array(5000).keys(), ...Array(5000).keys()]
   expect(ports.filter((port) => parseAddress(`host:${port}`)?.port !== port)).toEqual([])
 })

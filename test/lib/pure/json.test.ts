@@ -7,7 +7,7 @@ cycle.self = cycle
 const hole: unknown[] = [1]
 hole[2] = 3
 
-/** Why `copyJson` refuses a value. */
+/** Returns the message that `copyJson` throws for a value, or `undefined` if it accepts the value. */
 const jsonFault = (value: unknown, maxDepth: number): string | undefined => {
   try {
     copyJson(value, maxDepth)
@@ -18,7 +18,7 @@ const jsonFault = (value: unknown, maxDepth: number): string | undefined => {
 }
 
 describe('copyJson', () => {
-  it('returns what a round trip through JSON returns, and shares no object with the original', () => {
+  it('returns the same result as a JSON round trip, without sharing objects with the original', () => {
     const value = JSON.parse('{"__proto__":{"a":[-0]},"b":[{}]}') as { b: object[] }
     const copy = copyJson({ ...value, dropped: undefined }, 5) as typeof value
     expect(JSON.stringify(copy)).toBe(JSON.stringify(value))
@@ -55,7 +55,7 @@ describe('copyJson', () => {
     ['a toJSON method of an array', [Object.assign([1], { toJSON: () => 1 })], 'the value[0] has a toJSON method'],
     ['a hole', hole, 'the value[1] is of type undefined'],
     ['a cycle', cycle, 'deeper than 5'],
-  ])('reports %s with its path', (_, value, words) => {
+  ])('rejects %s with a descriptive error', (_, value, words) => {
     expect(jsonFault(value, 5)).toContain(words)
   })
 
@@ -64,7 +64,7 @@ describe('copyJson', () => {
     expect(jsonFault([[[]]], 2)).toContain('deeper than 2')
   })
 
-  it('accepts only what JSON gives back unchanged', () => {
+  it('only accepts values that survive a JSON round trip unchanged', () => {
     const anything = fc.anything({
       withDate: true,
       withMap: true,
@@ -75,7 +75,7 @@ describe('copyJson', () => {
     fc.assert(
       fc.property(anything, (value) => {
         if (jsonFault(value, 10) !== undefined) return
-        // JSON keeps neither negative zero nor prototypes
+        // JSON doesn't preserve negative zero or prototypes.
         const plain = (part: unknown): unknown => JSON.parse(JSON.stringify(part)) as unknown
         expect(plain(plain(value))).toEqual(plain(value))
         expect(depthFirst(plain(value))).toEqual(depthFirst(value))
@@ -84,7 +84,7 @@ describe('copyJson', () => {
   })
 })
 
-/** Every leaf with its path. Like JSON, it leaves out properties that are undefined. */
+/** Lists every part of a value with its path. Like JSON, it omits undefined properties. */
 const depthFirst = (value: unknown, path = ''): string[] =>
   typeof value === 'object' && value !== null
     ? Object.entries(value)
@@ -103,7 +103,7 @@ describe('isWithinDepth', () => {
     [{ a: { b: 1 } }, 2, true],
     [[1, [2, [3]]], 3, true],
     [[1, [2, [3]]], 2, false],
-  ])('of %j with a maximum of %i is %p', (value, depth, within) => {
+  ])('given %j and a maximum depth of %i returns %p', (value, depth, within) => {
     expect(isWithinDepth(value, depth)).toBe(within)
   })
 
@@ -146,7 +146,7 @@ describe('jsonEqual', () => {
     expect(jsonEqual(Object.assign(Object.create(null) as object, { a: 1 }), { a: 1 })).toBe(true)
   })
 
-  it('agrees with a comparison of JSON texts with sorted keys', () => {
+  it('agrees with comparing the values as JSON strings with sorted keys', () => {
     const value = fc.jsonValue({ maxDepth: 2 }) as fc.Arbitrary<Json>
     const sorted = (part: unknown): unknown => {
       if (typeof part !== 'object' || part === null) return part
@@ -166,7 +166,7 @@ describe('jsonEqual', () => {
   })
 })
 
-test('nested instances of ordinary classes become plain objects with their own fields', () => {
+test('copyJson turns nested class instances into plain objects with their own fields', () => {
   class Item {
     readonly sku = 'lamp'
     describe(): string {

@@ -5,7 +5,10 @@ import { at } from '../../gossip/core/support/settings.js'
 
 const toleranceMs = 2
 
-/** Expects what a stream on a node's scheduler emits. The node is woken at each `w`, and gets another input at each `i`. */
+/**
+ * Asserts that a stream on a `NodeScheduler` matches the `expected` marbles. In `inputs`, `w` wakes the node and `i` is
+ * any other input.
+ */
 const expectOn = (streamOn: (node: NodeScheduler) => Observable<unknown>, inputs: string, expected: string): void =>
   inVirtualTime(({ hot, scheduler, expectObservable }) => {
     const node = new NodeScheduler(at(0), toleranceMs)
@@ -20,38 +23,38 @@ const expectOn = (streamOn: (node: NodeScheduler) => Observable<unknown>, inputs
 
 const after = (delayMs: number, value: string, node: NodeScheduler) => timer(delayMs, node).pipe(map(() => value))
 
-describe('the scheduler of a node', () => {
-  it('runs a timer at the first wake at which it is due, and at no other input', () => {
+describe('NodeScheduler', () => {
+  it("runs a timer on the first wake-up after it's due, and not on other inputs", () => {
     const inputs = '  --wiw-w'
     const expected = '----a--'
     expectOn((node) => after(3, 'a', node), inputs, expected)
   })
 
-  it('runs timers in the order in which they were set, and those without a delay in the same wake', () => {
+  it('runs timers in the order they were set, and zero-delay timers within the same wake-up', () => {
     const inputs = '  ---w    '
     const expected = '---(abc)'
     expectOn((node) => merge(concat(after(3, 'a', node), after(0, 'c', node)), after(3, 'b', node)), inputs, expected)
   })
 
-  it('loses no time if a wake is late by the tolerance', () => {
+  it('loses no time if a wake-up is late but within the tolerance', () => {
     const inputs = '  -----w-ww'
     const expected = '-----a--b'
     expectOn((node) => merge(after(3, 'a', node), after(8, 'b', node)), inputs, expected)
   })
 
-  it('stops its time during a pause, so that later timers keep their distance', () => {
+  it('stops its clock during a pause, so later timers keep their spacing', () => {
     const inputs = '  ------------wwwww'
     const expected = '------------a--b-'
     expectOn((node) => merge(after(3, 'a', node), after(8, 'b', node)), inputs, expected)
   })
 
-  it('lets no interval drift if its ticks are late', () => {
+  it("doesn't let an interval drift when its ticks are late", () => {
     const inputs = '  -----w--www-w'
     const expected = '-----x--x---x'
     expectOn((node) => interval(4, node).pipe(map(() => 'x')), inputs, expected)
   })
 
-  it('does not make up for the ticks that an interval has missed', () => {
+  it("doesn't catch up on an interval's missed ticks", () => {
     const inputs = '  ---w--------wwwwwww'
     const expected = '---0--------12--3--'
     expectOn(
@@ -65,7 +68,7 @@ describe('the scheduler of a node', () => {
     )
   })
 
-  it('never shows a timer an earlier time than it waited for, even if the wake is early by a rounding error', () => {
+  it("doesn't report a time before a timer's deadline when a rounding error wakes it early", () => {
     const node = new NodeScheduler(at(0), toleranceMs)
     const times: number[] = []
     timer(3, node).subscribe(() => times.push(node.now()))
@@ -75,7 +78,7 @@ describe('the scheduler of a node', () => {
     expect([...times, node.now()]).toEqual([3, 3])
   })
 
-  it('tells how much time it lost, and when the next timer that was not cancelled is due', () => {
+  it('reports how much time it lost, and when the next uncancelled timer is due', () => {
     const node = new NodeScheduler(at(0), toleranceMs)
     const [first, second] = [3, 8].map((delayMs) => timer(delayMs, node).subscribe())
     const lostMs = node.lostMsAt(at(12))

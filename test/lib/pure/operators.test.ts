@@ -2,7 +2,7 @@ import { identity, map, range, tap, take } from 'rxjs'
 import { exhaustMapBy, filterMap, mapToMany, paced, whenDue } from '../../../src/lib/pure/operators.js'
 import { inVirtualTime } from '../../support/virtual-time.js'
 
-test('`exhaustMapBy` ignores a value while the stream of its key runs', () =>
+test('`exhaustMapBy` ignores a value while the inner stream for its key is active', () =>
   inVirtualTime(({ hot, cold, expectObservable }) => {
     const source = '  a-b-a---a-------|'
     const inner = '   -----(x|)        '
@@ -14,15 +14,15 @@ test('`exhaustMapBy` ignores a value while the stream of its key runs', () =>
 test.each([
   ['filterMap', filterMap((value: number) => value)],
   ['mapToMany', mapToMany((value: number) => [value, value])],
-])('`%s` stops a synchronous source when its subscriber has enough', (_, operator) => {
+])('`%s` stops a synchronous source when its subscriber unsubscribes', (_, operator) => {
   const produced: number[] = []
   const source$ = range(1, 5).pipe(tap((value) => produced.push(value)))
   source$.pipe(operator, take(1)).subscribe()
   expect(produced).toEqual([1])
 })
 
-// A digit adds so much work, and each turn does one unit of it.
-describe('`paced`, with a delay of 1 ms and a pause of 4 ms,', () => {
+// Each digit is a trigger that adds that many units of work. Each `t` is a turn, which does one unit.
+describe('`paced` with a 1 ms delay and a 4 ms pause', () => {
   // prettier-ignore
   it.each([
     ['takes one turn for one trigger',
@@ -53,13 +53,13 @@ describe('`paced`, with a delay of 1 ms and a pause of 4 ms,', () => {
     }))
 })
 
-test('`paced` lets time pass between two turns even if the pause is 0', () =>
+test('`paced` lets time pass between turns even if the pause is 0', () =>
   inVirtualTime(({ hot, scheduler, expectObservable }) => {
     const turns$ = hot('t').pipe(paced({ delayMs: 0, pauseMs: () => 0, hasWork: () => true }, scheduler))
     expectObservable(turns$.pipe(take(3))).toBe('tt(t|)', { t: 0 })
   }))
 
-test('`whenDue` emits at the earliest time that it has read, unless `Infinity` has cancelled that time', () =>
+test('`whenDue` emits at the earliest due time that it has seen, unless `Infinity` cancels it', () =>
   inVirtualTime(({ hot, expectObservable, scheduler }) => {
     const times = '   847--9-n---'
     const expected = '----x------'

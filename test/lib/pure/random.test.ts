@@ -3,7 +3,7 @@ import { pickOne, pickSome, randomBelow } from '../../../src/lib/pure/random.js'
 import { seededRandom } from '../../../src/lib/random.js'
 
 describe('randomBelow', () => {
-  it('returns every whole number below the bound, and no other', () => {
+  it('returns every integer from 0 up to but excluding the bound, and nothing else', () => {
     const random = seededRandom(1)
     const seen = new Set(Array.from({ length: 1000 }, () => randomBelow(random, 5)))
     expect([...seen].sort((a, b) => a - b)).toEqual([0, 1, 2, 3, 4])
@@ -12,7 +12,7 @@ describe('randomBelow', () => {
 })
 
 describe('pickOne', () => {
-  it('returns undefined for an empty list', () => {
+  it('returns an item, or undefined for an empty list', () => {
     expect(pickOne<string>(() => 0, [])).toBeUndefined()
     expect(pickOne(() => 0.99, ['a', 'b'])).toBe('b')
   })
@@ -38,7 +38,7 @@ describe('pickSome', () => {
     )
   })
 
-  it('gives each subset the same chance', () => {
+  it('picks every subset with equal probability', () => {
     const random = seededRandom(7)
     const counts = new Map<string, number>()
     for (let i = 0; i < 12_000; i++) {
@@ -51,19 +51,19 @@ describe('pickSome', () => {
 })
 
 describe('seededRandom', () => {
-  it('repeats itself for the same seed', () => {
+  it('returns the same sequence for the same seed', () => {
     const one = seededRandom(5)
     const other = seededRandom(5)
     for (let i = 0; i < 100; i++) expect(one()).toBe(other())
   })
 
-  it('is uniform', () => {
+  it('is uniformly distributed', () => {
     const random = seededRandom(3)
     const below = Array.from({ length: 20_000 }, () => random()).filter((drawn) => drawn < 0.3)
     expect(Math.abs(below.length / 20_000 - 0.3)).toBeLessThan(0.02)
   })
 
-  it('gives evenly spread first numbers for consecutive seeds', () => {
+  it('returns evenly distributed first values for consecutive seeds', () => {
     const firsts = Array.from({ length: 1000 }, (_, seed) => seededRandom(seed)())
     const mean = firsts.reduce((sum, first) => sum + first, 0) / firsts.length
     expect(new Set(firsts.map((first) => Math.floor(first * 1024))).size).toBeGreaterThan(500)

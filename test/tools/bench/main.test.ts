@@ -9,24 +9,27 @@ test.each([
     ['idle', 'detection'],
   ],
   [['--baseline', '../other'], []],
-])('the flags %j select the benchmarks %j, and write no page', (argv, names) => {
+])("parseFlags(%j) selects the benchmarks %j and doesn't enable writing to the docs", (argv, names) => {
   expect(parseFlags(argv)).toMatchObject({ names, write: false })
 })
 
-test('a benchmark replaces only its own block, and refuses a page without one', () => {
+test("withResult replaces only the given benchmark's block, and throws if the page doesn't have one", () => {
   const page = (idle: string) => `<!-- idle -->\n\n${idle}\n\n<!-- end -->\ntext\n<!-- writer -->\nkept\n<!-- end -->`
   expect(withResult(page('old'), 'idle', 'new')).toBe(page('new'))
   expect(() => withResult(page('old'), 'cluster', 'new')).toThrow('<!-- cluster -->')
 })
 
-test.each(Object.entries(benchmarks))('the page of the benchmark %s has a block for its result', (name, { page }) => {
-  expect(withResult(read(page), name, 'the new result')).toContain('the new result')
-})
+test.each(Object.entries(benchmarks))(
+  'the docs page for the %s benchmark has a block for its result',
+  (name, { page }) => {
+    expect(withResult(read(page), name, 'the new result')).toContain('the new result')
+  },
+)
 
-test('a Markdown table has aligned columns of at least three characters', () => {
+test('markdown aligns table columns and makes them at least three characters wide', () => {
   expect(markdown(['', 'n'], [['crash', '']])).toBe('|       | n   |\n| ----- | --- |\n| crash |     |')
 })
 
-test('the margin of a ratio is two standard errors', () => {
+test('ratioOfMeans reports a margin of two standard errors', () => {
   expect(ratioOfMeans([9, 11], [5, 5])).toBe('2.00 ± 0.40')
 })

@@ -2,11 +2,11 @@ import fc from 'fast-check'
 import { DamagedLinkError, formatRun, parseRun } from '../../../docs/site/playground/run/link.js'
 import { runs } from './runs.js'
 
-test('a link repeats its run', () => {
+test('a playground run round-trips through its link', () => {
   fc.assert(fc.property(runs, (run) => expect(parseRun(formatRun(run))).toEqual(run)))
 })
 
-test('a link that has lost its end is refused', () => {
+test('parseRun rejects a truncated link', () => {
   const isRefused = (link: string, length: number) =>
     expect(() => parseRun(link.slice(0, length % link.length))).toThrow(DamagedLinkError)
   fc.assert(fc.property(runs.map(formatRun), fc.nat(), isRefused))
@@ -24,6 +24,6 @@ test.each([
   ],
   ['seed=1&nodes=3&end=9&do=5-constructor-bob&watch=ada', 'it has an unknown action'],
   [`seed=1&nodes=3&end=9&do=${Array(501).fill('5-write-bob').join()}&watch=ada`, 'it has more than 500 actions'],
-])('a damaged link is refused with a reason: %#', (link, reason) => {
+])('parseRun explains why a damaged link is invalid (case %#)', (link, reason) => {
   expect(() => parseRun(link)).toThrow(reason)
 })

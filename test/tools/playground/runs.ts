@@ -21,11 +21,11 @@ const commandsFor = (names: readonly string[]): fc.Arbitrary<Command> => {
   )
 }
 
-/** Any run that a visitor can make with the buttons. */
+/** Generates any run that a visitor could create with the playground's buttons. */
 export const runs: fc.Arbitrary<Run> = fc.integer({ min: limits.minNodes, max: limits.maxNodes }).chain((nodeCount) => {
   const names = namesOf({ nodeCount })
   const step = fc.record({ command: commandsFor(names), restMs: fc.oneof(fc.nat(100), fc.nat(5000)) })
-  // A run with a job takes several times as long to simulate.
+  // Only the smallest cluster gets a job, because a job makes a run several times slower to simulate.
   const hasJob = nodeCount === limits.minNodes ? fc.boolean() : fc.constant(false)
   const steps = fc.array(step, { maxLength: 40, size: 'max' })
   return fc

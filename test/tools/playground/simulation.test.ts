@@ -24,18 +24,18 @@ const lastFrame = async (run: Run) => (await played(run)).frame(run.watched)
 
 const texts = (marbles: readonly Marble[]): string[] => marbles.map(({ text }) => text)
 
-describe('the scenes show what their texts say', () => {
-  test('each has a text', () => {
+describe("the playground's scenes", () => {
+  test('each have a section in docs/playground.md', () => {
     expect([...anchors(read('docs/playground.md'))]).toEqual(expect.arrayContaining(Object.keys(scenes)))
   })
 
-  test('the writes of ada reach cem although their link is cut', async () => {
+  test("show ada's writes reaching cem even though the link between them is cut", async () => {
     const { updates, failures } = await lastFrame(scenes['a-write-spreads'])
     expect(updates.map(({ label }) => label)).toEqual(['1', '2', '3', '4'])
     expect(failures).toEqual([])
   })
 
-  test('only the crash is a failure, and the pause raises phi', async () => {
+  test('show a crash as a failure, while a pause only raises phi and a leave is reported as left', async () => {
     const { peers, failures, phi, suspectPhi } = await lastFrame(scenes['a-crash-a-pause-and-a-leave'])
     expect(texts(failures)).toEqual([expect.stringContaining('bob has failed')])
     expect(texts(peers)).toContain('dan: left')
@@ -43,14 +43,14 @@ describe('the scenes show what their texts say', () => {
     expect(Math.max(...ofCem)).toBeGreaterThan(suspectPhi)
   })
 
-  test('the other side of a partition fails, and its write arrives afterwards', async () => {
+  test('show the other side of a partition failing, and its write arriving after the partition heals', async () => {
     const { updates, failures, nodes } = await lastFrame(scenes['a-partition-heals'])
     expect(failures.map(({ label }) => label).sort()).toEqual(['c', 'd', 'e'])
     expect(texts(updates)).toContain('dan set counter to 3')
     expect(nodes.slice(1).map(({ seenAs }) => seenAs)).toEqual(['alive', 'alive', 'alive', 'alive'])
   })
 
-  test('another node repeats the job of a crashed node [slow]', async () => {
+  test("show another node retrying a crashed node's job [slow]", async () => {
     const { job = [] } = await lastFrame(scenes['a-job-survives-a-crash'])
     expect(texts(job)).toEqual([
       'attempt 1 started on eve',
@@ -60,7 +60,7 @@ describe('the scenes show what their texts say', () => {
     ])
   })
 
-  test('a deploy delivers each last value, without a failure', async () => {
+  test("show a deploy delivering each node's last value without any failures", async () => {
     const { updates, failures } = await lastFrame(scenes['a-deploy-loses-nothing'])
     expect(updates.filter(({ tone }) => tone === 'value').map(({ label }) => label)).toEqual(['1', '2', '3'])
     expect(failures).toEqual([])
@@ -68,7 +68,7 @@ describe('the scenes show what their texts say', () => {
 })
 
 test.each(['crash', 'leave'] as const)(
-  'a node has no view of its peers between its %s and its restart',
+  "the playground shows no view of a node's peers between its %s and its restart",
   async (kind) => {
     const run = parseRun(`seed=1&nodes=3&end=6000&do=0-${kind}-ada,3000-restart-ada&watch=ada`)
     const viewAt = async (atMs: number) => (await lastFrame(until(run, atMs))).nodes.map(({ seenAs }) => seenAs)
@@ -77,7 +77,7 @@ test.each(['crash', 'leave'] as const)(
   },
 )
 
-test('a run does not depend on the frame rate [slow]', async () => {
+test("a playground run doesn't depend on the frame rate [slow]", async () => {
   const isSame = async (run: Run, stepMs: number) => {
     const simulation = await Simulation.start(run)
     for (let atMs = 0; atMs < run.endMs; atMs += stepMs) await simulation.play(until(run, atMs))
@@ -87,7 +87,7 @@ test('a run does not depend on the frame rate [slow]', async () => {
   await fc.assert(fc.asyncProperty(runs, fc.integer({ min: 16, max: 250 }), isSame), { numRuns: 10 })
 })
 
-describe('the test that is written for a run', () => {
+describe('the test generated from a playground run', () => {
   const modules: Record<string, unknown> = {
     'grapevine-rx/jobs': jobs,
     'grapevine-rx/testing': testing,
@@ -107,14 +107,14 @@ describe('the test that is written for a run', () => {
     await execute(source)
   })
 
-  it('passes [slow]', async () => {
+  it('passes for any run [slow]', async () => {
     await fc.assert(
       fc.asyncProperty(runs, async (run) => execute(await sourceOf(run))),
       { numRuns: 40 },
     )
   })
 
-  it('passes although the samples of phi have changed the run', async () => {
+  it('passes even when sampling phi has affected the run', async () => {
     const actions = '0-loss-30,0-pause-bob,2100-crash-cem,5100-resume-bob,5200-write-bob'
     const source = await sourceOf(parseRun(`seed=12&nodes=4&end=15000&do=${actions}&watch=ada`))
     await expect(execute(source)).resolves.toBeUndefined()
@@ -126,7 +126,7 @@ describe('the test that is written for a run', () => {
   })
 })
 
-describe('the pipe of the visitor', () => {
+describe('a pipe that a visitor enters in the playground', () => {
   const run = until(scenes['a-crash-a-pause-and-a-leave'], 2000)
   let recording: Recording
   const outputOf = (code: string) => new Pipe(code, recording).outputAt(run.endMs)
@@ -135,11 +135,11 @@ describe('the pipe of the visitor', () => {
     recording = (await played(run)).recordingOf('ada')
   })
 
-  it('finds the streams on `gossip`, as the code of the guides does', () => {
+  it('can access the streams through `gossip`, like the code in the guides', () => {
     expect(texts(outputOf('gossip.updates$.pipe(map(({ peer }) => peer))').marbles)).toEqual(['bob', 'dan'])
   })
 
-  it('emits at the times of the run', async () => {
+  it("emits at the same times as the run's events", async () => {
     const { marbles } = outputOf('updates$.pipe(map(({ peer }) => peer)); ')
     expect(texts(marbles)).toEqual(['bob', 'dan'])
     expect(marbles.map(({ atMs }) => atMs)).toEqual((await lastFrame(run)).updates.map(({ atMs }) => atMs))
@@ -149,7 +149,7 @@ describe('the pipe of the visitor', () => {
     ['of({ count: 1n })', '{"count":"1"}'],
     ['of({ toJSON: () => undefined })', 'a value that has no JSON'],
     ['defer(() => { const ring = {}; ring.next = ring; return of(ring) })', 'a value that has no JSON'],
-  ])('goes on after the value of "%s"', (code, text) => {
+  ])('keeps running after "%s" emits a value that isn\'t valid JSON', (code, text) => {
     expect(texts(outputOf(code).marbles)).toEqual([text, 'the pipe completes'])
   })
 
@@ -157,7 +157,7 @@ describe('the pipe of the visitor', () => {
     'updates$.pipe(filter((update) => (update.value = 2)))',
     'peers$.pipe(tap((peers) => peers.clear()))',
     'peers$.pipe(map((peers) => [...peers.values()].filter((peer) => (peer.status = "failed"))))',
-  ])('cannot change the run with "%s"', async (code) => {
+  ])('can\'t modify the run with "%s"', async (code) => {
     const simulation = await played(run)
     new Pipe(code, simulation.recordingOf('ada')).outputAt(run.endMs)
     expect(simulation.frame('ada')).toEqual(await lastFrame(run))
@@ -169,7 +169,7 @@ describe('the pipe of the visitor', () => {
     ['updates$.subscribe()', 'must result in an Observable'],
     ['', 'must result in an Observable'],
     ['updates$.pipe(map(({ a }) => a.b))', 'has ended with an error. TypeError'],
-  ])('explains what is wrong with "%s"', (code, problem) => {
+  ])('gets an explanation of what\'s wrong with "%s"', (code, problem) => {
     expect(outputOf(code).problem).toContain(problem)
   })
 })

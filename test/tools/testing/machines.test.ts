@@ -11,7 +11,7 @@ const twoOnEachMachine = (): SimulatedCluster => {
 const livePeersOf = ({ peers }: Pick<Gossip, 'peers'>): string[] =>
   [...peers.values()].flatMap(({ status, address }) => (status === 'alive' ? [address.host] : [])).sort()
 
-test('the machine of a node is its zone, unless its options set one', () => {
+test("a simulated node's zone is its machine, unless its options set one", () => {
   const cluster = new SimulatedCluster()
   const a = cluster.start('a', { machine: 'm1' })
   cluster.start('b', { machine: 'm1', options: { zone: 'east' } })
@@ -21,7 +21,7 @@ test('the machine of a node is its zone, unless its options set one', () => {
   expect(cluster.namesOn('m1')).toEqual(['a', 'b'])
 })
 
-test('a machine that is switched off loses its processes, and its peers notice only the silence', () => {
+test("switchOff kills a machine's processes, and their peers only detect it from the silence", () => {
   const cluster = twoOnEachMachine()
   const failures: Failure[] = []
   cluster.gossip('m1a').failures$.subscribe((failure) => failures.push(failure))

@@ -30,9 +30,9 @@ const startNode = async (name: string, options: object = {}): Promise<Gossip> =>
 }
 
 interface RunOptions {
-  /** Ends the command with Ctrl-C as soon as its output fits. */
+  /** Interrupts the command, like Ctrl-C, as soon as its output matches. */
   readonly stopAt?: RegExp
-  /** The width of the terminal. Without it the output is a pipe. */
+  /** The terminal width. If omitted, stdout behaves like a pipe. */
   readonly columns?: number
   readonly stdin?: PassThrough
   readonly onStdout?: () => void
@@ -80,7 +80,7 @@ const twoNodes = async () => {
   return { ada, bob, flags: ['-c', 'shop', '-s', seed] }
 }
 
-test('members prints names, addresses and values, and no member sees the command', async () => {
+test('`members` prints names, addresses and values without joining the cluster', async () => {
   const { ada, bob, flags } = await twoNodes()
   const events: unknown[] = []
   ada.membership$.subscribe((event) => events.push(event))
@@ -103,7 +103,7 @@ test('members prints names, addresses and values, and no member sees the command
   expect([...bob.members.keys()]).toEqual(['ada', 'bob'])
 })
 
-test('get prints one value or all, and reports an unknown member or key', async () => {
+test("`get` prints one or all of a member's values, and reports an unknown member or key", async () => {
   const { flags } = await twoNodes()
   expect(await run(['get', 'bob', 'role', ...flags])).toEqual({ status: 0, out: '"api"\n', err: '' })
   expect(JSON.parse((await run(['get', 'bob', ...flags])).out)).toEqual({ role: 'api' })
@@ -113,7 +113,7 @@ test('get prints one value or all, and reports an unknown member or key', async 
   expect((await run(['get', 'bob', 'load', ...flags])).err).toBe('grapevine-rx: bob has no value for "load"\n')
 })
 
-test('watch prints events until Ctrl-C', async () => {
+test('`watch` prints events until Ctrl-C', async () => {
   const { ada, bob, flags } = await twoNodes()
   const text = await run(['watch', ...flags], { onStderr: () => ada.set('load', 1), stopAt: /ada set load = 1\n/ })
   expect(text).toMatchObject({ status: 0, err: 'watching 2 members through ada\n' })
@@ -121,7 +121,7 @@ test('watch prints events until Ctrl-C', async () => {
   expect(JSON.parse((await watching).out.trim().split('\n').at(-1) ?? '')).toMatchObject({ kind: 'left', peer: 'bob' })
 })
 
-test('record prints the named keys until Ctrl-C, and marbles draws that recording', async () => {
+test('`record` prints the selected keys until Ctrl-C, and `marbles` draws the recording', async () => {
   const { bob, flags } = await twoNodes()
   const { status, out, err } = await run(['record', 'lo*', ...flags], {
     onStderr: () => void bob.leave(),
@@ -136,7 +136,7 @@ test('record prints the named keys until Ctrl-C, and marbles draws that recordin
   expect(damaged.err).toContain('line 2 of the recording is not a JSON object')
 })
 
-test('record ends at --max-bytes, and says so', async () => {
+test('`record` stops at --max-bytes and says why', async () => {
   const { ada, flags } = await twoNodes()
   const onStdout = (): void => ada.set('text', 'x'.repeat(2000))
   const { out, err } = await run(['record', '*', '--max-bytes', '2000', ...flags], { onStdout })
@@ -144,7 +144,7 @@ test('record ends at --max-bytes, and says so', async () => {
   expect(err).toBe('recording through ada\nrecording stopped: reached the --max-bytes limit\n')
 })
 
-/** ada has no role. web-1 serves, web-2 drains, and worker-1 has crashed. */
+/** Starts a cluster in which ada has no role, web-1 is ready, web-2 is draining and worker-1 has crashed. */
 const mixedCluster = async () => {
   const ada = await startNode('ada')
   const seeds = [`127.0.0.1:${ada.address.port}`]
@@ -162,7 +162,7 @@ const mixedCluster = async () => {
   return { ada, web1, web2, flags: ['-c', 'shop', '-s', ...seeds] }
 }
 
-test('members and top show only the members that fit all filters', async () => {
+test('`members` and `top` show only the members that match all filters', async () => {
   const { flags } = await mixedCluster()
   const namesWith = async (filters: string): Promise<string> => {
     const { out } = await run(['members', '--json', ...filters.split(' '), ...flags])
@@ -190,7 +190,7 @@ test('members and top show only the members that fit all filters', async () => {
   expect(screen.out.match(/(web|worker)-\d/g)).toEqual(['worker-1'])
 })
 
-test('watch prints only the chosen keys of the chosen members', async () => {
+test('`watch` prints only the selected keys of the selected members', async () => {
   const { ada, web1, flags } = await mixedCluster()
   const write = (): void => {
     ada.set('queue:mail', 1)
@@ -202,7 +202,7 @@ test('watch prints only the chosen keys of the chosen members', async () => {
   expect(out).toMatch(/^\S+ {2}web-1 set queue:mail = 3\n$/)
 })
 
-test('watch with a role follows a new member until it is forgotten', async () => {
+test("`watch --role` follows a new member until it's forgotten", async () => {
   const ada = await startNode('ada', { tuning: { failedGraceMs: 2000 } })
   const seeds = [`127.0.0.1:${ada.address.port}`]
   let web: Promise<Gossip> | undefined
@@ -217,7 +217,7 @@ test('watch with a role follows a new member until it is forgotten', async () =>
   expect(out).toMatch(/^\S+ {2}web joined\n(\S+ {2}web \w+\n)+$/)
 })
 
-test('owner prints what the seed computes, and explains why nobody owns a key', async () => {
+test('`owner` prints the owner that the seed computes, or explains why a key has no owner', async () => {
   const { ada, flags } = await mixedCluster()
   const keys = ['cart:1', 'cart:2', 'cart:3', 'cart:4', 'cart:5']
   expect(new Set(keys.map((key) => ada.owner(key)))).toEqual(new Set(['ada', 'web-1']))
@@ -231,7 +231,7 @@ test('owner prints what the seed computes, and explains why nobody owns a key', 
   await expectSentence(['owner', 'job', '--role', 'wbe', ...flags], 'the roles are cache, web, worker')
 })
 
-test('map prints the newest values of a shared map, also after their writer has crashed, and no member sees it', async () => {
+test("`map` prints a shared map's latest values without joining the cluster, even after their writer crashes", async () => {
   const { ada, bob, flags } = await twoNodes()
   const ofAda = createSharedMap(ada, 'flags')
   const ofBob = createSharedMap(bob, 'flags')
@@ -250,8 +250,8 @@ test('map prints the newest values of a shared map, also after their writer has 
   expect([...ada.members.keys()]).toEqual(['ada', 'bob'])
 })
 
-test('map reads through the address of its seed, although the node advertises another one', async () => {
-  const ada = await startNode('ada', { host: '127.0.0.1', advertise: '127.0.0.78' }) // as behind a tunnel
+test("`map` connects to the seed's address even if the node advertises a different one", async () => {
+  const ada = await startNode('ada', { host: '127.0.0.1', advertise: '127.0.0.78' }) // as if behind a tunnel
   const shared = createSharedMap(ada, 'flags')
   await shared.ready()
   shared.set('beta', true)
@@ -259,10 +259,10 @@ test('map reads through the address of its seed, although the node advertises an
   expect(await run(['map', 'flags', 'beta', ...flags])).toEqual({ status: 0, out: 'true\n', err: '' })
 })
 
-describe('with the format of a later release', () => {
+describe("given data in a newer release's format,", () => {
   const bothVersions = /uses version 2 of the ".+" format, .* reads only version 1/
 
-  test('map and top name both versions of a replica', async () => {
+  test('`map` and `top` report the version mismatch for a map replica', async () => {
     const ada = await startNode('ada')
     for (const name of ['flags', recordsName]) mapNamespaceOf(ada, name).set(replicaKey, { format: 2 })
     const flags = ['-c', 'shop', '-s', `127.0.0.1:${ada.address.port}`]
@@ -270,7 +270,7 @@ describe('with the format of a later release', () => {
     expect((await run(['top', ...flags], { columns: 200, stopAt: bothVersions })).out).toMatch(bothVersions)
   })
 
-  test('top names both versions of the record of a job', async () => {
+  test('`top` reports the version mismatch for a job record', async () => {
     const ada = await startNode('ada')
     const records = createSharedMap(ada, recordsName)
     await records.ready()
@@ -281,7 +281,7 @@ describe('with the format of a later release', () => {
   })
 })
 
-test('top fits the terminal and restores it', async () => {
+test('`top` draws on the alternate screen, restores the terminal on exit, and rejects redirected output', async () => {
   const { flags } = await twoNodes()
   const { status, out } = await run(['top', ...flags], { columns: 60, stopAt: /bob .*ready/ })
   expect(status).toBe(0)
@@ -291,7 +291,7 @@ test('top fits the terminal and restores it', async () => {
   expect(err).toBe('grapevine-rx: "top" needs a terminal; use "members" or "watch" when redirecting output\n')
 })
 
-test('top shows the lag, traffic, requests and errors of each member, their shares of the keys, and the jobs', async () => {
+test("`top` shows the jobs and each member's lag, traffic, requests, errors and share of the keys", async () => {
   const { ada, bob, flags } = await twoNodes()
   createJobs(ada).schedule('report', '0 0 1 1 *', () => undefined)
   const request$ = createMessages(bob).request('ada', 'price', 1, { timeoutMs: 10 })
@@ -304,15 +304,15 @@ test('top shows the lag, traffic, requests and errors of each member, their shar
   expect(events).toEqual([])
 })
 
-test.each([16, 100])('a command finds the only node in a range of %i ports', async (size) => {
-  const { port } = (await startNode('ada', { host: '127.0.0.77', port: '21000-21999' })).address // no other test has this host
+test.each([16, 100])('`members` finds the only node in a seed range of %i ports', async (size) => {
+  const { port } = (await startNode('ada', { host: '127.0.0.77', port: '21000-21999' })).address // no other test uses this host
   for (const first of [port, port - size / 2, port - size + 1]) {
     const { out, err } = await run(['members', '-c', 'shop', '-s', `127.0.0.77:${first}-${first + size - 1}`])
     expect({ out, err }).toEqual({ out: expect.stringContaining('ada') as string, err: '' })
   }
 })
 
-test('agent is a member that owns no key until Ctrl-C, then leaves', async () => {
+test('`agent` joins as a member that owns no keys, and leaves on Ctrl-C', async () => {
   const { ada, flags } = await twoNodes()
   const left = new Promise((resolve) => ada.membership$.subscribe(({ kind }) => kind === 'left' && resolve(kind)))
   const running = run(['agent', '--name', 'legacy', '--set', 'port=8080', '--set', 'role=mail', ...flags], {
@@ -326,7 +326,7 @@ test('agent is a member that owns no key until Ctrl-C, then leaves', async () =>
   expect(await left).toBe('left')
 })
 
-test('agent --stdin publishes its input, and leaves when the input ends', async () => {
+test('`agent --stdin` publishes its input, and leaves when the input ends', async () => {
   const { ada, flags } = await twoNodes()
   const stdin = new PassThrough()
   const agent = run(['agent', '--name', 'legacy', '--stdin', ...flags], { stdin })
@@ -341,7 +341,7 @@ test('agent --stdin publishes its input, and leaves when the input ends', async 
   expect(await agent).toMatchObject({ status: 0, err: 'error: expected KEY=VALUE, not "nonsense"\n' })
 })
 
-test('why explains the last failure, also after a restart', async () => {
+test("`why` explains a peer's last failure, even after the peer restarts", async () => {
   const { ada, bob, flags } = await twoNodes()
   expect((await run(['why', 'bob', ...flags])).out).toBe('bob is alive, according to ada.\nada has not seen it fail.\n')
   await Promise.all([firstValueFrom(ada.failures$), bob.stop()])
@@ -353,14 +353,14 @@ test('why explains the last failure, also after a restart', async () => {
   expect(answer).toMatchObject({ status: 'alive', explanation: expect.stringContaining('silent') as string })
 })
 
-test('why names the reasons for which a seed may not know a peer that is gone', async () => {
+test("`why` explains why the seed might not know about a peer that's gone", async () => {
   const { flags } = await twoNodes()
   expect((await run(['why', 'eve', ...flags])).err).toMatch(
     /no member "eve"; known members: ada, bob\. .*left.*try a --seed that has been running longer\n$/,
   )
 })
 
-test('why asks its question again after the handshake of a cluster with a key', async () => {
+test('`why` repeats its question after the handshake with an encrypted cluster', async () => {
   const keys = [(await run(['key'])).out.trim()]
   const ada = await startNode('ada', { encryptionKeys: keys })
   const seed = `127.0.0.1:${ada.address.port}`
@@ -373,7 +373,7 @@ test('why asks its question again after the handshake of a cluster with a key', 
   expect(out).toContain('It was silent')
 })
 
-test('get reads a cluster with a key', async () => {
+test('`get` reads a value from an encrypted cluster', async () => {
   const key = (await run(['key'])).out
   await using ada = createGossip({ cluster: 'shop', name: 'ada', encryptionKeys: [key.trim()] })
   ada.set('text', 'x'.repeat(5000))
@@ -389,7 +389,7 @@ const expectSentence = async (argv: readonly string[], words: string, options?: 
   expect({ status, out }).toEqual({ status: 1, out: '' })
 }
 
-test('set and leave change a node through its inspector', async () => {
+test('`set`, `delete` and `leave` control a node through its inspector', async () => {
   const ada = await startNode('ada')
   const token = 'a-token-for-tests'
   const { url } = await inspect(ada, { token })
@@ -406,7 +406,7 @@ test('set and leave change a node through its inspector', async () => {
   expect(ada.status).toBe('stopped')
 })
 
-describe('set and delete with --map', () => {
+describe('`set` and `delete` with --map', () => {
   const token = 'a-token-for-tests'
   const schema = { beta: z.boolean(), 'a/b': z.string(), secret: z.string() }
   const inspectFlags = async (gossip: Gossip) => {
@@ -415,7 +415,7 @@ describe('set and delete with --map', () => {
     const { url } = await inspect(gossip, { token, maps: { flags: { from: shared, keys } } })
     return { shared, url, flags: ['--map', 'flags', '--admin', url, '--token', fileWith('token', token)] }
   }
-  /** ada has the inspector, and knows that bob has the map. */
+  /** Starts two nodes that have the map. ada runs the inspector, and already knows that bob has the map. */
   const twoHolders = async () => {
     const ada = await startNode('ada')
     const seeds = [`127.0.0.1:${ada.address.port}`]
@@ -427,7 +427,7 @@ describe('set and delete with --map', () => {
     return { ada, ofBob, seeds, ...inspected }
   }
 
-  test('end when the peers hold the write, and no member sees the command', async () => {
+  test('exit once the peers have the write, without joining the cluster', async () => {
     const { ada, ofBob, flags } = await twoHolders()
     const done = { status: 0, out: 'replicated to 1 peer\n', err: '' }
     expect(await run(['set', 'a/b=hello', ...flags])).toEqual(done)
@@ -440,7 +440,7 @@ describe('set and delete with --map', () => {
     expect([...ada.members.keys()]).toEqual(['ada', 'bob'])
   })
 
-  test('fail if a live peer does not confirm the write', async () => {
+  test("fail if a live peer doesn't confirm the write", async () => {
     const { ada, flags, seeds } = await twoHolders()
     const silent = await startNode('cem', { seeds })
     mapNamespaceOf(silent, 'flags').set(replicaKey, mapRegistrationOf(1))
@@ -461,7 +461,7 @@ describe('set and delete with --map', () => {
     expect(await run(['set', 'beta=true', ...flags])).toEqual({ status: 0, out: '', err: warning })
   })
 
-  test('write nothing that the schema or the inspector excludes, without the token, or before the map is ready', async () => {
+  test("write nothing if the key or value isn't allowed, the token is missing or the map isn't ready", async () => {
     const { shared, url, flags } = await inspectFlags(await startNode('ada'))
     await expectSentence(['set', 'beta=yes', ...flags], 'cannot set "beta" in shared map "flags"')
     await expectSentence(['set', 'bta=true', ...flags], 'is not in the schema')
@@ -479,8 +479,8 @@ describe('set and delete with --map', () => {
   })
 })
 
-describe('a command explains a problem', () => {
-  test('with the flags', async () => {
+describe('the CLI explains the error', () => {
+  test('for a missing flag, an unknown flag or command, or an unreadable key file', async () => {
     expect((await run(['members'])).err).toMatch(/'-c, --cluster <name>' not specified/)
     expect((await run(['members', '-c', 'shop'])).err).toMatch(/--seed <host:port> is missing/)
     expect((await run(['members', '-c', 'shop', '--sead', 'x'])).err).toMatch(
@@ -498,12 +498,12 @@ describe('a command explains a problem', () => {
     ['65535', ['agent', '-c', 'shop', '--port', '99999']],
     ['must be a whole number from 1', ['set', 'a=1', '--ttl-ms', 'soon', ...admin]],
     ['the token must be one line', ['leave', '--token', fileWith('lines', 'a\nb'), ...admin]],
-  ])('with the value of a flag, and exits with 2: %s', async (words, argv) => {
+  ])('and exits with 2 for an invalid flag value: %s', async (words, argv) => {
     expect(await run(argv)).toEqual({ status: 2, out: '', err: expect.stringContaining(words) as string })
   })
 
   test.each(['me:hunter2', ':hunter2', 'hunter2'])(
-    'with credentials in --admin, without printing them: %s',
+    'without printing the credentials when the --admin URL contains %s',
     async (login) => {
       const { status, err } = await run([
         'leave',
@@ -518,7 +518,7 @@ describe('a command explains a problem', () => {
     },
   )
 
-  test('with the cluster name, the key, the port or the terminal', async () => {
+  test("for a wrong cluster name or key, a port that's in use, or a narrow terminal", async () => {
     const { ada, flags } = await twoNodes()
     await expectSentence(['members', ...flags, '-c', 'blog'], 'it belongs to cluster shop, not blog')
     await expectSentence(['members', ...flags, '-k', fileWith('key', (await run(['key'])).out)], '--key')
@@ -526,7 +526,7 @@ describe('a command explains a problem', () => {
     await expectSentence(['top', ...flags], 'at least 30 columns', { columns: 20 })
   })
 
-  test('when another program or nothing listens at the address', async () => {
+  test('when another program, or nothing, is listening at the address', async () => {
     const server = createServer((_, response) => response.end('hello')).listen(0, '127.0.0.1')
     await new Promise((resolve) => server.once('listening', resolve))
     const address = `127.0.0.1:${(server.address() as AddressInfo).port}`

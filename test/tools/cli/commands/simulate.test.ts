@@ -21,7 +21,7 @@ const run = async (line: string, { isTTY = false } = {}) => {
 }
 const quick = 'simulate --nodes 4 --duration-s 5 --writes 1 --newcomers 1 --crashes 1 --seed 3'
 
-test('simulate prints the setup and a table of its measurements', async () => {
+test('`simulate` prints the setup and a table of measurements', async () => {
   const { status, out, err } = await run(`${quick} --loss 0.05`)
   expect({ status, err }).toEqual({ status: 0, err: '' })
   expect(out.replace(/\d+([.,]\d+)?/g, '#').replace(/ +/g, ' ')).toBe(
@@ -49,7 +49,7 @@ largest message, bytes # idle; # in the whole run
   )
 })
 
-test('simulate --json prints the same document for the same flags [slow]', async () => {
+test('`simulate --json` prints the same output for the same flags [slow]', async () => {
   const { out } = await run(`${quick} --json`)
   expect(JSON.parse(out)).toMatchObject({
     setup: { nodes: 4, seed: 3 },
@@ -59,7 +59,7 @@ test('simulate --json prints the same document for the same flags [slow]', async
   expect((await run(`${quick} --json`)).out).toBe(out)
 })
 
-test('simulate passes its flags on to the simulation, the network and the nodes [slow]', async () => {
+test('`simulate` passes its flags to the simulation, the network and the nodes [slow]', async () => {
   const { out } = await run(
     `${quick} --json --loss 0.05 --latency-ms=20 --split-s 1 -o tuning.fanout=2 -o tuning.suspectPhi=4`,
   )
@@ -103,7 +103,7 @@ test.each([
   expect(await run(line)).toEqual({ status: 2, out: '', err: expect.stringContaining(words) as string })
 })
 
-test('simulate shows its phases on a terminal [slow]', async () => {
+test('`simulate` shows its progress when stderr is a terminal [slow]', async () => {
   const { err } = await run(`${quick} --repeats 2`, { isTTY: true })
   expect(err).toMatch(/^seed 3: start \.\.\.\nseed 3: idle [^]*seed 4: start/)
 })

@@ -20,7 +20,7 @@ const screenOf = (view: TopView, members: readonly TopMember[], width = 34, heig
   view.lines(members, { width, height }, nowMs).map((line) => line.trimEnd())
 const newView = (silentForMs = 0) => new TopView('shop', { sourceName: 'ada', silentForMs }, false)
 
-test('top shows failed members first, cuts long lines, and scrolls up to the last member', () => {
+test('`top` lists failed members first, truncates long lines, and stops scrolling at the last member', () => {
   const members = ['ada', 'bob', 'cem', 'dan'].map((name) => memberOf(name, { values: { 'a\n': 'x'.repeat(50) } }))
   const view = newView()
   expect(screenOf(view, members)).toEqual([
@@ -36,7 +36,7 @@ test('top shows failed members first, cuts long lines, and scrolls up to the las
   expect(view.visibleNames).toEqual(['ada', 'bob', 'dan'])
 })
 
-test('top shows the zone of a member, unless that only repeats its host', () => {
+test("`top` shows a member's zone unless it's the same as the host", () => {
   const screen = screenOf(newView(), [memberOf('ada', { zone: 'east' }), memberOf('bob')])
   expect(screen.slice(1, 4)).toEqual([
     'NAME  ZONE  STATUS  UPTIME',
@@ -45,7 +45,7 @@ test('top shows the zone of a member, unless that only repeats its host', () => 
   ])
 })
 
-test('top shows rates from two answers, none for a member that has stopped answering, and failed jobs first', () => {
+test('`top` computes rates from two samples, omits them for an unresponsive member, and lists failed jobs first', () => {
   const view = newView()
   const figures = { atMs: 0, lagMs: 1500, messages: 100, requests: 10, errors: 3, relayedPeers: 1 }
   for (const name of ['ada', 'bob']) view.setFigures(name, figures)
@@ -69,18 +69,18 @@ test('top shows rates from two answers, none for a member that has stopped answe
   ])
 })
 
-test('top shows the last five events, the newest first', () => {
+test('`top` shows the last five events, newest first', () => {
   const view = newView()
   for (const peer of 'abcdef') view.add({ kind: 'joined', peer } as MembershipEvent)
   const events = screenOf(view, [], 34, 40).filter((line) => line.endsWith('joined'))
   expect(events.map((line) => line.split(' ').at(-2))).toEqual(['f', 'e', 'd', 'c', 'b'])
 })
 
-test('top says when its view is outdated', () => {
+test('`top` says when its view is out of date', () => {
   expect(screenOf(newView(9000), [])[0]).toBe('shop: no answer for 9 s')
 })
 
-test('the next run of a job is never in the past, and nothing happened 0 s ago', () => {
+test('formatNextRun and formatAge print "due now" and "just now" instead of zero or negative times', () => {
   const texts = [17_000, 400, -400, -9000, -30_000].map(formatNextRun)
   expect(texts).toEqual(['in 17 s', 'due now', 'due now', 'due now', '30 s overdue'])
   expect([-300, 400, 3000].map(formatAge)).toEqual(['just now', 'just now', '3 s ago'])

@@ -2,10 +2,10 @@ import { describeSetup } from '../../../../src/tools/cli/commands/simulate.js'
 import { defaultSetup, quantile, runSimulation, type SimulationSetup } from '../../../../src/tools/cli/simulation.js'
 
 const small: SimulationSetup = { ...defaultSetup, nodes: 12, durationS: 10, writes: 3, newcomers: 2, crashes: 2 }
-/** Matches a time within the limit. */
+/** Matches a finite time, meaning that the measurement didn't time out. */
 const finite = { asymmetricMatch: Number.isFinite }
 
-test('a simulation takes all samples, and an event reaches half of the nodes before all', () => {
+test('runSimulation collects every sample, and events reach half of the nodes no later than all of them', () => {
   const measures = runSimulation(small)
   expect(measures.times.allKnowAllMs).toEqual([finite])
   for (const [i, all] of measures.times.writeAllMs.entries()) {
@@ -18,7 +18,7 @@ test('a simulation takes all samples, and an event reaches half of the nodes bef
   for (const [i, all] of measures.times.crashAllMs.entries()) {
     expect(all).toBeGreaterThanOrEqual(measures.times.crashHalfMs[i]!)
     expect(measures.times.crashHalfMs[i]).toBeGreaterThanOrEqual(measures.times.crashFirstMs[i]!)
-    expect(measures.times.crashFirstMs[i]).toBeGreaterThan(600) // the shortest time in which a node can refute a suspicion
+    expect(measures.times.crashFirstMs[i]).toBeGreaterThan(600) // the minimum time that a node gets to refute a suspicion
   }
   expect(measures.times.crashAllMs).toHaveLength(2)
   expect(measures.falseFailures).toBe(0)
@@ -29,7 +29,7 @@ test('a simulation takes all samples, and an event reaches half of the nodes bef
   expect(measures.largestMessageBytes).toBeGreaterThanOrEqual(measures.idle.largestMessageBytes)
 })
 
-test('the seed determines the measures, and each repeat uses the next seed', () => {
+test('runSimulation is deterministic for a given seed, and uses the next seed for each repeat', () => {
   const lossy = { ...small, latencyMs: 3, jitterMs: 5, loss: 0.1 }
   const first = runSimulation(lossy)
   expect(first.idleCpuMsPerNodeSecond).toBeGreaterThan(0)
@@ -41,32 +41,33 @@ test('the seed determines the measures, and each repeat uses the next seed', () 
   expect(2 * both.idle.bytesPerNodeSecond).toBeCloseTo(first.idle.bytesPerNodeSecond + second.idle.bytesPerNodeSecond)
 })
 
-test('a simulation measures the utilization of a shared core', () => {
+test('runSimulation measures the utilization of a shared CPU core', () => {
   expect(runSimulation(small).idle.coreShare).toBe(0)
   const measures = runSimulation({ ...small, durationS: 60, inputCostMs: 2 })
-  // two timers and two messages a node-second, and the connections that open and close after the start
+  // Each node handles two timers and two messages per second, plus the connections that open and close after startup.
   const share = measures.idle.coreShare
   expect(share).toBeGreaterThan((12 * 4 * 2) / 1000)
   expect(share).toBeLessThan((12 * 5 * 2) / 1000)
   expect(measures.falseFailures).toBe(0)
 })
 
-test('a timeout gives an infinite sample', () => {
+test('runSimulation records a timeout as an infinite sample', () => {
   const deaf = runSimulation({ ...small, loss: 1, withinS: 2, durationS: 1 })
   expect(deaf.times.allKnowAllMs).toEqual([Infinity])
   expect(deaf.times.writeAllMs).toEqual([Infinity, Infinity, Infinity])
   expect(quantile(deaf.times.crashAllMs, 0.5)).toBe(Infinity)
 })
 
-test('a report about a live node counts as a false failure', () => {
+test("runSimulation counts a live node that's declared failed as a false failure", () => {
   const hasty = { tuning: { suspectPhi: 0.5 } }
-  // Most live nodes refute a suspicion, even over bad links: it takes a loss of 90 % for some to fail. Even then, a rare run has none.
+  // Live nodes usually refute a suspicion even over bad links, so it takes 90% loss for some to be declared failed.
+  // Even then an occasional run has no failures, so we try several seeds.
   const hasFalseFailure = (seed: number): boolean =>
     runSimulation({ ...small, seed, options: hasty, loss: 0.9, crashes: 0 }).falseFailures > 0
   expect([1, 2, 3, 4, 5].some(hasFalseFailure)).toBe(true)
 })
 
-test('quantiles count timeouts as the largest samples', () => {
+test('quantile treats timeouts as the largest samples', () => {
   expect(quantile([3, 1, 2, 4], 0)).toBe(1)
   expect(quantile([3, 1, 2], 0.5)).toBe(2)
   expect(quantile([3, Infinity, 2], 0.5)).toBe(3)
@@ -74,7 +75,7 @@ test('quantiles count timeouts as the largest samples', () => {
   expect(quantile([], 0.5)).toBe(0)
 })
 
-test('a split is detected, is not counted as a false failure, and heals', () => {
+test('runSimulation measures how long a split takes to be detected and to heal, without counting false failures', () => {
   const measures = runSimulation({ ...small, splitS: 40, crashes: 1 })
   const half = measures.times.splitHalfMs[0]!
   const all = measures.times.splitAllMs[0]!
@@ -87,14 +88,17 @@ test('a split is detected, is not counted as a false failure, and heals', () => 
   expect(measures.times.crashAllMs).toEqual([finite])
 })
 
-test.each([0, 0.2, 1])('a split with a share of %d has at least one node on each side', async (splitShare) => {
-  const measures = runSimulation({ ...small, splitS: 40, splitShare })
-  expect(measures.times.splitAllMs).toEqual([finite])
-  expect(measures.times.healAllMs[0]).toBeGreaterThan(0)
-  expect(measures.falseFailures).toBe(0)
-})
+test.each([0, 0.2, 1])(
+  'runSimulation puts at least one node on each side of a split when splitShare is %d',
+  async (splitShare) => {
+    const measures = runSimulation({ ...small, splitS: 40, splitShare })
+    expect(measures.times.splitAllMs).toEqual([finite])
+    expect(measures.times.healAllMs[0]).toBeGreaterThan(0)
+    expect(measures.falseFailures).toBe(0)
+  },
+)
 
-test('there are no split times without a split, or if no node detects it', () => {
+test('runSimulation reports no split times without a split, and infinite ones if no node detects it', () => {
   const { splitHalfMs, splitAllMs, healHalfMs, healAllMs } = runSimulation(small).times
   expect([splitHalfMs, splitAllMs, healHalfMs, healAllMs]).toEqual([[], [], [], []])
   const short = runSimulation({ ...small, splitS: 1 })
@@ -104,7 +108,7 @@ test('there are no split times without a split, or if no node detects it', () =>
   expect(short.falseFailures).toBe(0)
 })
 
-test('the description of a setup names its size, network, seed and split', () => {
+test('describeSetup lists the cluster size, network, seed and split', () => {
   expect(describeSetup({ ...small, splitS: 40 })).toBe(
     '12 nodes, 2 ms latency, 2 ms jitter, 0 % loss, seed 1, split for 40 s',
   )
