@@ -5,16 +5,20 @@ interface Outage {
   readonly fromMs: number
   readonly untilMs: number
   readonly fate: Fate
-  /** `undefined` if it hits all processes. */
+  /** The affected host, or `undefined` if the outage affects every process. */
   readonly host: string | undefined
 }
 
-/** The database of a history. Its calls fail from the fault of the plan until the applications stop acting. */
+/**
+ * A history's simulated database. Calls can fail from when the planned fault starts until the applications stop acting.
+ */
 export class DatabaseFaults {
   /**
-   * - `flaky`: single calls fail, are slow or are resent. Each operation must still succeed.
-   * - `failing`: calls also hang or arrive after their timeout. For a while, the database is down for one process or for all, or it lacks
-   *   its standby and then fails over.
+   * How unreliable the database is:
+   * - `sound`: no call fails.
+   * - `flaky`: individual calls fail, are slow or are resent. Every operation must still succeed.
+   * - `failing`: calls can also hang or arrive after they've timed out. There's also one outage, in which the database
+   *   is down for one or all processes, or loses its standby and then fails over.
    */
   readonly kind: 'sound' | 'flaky' | 'failing'
   readonly database: SimulatedDatabase

@@ -2,37 +2,40 @@ import type { History, Process } from './history.js'
 import { healthyAfterMs } from './overload.js'
 import { isClockFault, type Plan } from './plan.js'
 
-/** The library promises to find another way within this time after a link is cut, but only on links of up to 80 ms. */
+/** The library guarantees to route around a cut link within this time, but only if the latency is at most 80 ms. */
 const relayWithinMs = 10_000
 
-/** After the network has healed, TCP may wait this long for its next retransmission, and gossip for its next attempt. */
+/** The time allowed for recovery after the network heals, since both TCP and gossip may be waiting to retry. */
 const recoveryMs = 10_000
 
-/** A time during which a fault excuses a failure between two processes. */
+/** A period in which a fault excuses failures between two processes. */
 interface Disturbance {
   readonly fromMs: number
   readonly untilMs: number
 }
 
-/** The time for a message between two healthy processes that first have to learn of each other, and to connect. */
+/** Returns the time allowed for a message between two healthy processes, including discovery and connection setup. */
 export const transitMs = ({ plan, longestCpuWaitMs }: History): number =>
   1000 + 10 * (plan.latencyMs + longestCpuWaitMs)
 
 export const isCut = ({ fault }: Plan): boolean => ['cut', 'one-way cut', 'blocked port'].includes(fault.kind)
 
-/** Whether a link is cut for which the library promises no relay within a fixed time. */
+/** Checks whether the plan cuts a link whose latency is too high for the relay deadline to apply. */
 export const isSlowCut = (plan: Plan): boolean => isCut(plan) && plan.latencyMs > 80
 
-/** When communication first suffered. A wrong clock excuses no loss. */
+/**
+ * Returns when a fault first disrupted communication, or `Infinity` if none has. Clock faults don't count, because they
+ * don't excuse losses.
+ */
 export const calmUntilMs = ({ fault }: History): number =>
   fault === undefined || isClockFault(fault.kind) ? Infinity : fault.fromMs
 
-/** When the fault has kept two processes from communicating; `undefined` if it never has. */
+/** Returns the period in which the fault kept two processes from communicating, or `undefined` if it didn't. */
 const disturbanceOf = ({ fault, plan }: History, one: Process, other: Process): Disturbance | undefined => {
   if (fault === undefined) return undefined
   const { kind, victims, fromMs, untilMs } = fault
   const hasVictim = victims.includes(one) || victims.includes(other)
-  // A fault of the network also affects the next process on the host of a victim.
+  // Compare hosts, because a network fault also affects the next process on a victim's host.
   const hosts = [one, other].filter(({ host }) => victims.some((victim) => victim.host === host)).length
   const relayedMs = isSlowCut(plan) ? untilMs + recoveryMs : fromMs + relayWithinMs
   switch (kind) {
@@ -44,7 +47,7 @@ const disturbanceOf = ({ fault, plan }: History, one: Process, other: Process): 
     case 'pause':
       return hasVictim ? { fromMs, untilMs: untilMs + recoveryMs } : undefined
     case 'partition':
-      // A process that starts as the partition heals may join through the other side.
+      // A process that starts just as the partition heals may join through the other side.
       return hosts === 1 || [one, other].some(({ startMs }) => startMs > untilMs)
         ? { fromMs, untilMs: untilMs + recoveryMs }
         : undefined
@@ -65,13 +68,16 @@ const disturbanceOf = ({ fault, plan }: History, one: Process, other: Process): 
   }
 }
 
-/** Whether the fault has kept two processes from communicating at some moment of this time. */
+/** Checks whether the fault kept two processes from communicating at any point between `fromMs` and `untilMs`. */
 export const isDisturbed = (history: History, pair: [Process, Process], fromMs: number, untilMs = fromMs): boolean => {
   const disturbance = disturbanceOf(history, ...pair)
   return disturbance !== undefined && disturbance.fromMs <= untilMs && fromMs <= disturbance.untilMs
 }
 
-/** Whether a process did something, in this time, on a side of a partition whose processes had all ended before it healed. */
+/**
+ * Checks whether a process's work in the given period was stranded by a partition, meaning that no process on its side
+ * survived until the cluster recovered.
+ */
 export const isStranded = (history: History, process: Process, fromMs: number, untilMs: number): boolean => {
   const { fault, processes } = history
   if (fault?.kind !== 'partition' || untilMs < fault.fromMs || fromMs > fault.untilMs + recoveryMs) return false

@@ -13,11 +13,11 @@ test.each([
   ['--overload --workload calls presence map', '--overload needs'],
   ['--overload --workload values --fault crash', 'cannot be used with'],
   ['--together --workload map stored-map', '--together takes only'],
-])('npm run histories refuses %s', (line, advice) => {
+])('npm run histories rejects the flags %s', (line, advice) => {
   expect(() => parse(line)).toThrow(advice)
 })
 
-test('each night runs the histories with each flag that changes them', () => {
+test('the nightly workflow runs the histories with --workload, --fault, --together and --overload', () => {
   const workflow = readFileSync(join(__dirname, '../../../.github/workflows/nightly.yml'), 'utf8')
   const runs = Array.from(workflow.matchAll(/- histories -- (.*)/g), ([, line]) => parse(line!))
   expect(runs.filter(({ overload }) => overload)).toHaveLength(2)

@@ -4,12 +4,12 @@ import { type FaultKind, faultKinds } from './plan.js'
 import { together, type Workload } from './workload.js'
 import { combinable, workloads } from './workloads/index.js'
 
-/** The bounds of the other workloads assume short turns of the event loop. */
+/** The workloads that support `--overload`. The other workloads' time bounds assume short event loop turns. */
 const overloadable = ['values', 'calls map presence --together']
 
 const namesOf = (some: readonly Workload[]): string => some.map(({ name }) => name).join(' ')
 
-/** The flags, and the workloads that they select. It refuses a combination whose checks do not hold. */
+/** Parses the flags and selects the workloads. Rejects combinations for which the checks aren't valid. */
 export const parseFlags = (argv: readonly string[], program = new Command('npm run histories --')) => {
   const flags = readFlags(argv, program)
   const candidates = flags.together === true ? combinable : workloads

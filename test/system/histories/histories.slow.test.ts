@@ -16,9 +16,9 @@ import { values } from './workloads/values.js'
 
 const all = together(combinable)
 
-// `npm run histories` runs more seeds, and each workload alone.
+// `npm run histories` covers more seeds, and runs each workload separately.
 test.each(faultKinds.map((_, i) => drawPlan(i + 1)))(
-  'all entry points keep their promises through a deploy with the fault "$fault.kind"',
+  'all entry points keep their guarantees during a rolling deploy with the "$fault.kind" fault',
   async ({ seed }) => {
     const history = await runHistory(all, seed)
     expect(history.violations.length === 0 ? '' : describeHistory(all, history)).toBe('')
@@ -27,7 +27,7 @@ test.each(faultKinds.map((_, i) => drawPlan(i + 1)))(
 )
 
 test.each(faultKinds.map((_, i) => drawPlan(i + 1)))(
-  'all sources of keyed state obey the laws of the streams through the fault "$fault.kind"',
+  'all sources of keyed state obey the stream laws during a deploy with the "$fault.kind" fault',
   async ({ seed }) => {
     const history = await runHistory(streams, seed)
     expect(history.violations.length === 0 ? '' : describeHistory(streams, history)).toBe('')
@@ -36,18 +36,18 @@ test.each(faultKinds.map((_, i) => drawPlan(i + 1)))(
   },
 )
 
-// Both fail if a dialler gives up its place in the queue of a busy peer.
+// Both cases fail if a dialler times out and loses its place in a busy peer's queue.
 test.each([
   { cluster: 'with keys', workload: values, seed: 1 },
   { cluster: 'with calls, presence and a map', workload: together([calls, presence, map]), seed: 2 },
-])('a busy cluster $cluster becomes healthy again after an overload', async ({ workload, seed }) => {
+])('a busy cluster $cluster recovers from an overload', async ({ workload, seed }) => {
   const history = await runHistory(workload, seed, drawOverloadPlan)
   expect(history.violations.length === 0 ? '' : describeHistory(workload, history)).toBe('')
   expect(history.counts.get('false expiries during an overload')).toBeGreaterThan(0)
 })
 
 test.each([2, 5, 9].map(drawPlan))(
-  'jobs with a store keep their promises through the fault "$fault.kind"',
+  'jobs with a store keep their guarantees during a deploy with the "$fault.kind" fault',
   async ({ seed }) => {
     const history = await runHistory(storedJobs, seed)
     expect(history.violations.length === 0 ? '' : describeHistory(storedJobs, history)).toBe('')
@@ -56,7 +56,7 @@ test.each([2, 5, 9].map(drawPlan))(
 )
 
 test.each([2, 5, 9].map(drawPlan))(
-  'seeds in a store keep their promises through the fault "$fault.kind"',
+  'storeSeeds keeps its guarantees during a deploy with the "$fault.kind" fault',
   async ({ seed }) => {
     const history = await runHistory(storedSeeds, seed)
     expect(history.violations.length === 0 ? '' : describeHistory(storedSeeds, history)).toBe('')
@@ -64,8 +64,9 @@ test.each([2, 5, 9].map(drawPlan))(
   },
 )
 
-// A returning client has to wait for these pauses. In 116, a short-lived process emits while two others are paused.
-test('at least 95 % of the clients of Socket.IO recover in deploys with pauses, a partition or a cut link, and none wrongly', async () => {
+// These seeds make a reconnecting client wait for paused processes. In seed 116, a short-lived process emits while two
+// others are paused.
+test('at least 95% of Socket.IO reconnections recover, none incorrectly, despite pauses, partitions or cut links', async () => {
   let recoveries = 0
   let refusals = 0
   for (const { seed, fault } of [5, 36, 46, 74, 116, 158].map(drawPlan)) {
@@ -80,7 +81,7 @@ test('at least 95 % of the clients of Socket.IO recover in deploys with pauses, 
 })
 
 test.each([1, 4, 8].map(drawPlan))(
-  'a map with a store keeps its promises through the fault "$fault.kind"',
+  'a shared map with a store keeps its guarantees during a deploy with the "$fault.kind" fault',
   async ({ seed }) => {
     const history = await runHistory(storedMap, seed)
     expect(history.violations.length === 0 ? '' : describeHistory(storedMap, history)).toBe('')
@@ -89,7 +90,7 @@ test.each([1, 4, 8].map(drawPlan))(
 )
 
 test.each([3, 19].map(drawPlan))(
-  'a rate limit keeps its promises through the fault "$fault.kind" and the isolation of a process',
+  'rate limits keep their guarantees during the "$fault.kind" fault and when a process is isolated',
   async ({ seed }) => {
     const history = await runHistory(rateLimits, seed)
     expect(history.violations.length === 0 ? '' : describeHistory(rateLimits, history)).toBe('')
@@ -100,19 +101,22 @@ test.each([3, 19].map(drawPlan))(
 test.each([
   { durationMs: 179_000, broken: [] },
   { durationMs: 182_000, broken: ['the fault after the deploy ends'] },
-])('a fault of $durationMs ms after the deploy has its own deadline', async ({ durationMs, broken }) => {
-  const begin: Workload['begin'] = (history) => ({
-    start: () => ({ ready: Promise.resolve(), act: () => undefined }),
-    afterDeploy: async () => {
-      await history.sleep(durationMs)
-    },
-    check: () => undefined,
-  })
-  const history = await runHistory({ name: 'idle', actEveryMs: 10_000, settleMs: 0, begin }, 1)
-  expect(brokenRules(history)).toEqual(broken)
-})
+])(
+  'runHistory applies a separate 180 s deadline to an afterDeploy fault lasting $durationMs ms',
+  async ({ durationMs, broken }) => {
+    const begin: Workload['begin'] = (history) => ({
+      start: () => ({ ready: Promise.resolve(), act: () => undefined }),
+      afterDeploy: async () => {
+        await history.sleep(durationMs)
+      },
+      check: () => undefined,
+    })
+    const history = await runHistory({ name: 'idle', actEveryMs: 10_000, settleMs: 0, begin }, 1)
+    expect(brokenRules(history)).toEqual(broken)
+  },
+)
 
-test('a seed always gives the same history', async () => {
+test('runHistory produces the same history for the same seed', async () => {
   const describeRun = async () => describeHistory(all, await runHistory(all, 3), true)
   expect(await describeRun()).toBe(await describeRun())
 })

@@ -5,31 +5,34 @@ import type { NodeTime } from '../../../src/tools/testing/node-time.js'
 import { Dice } from '../fault-simulation/simulation/dice.js'
 import type { FaultKind, Plan } from './plan.js'
 
-/** Fixed, so that a seed always gives the same history. */
+/** A fixed encryption key, so that the same seed always produces the same history. */
 const keys = [Buffer.from('a key for histories, no secret..').toString('base64')]
 
-/** Something with the time of the simulation at which it happened. */
+/** Adds the simulated time at which an event happened. */
 export type Timed<T> = T & { readonly atMs: number }
 
-/** One process of a history. Its times are those of the simulation, and `Infinity` until the event has happened. */
+/** A process in a history. Its timestamps are in simulated time, and are `Infinity` until the event happens. */
 export interface Process {
-  /** Unique in the history: the host, with a prime for each earlier process on that host. */
+  /** A unique id within the history: the host name, plus one `'` for each earlier process on that host. */
   readonly id: string
-  /** Its name for the methods of the cluster and of the network. */
+  /** The name to pass to the simulated cluster's and network's methods. */
   readonly host: string
-  /** Its name for its peers. A later process may have the same one. */
+  /** The node name that its peers see. A later process may reuse it. */
   readonly name: string
-  /** `undefined` unless the plan has machines. */
+  /** The machine that it runs on, or `undefined` unless the plan sets `hasMachines`. */
   readonly machine: string | undefined
   readonly gossip: Gossip
-  /** The scheduler for the timers of its application. */
+  /** The scheduler for the application's timers. */
   readonly time: NodeTime
-  /** Emits when it ends, also to a later subscriber. For a killed process that is before the library notices anything. */
+  /**
+   * Emits when the process exits, and replays that to late subscribers. If the process is killed, this emits before the
+   * library notices.
+   */
   readonly ended$: Observable<void>
   readonly startMs: number
-  /** When its application became ready. */
+  /** When the application became ready. */
   readyMs: number
-  /** When it called `leave`. */
+  /** When the process called `leave`. */
   leaveMs: number
   endMs: number
   wasKilled: boolean
@@ -37,31 +40,34 @@ export interface Process {
   readonly membership: Timed<MembershipEvent>[]
 }
 
-/** The fault as it has happened. */
+/** The fault as it actually played out. */
 export interface Fault {
   readonly kind: FaultKind
-  /** The affected processes, the two ends of a link, the smaller side of a partition, or all on a lost machine or a slow core. */
+  /**
+   * The affected processes. Depending on the fault, these may be both ends of a link, the smaller side of a partition,
+   * or every process on a lost machine or slow core.
+   */
   readonly victims: readonly Process[]
   readonly fromMs: number
-  /** For a slow core, the last time at which it was overloaded. */
+  /** When the fault ends. For a slow core, this is the last time it was overloaded. */
   untilMs: number
 }
 
 export interface Violation {
-  /** The broken promise, in the same words for each history. */
+  /** The guarantee that was violated, worded identically in every history. */
   readonly rule: string
   readonly detail: string
 }
 
-/** A simulated cluster, and the record of what happens in it. */
+/** A simulated cluster, together with a record of everything that happens in it. */
 export class History {
   readonly cluster: SimulatedCluster
   readonly dice: Dice
-  /** All processes in the order of their starts, also those that have ended. */
+  /** All processes in start order, including those that have exited. */
   readonly processes: Process[] = []
-  /** `undefined` until it begins, and in a calm deploy. */
+  /** The injected fault. It's `undefined` until the fault starts, and stays so in a fault-free deploy. */
   fault: Fault | undefined
-  /** The longest time for which work has waited for a slow core. */
+  /** The longest that any work has had to wait for a slow core. */
   longestCpuWaitMs = 0
   /** When the applications stopped acting. */
   quietMs = Infinity
@@ -80,7 +86,7 @@ export class History {
     return this.cluster.scheduler.now()
   }
 
-  /** The processes that have not ended. */
+  /** The processes that are still running. */
   get running(): Process[] {
     return this.processes.filter(({ endMs }) => endMs === Infinity)
   }
@@ -89,22 +95,22 @@ export class History {
     await firstValueFrom(timer(ms, this.cluster.scheduler))
   }
 
-  /** Reports a broken promise. */
+  /** Records that a guarantee was violated. */
   violate(rule: string, detail: string): void {
     this.violations.push({ rule, detail })
   }
 
-  /** Counts something for the summary of a fuzz run, which thereby shows that the checks had something to check. */
+  /** Increments a counter for the fuzz run's summary, which shows that the checks were actually exercised. */
   count(what: string, count = 1): void {
     this.counts.set(what, (this.counts.get(what) ?? 0) + count)
   }
 
-  /** Adds a line to the report of a failure. */
+  /** Adds a line to the failure report. */
   note(text: string): void {
     this.lines.push({ atMs: this.nowMs, text, isDetail: false })
   }
 
-  /** Adds a line that only `--verbose` prints. */
+  /** Adds a line that is only printed with `--verbose`. */
   trace({ id }: Pick<Process, 'id'>, text: string): void {
     this.lines.push({ atMs: this.nowMs, text: `${id} ${text}`, isDetail: true })
   }

@@ -1,5 +1,6 @@
-// npm run histories: see docs/internals/how-the-library-is-tested.md.
-// It runs as a bundle, because tsx sets the name of each closure that it creates, which nearly doubles the time of a history.
+// Entry point for `npm run histories`. See docs/internals/how-the-library-is-tested.md.
+// It's bundled rather than run with tsx, because tsx sets the name of every closure as it's created, which nearly
+// doubles the running time.
 import { parseFlags } from './flags.js'
 import { drawOverloadPlan, drawPlan } from './plan.js'
 import { brokenRules, describeHistory, describePlan } from './report.js'
@@ -21,7 +22,9 @@ const chosenSeeds = (): number[] => {
   return chosen
 }
 
-/** Prints the first failing history in full, and one line for each further one. */
+/**
+ * Runs a workload on the chosen seeds. Prints the first failing history in full, and one line for each later failure.
+ */
 const fuzz = async (workload: Workload): Promise<void> => {
   const counts = new Map<string, number>()
   let failed = 0

@@ -4,25 +4,29 @@ import type { Platform } from './platform.js'
 import { seconds } from './report.js'
 import { recordWaits } from './slow-core.js'
 
-/** The cluster must be healthy again this long after the overload. */
+/** The deadline for the cluster to recover after the overload ends. */
 export const healthyAfterMs = 25_000
 
-/** How long the cluster must stay healthy before the overload, and after its recovery. */
+/** How long the cluster must stay healthy before the overload and after recovering. */
 const beforeMs = 10_000
 const afterMs = 20_000
 
-/** With features, a new process accepts two connections from each peer, and then talks to each replica of a map. */
+/**
+ * How many event loop turns a new process may take to become ready, per peer. With features enabled, it accepts two
+ * connections from each peer and then contacts every replica of a map.
+ */
 const readyWithinTurnsForEachPeer = 6
 
 const renewEveryMs = 2000
 const leaseMs = 8000
 
-/** The cost of each message and timer. The applications cause nearly all of the load. */
+/** The CPU time for each message and timer. It's small, so nearly all the load comes from the applications. */
 const inputCostMs = 0.01
 
 /**
- * The applications of a larger cluster keep each turn of the event loop busy. Then all connections are reset, and the turns take much
- * longer for some time. The cluster was healthy under the steady load, so it must become healthy again while that load goes on.
+ * Runs the overload scenario on a larger cluster, whose applications keep every event loop turn busy. All connections
+ * are then reset, and turns take much longer for a while. Since the cluster was healthy under the steady load, it must
+ * recover while that load continues.
  */
 export const runOverload = async (history: History, platform: Platform): Promise<void> => {
   const { plan, cluster, dice } = history
@@ -57,7 +61,10 @@ export const runOverload = async (history: History, platform: Platform): Promise
   turns.stop()
 }
 
-/** Work of the applications that takes the same time in each turn. All processes share one core, and so have the same turns. */
+/**
+ * Simulates application work that takes a fixed time per event loop turn. All processes share one core, so their turns
+ * coincide.
+ */
 class BusyTurns {
   #turnMs = 0
   #working: Subscription | undefined
@@ -80,7 +87,7 @@ class BusyTurns {
     this.history.cluster.core.costMs = 0
   }
 
-  /** Occupies the core after the work that waits, and completes when the core is free again. */
+  /** Queues one turn's work on the core, and completes when the core is free again. */
   #turn$(): Observable<unknown> {
     const { core, scheduler } = this.history.cluster
     core.costMs = this.#turnMs
@@ -101,7 +108,10 @@ const holdLease = (history: History, process: Process): Process => {
   return process
 }
 
-/** No process ends, and each renews its lease. So only the overload excuses a failure or an expiry. */
+/**
+ * Reports failures and lease expiries that the overload doesn't excuse. They're all false alarms, because no process
+ * exits and each keeps renewing its lease.
+ */
 const watchHealth = (history: History, process: Process): Process => {
   const { id, gossip } = process
   const expectOverload = (what: 'failures' | 'expiries', peer: string): void => {
@@ -117,7 +127,10 @@ const watchHealth = (history: History, process: Process): Process => {
   return process
 }
 
-/** A node that has lost a peer or its lease for good reports nothing further. */
+/**
+ * Checks that every node sees all running nodes and their leases. Watching events isn't enough, because a node that has
+ * permanently lost a peer or lease emits nothing more about it.
+ */
 const checkMembers = (history: History): void => {
   for (const { id, gossip } of history.running) {
     const lacking = history.running.filter(

@@ -1,70 +1,79 @@
 import { seededRandom } from 'grapevine-rx/testing'
 import { Dice } from '../fault-simulation/simulation/dice.js'
 
-/** The fault that happens during the deploy, with the shortest and the longest time for which it lasts. */
+/** The faults that can happen during the deploy, each with its minimum and maximum duration. */
 const durationsMs = {
-  /** A calm deploy, as a control. */
+  /** A fault-free deploy, as a control. */
   none: [0, 0],
   /** A process is killed, and its machine refuses connections. */
   crash: [0, 0],
   /** A process is killed, and its machine never answers again. */
   vanish: [0, 0],
-  /** A process is killed, and the next one starts under its name after this time. */
+  /** A process is killed, and after this delay a new one starts with the same name. */
   restart: [0, 1000],
   pause: [5000, 25_000],
-  /** No packet passes between two hosts. */
+  /** All packets between two hosts are dropped. */
   cut: [5000, 40_000],
-  /** The packets from one host to another are lost. */
+  /** Packets from one host to another are dropped, in that direction only. */
   'one-way cut': [5000, 40_000],
   /** A firewall drops or rejects new connections to one host. */
   'blocked port': [5000, 40_000],
-  /** One or two hosts lose all others. New processes start among the others. */
+  /** One or two hosts are cut off from the rest. New processes start on the side with the rest. */
   partition: [5000, 40_000],
-  /** The wall clock of a process is a day ahead or behind. */
+  /** One process's wall clock jumps a day forward or back. */
   'clock step': [5000, 40_000],
-  /** The wall clock of one process, old or new, is minutes or hours ahead or behind from its start to its end. */
+  /** One process, old or new, has a wall clock that is off by minutes or hours for its whole life. */
   'wrong clock': [0, 0],
-  /** One of three machines is switched off with all its processes, and stays off. */
+  /** One of the three machines is permanently switched off, killing all its processes. */
   'lost machine': [0, 0],
-  /** All processes share a core from now on, of which they need a quarter to a half without a deploy. */
+  /** From this point on, all processes share one core. Without a deploy, they use 25–50% of it. */
   'slow CPU': [0, 0],
-  /** The same, and users cause nine times the load for this time. */
+  /** Like 'slow CPU', but users also generate nine times the normal load for this long. */
   peak: [5000, 15_000],
 } as const
 
-/** An overload needs a larger cluster, and so has histories of its own, without a deploy. */
+/** An overload needs a larger cluster, so it runs in separate histories that have no deploy. */
 export type FaultKind = keyof typeof durationsMs | 'overload'
 
 export const faultKinds = Object.keys(durationsMs) as readonly (keyof typeof durationsMs)[]
 
-/** What a seed decides before its history begins. */
+/** The parameters of a history, which are drawn from its seed before it starts. */
 export interface Plan {
   readonly seed: number
-  /** How many processes serve before and after the deploy. */
+  /** The number of processes before and after the deploy. */
   readonly size: number
-  /** The time that a packet takes in one direction. */
+  /** The one-way network latency. */
   readonly latencyMs: number
   readonly isEncrypted: boolean
-  /** Whether the processes are spread over three machines, which are their zones. Otherwise each host is a zone. */
+  /**
+   * Whether the processes are spread across three machines, which act as zones. Otherwise, each host is its own zone.
+   */
   readonly hasMachines: boolean
-  /** Whether each process holds its node with `delayReady` until the application is ready. */
+  /** Whether each process calls `delayReady` to keep its node unready until the application is ready. */
   readonly delaysReady: boolean
   /**
-   * - `surge`: a new process gets a new name, and the old one leaves when it is ready, as in a Deployment of Kubernetes.
-   * - `in place`: the old process leaves first, and the new one takes its name, as in a StatefulSet.
-   * - `no surge`: the old process leaves first, and the new one gets a new name, as with `maxSurge: 0`. As few as two processes remain.
+   * How processes are replaced:
+   * - `surge`: the new process gets a new name, and the old one leaves once it's ready, as in a Kubernetes Deployment.
+   * - `in place`: the old process leaves first, and the new one reuses its name, as in a StatefulSet.
+   * - `no surge`: the old process leaves first, and the new one gets a new name, as with `maxSurge: 0`. The cluster can
+   *   shrink to two processes.
    */
   readonly deploy: 'surge' | 'in place' | 'no surge'
   readonly fault: {
     readonly kind: FaultKind
-    /** The fault begins `delayMs` after the deploy has begun to replace this process, counted from 0. */
+    /** The zero-based step of the deploy that triggers the fault. The fault starts `delayMs` after that step does. */
     readonly step: number
     readonly delayMs: number
     readonly durationMs: number
   }
-  /** Another process is paused, too. The delay counts from the beginning of the first pause, and ends within it. */
+  /**
+   * Pauses a second process too. The delay is measured from the start of the first pause, and is short enough that the
+   * two overlap.
+   */
   readonly secondPause: Period | undefined
-  /** An extra process starts after the fault has begun, works for this duration and leaves, as in a deploy that is rolled back. */
+  /**
+   * An extra process that starts after the fault does, works for `durationMs` and leaves, as in a rolled-back deploy.
+   */
   readonly shortLivedProcess: Period | undefined
 }
 
@@ -73,7 +82,7 @@ interface Period {
   readonly durationMs: number
 }
 
-/** Consecutive seeds take the faults in turn, so a few seeds cover all of them. */
+/** Draws the plan for a seed. Consecutive seeds cycle through the faults, so a few seeds cover them all. */
 export const drawPlan = (seed: number): Plan => {
   const dice = new Dice(seededRandom(seed))
   const kind = faultKinds[seed % faultKinds.length]!
@@ -100,7 +109,10 @@ export const drawPlan = (seed: number): Plan => {
   return lacksSurge ? { ...plan, deploy: 'no surge' } : plan
 }
 
-/** The queue of a process outlasts the timeout of its diallers only if it has many peers. */
+/**
+ * Draws the plan for an overload. The cluster is large because it takes many peers to make a process's queue longer
+ * than their dial timeout.
+ */
 export const drawOverloadPlan = (seed: number): Plan => {
   const dice = new Dice(seededRandom(seed))
   return {
@@ -114,10 +126,16 @@ export const drawOverloadPlan = (seed: number): Plan => {
   }
 }
 
-/** The promises about faults of the network assume a third process, which a deploy without a surge may lack. */
+/**
+ * The faults that can be combined with a 'no surge' deploy. The guarantees for network faults assume a third process,
+ * which that deploy may not have.
+ */
 const faultsWithoutSurge: readonly FaultKind[] = ['none', 'crash', 'vanish', 'restart']
 
-/** These draws have their own dice, so they do not change the rest of a seed's plan. */
+/**
+ * Draws the second pause and the short-lived process. They use separate dice, so they don't affect the rest of the
+ * seed's plan.
+ */
 const drawExtras = (seed: number, kind: FaultKind): Pick<Plan, 'secondPause' | 'shortLivedProcess'> => {
   const dice = new Dice(seededRandom(seed + 2 ** 30))
   const secondPause = { delayMs: dice.between(0, durationsMs.pause[0]), durationMs: dice.between(...durationsMs.pause) }
@@ -128,19 +146,20 @@ const drawExtras = (seed: number, kind: FaultKind): Pick<Plan, 'secondPause' | '
   }
 }
 
-/** The time from the beginning of the fault to its end, which includes a second pause. */
+/** Returns the fault's total duration, including any second pause. */
 export const totalFaultMs = ({ fault, secondPause }: Plan): number =>
   Math.max(fault.durationMs, secondPause === undefined ? 0 : secondPause.delayMs + secondPause.durationMs)
 
 const drawSize = (dice: Dice, kind: FaultKind, deploy: Plan['deploy']): number => {
-  // Some machine has two processes, and each machine keeps one while another is replaced.
+  // Use enough processes that some machine has two, and that every machine still has one while a process is being
+  // replaced.
   if (kind === 'lost machine') return deploy === 'surge' ? dice.between(4, 6) : 6
-  // Three processes remain while one is replaced, so a cut link leaves a way through the third.
+  // Keep three processes running during each replacement, so that traffic can be relayed around a cut link.
   return deploy === 'surge' ? dice.between(3, 4) : 4
 }
 
-/** Whether the wall clock of a process is wrong. That excuses no loss and no delay. */
+/** Checks whether the fault skews a process's wall clock. Clock faults don't excuse losses or delays. */
 export const isClockFault = (kind: FaultKind): boolean => kind === 'clock step' || kind === 'wrong clock'
 
-/** Whether the processes share a slow core. */
+/** Checks whether the fault makes the processes share a slow core. */
 export const isCpuFault = (kind: FaultKind): boolean => ['slow CPU', 'peak', 'overload'].includes(kind)

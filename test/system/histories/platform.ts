@@ -20,29 +20,29 @@ import { simulatedPort } from '../../../src/tools/testing/simulated-cluster.js'
 import type { History, Process } from './history.js'
 import type { Application, Run } from './workload.js'
 
-/** The DNS name that lists all running processes. It is the default seed of each. */
+/** The DNS name that resolves to all running processes. They use it as their default seed. */
 export const service = 'pods'
 
-/** Shorter than the expiry of any lease in a store. */
+/** The default lifetime of a process in a restart loop. It's shorter than any lease in a store. */
 const shortLifeMs = 12_000
 
 const machines = ['m1', 'm2', 'm3']
 
-/** Where and how a process starts. */
+/** Where to start a process. */
 export interface Start {
-  /** Default: a new one. */
+  /** Defaults to a new host. */
   readonly host?: string | undefined
-  /** By default, and if this one is switched off: the machine with the fewest processes. */
+  /** If this is omitted or the machine is switched off, the one with the fewest processes is used. */
   readonly machine?: string | undefined
 }
 
-/** Starts and ends the processes of a history, as Kubernetes does. */
+/** Starts and stops a history's processes, the way Kubernetes would. */
 export class Platform {
   readonly #controls = new Map<Process, { readonly end: () => void; readonly isUp: Promise<unknown> }>()
   readonly #switchedOff = new Set<string>()
-  /** How many times the normal load the users add to it. */
+  /** The extra load from users, as a multiple of the normal load. */
   readonly #extraLoad = new BehaviorSubject(0)
-  /** The process whose clock is wrong from its start, by its place in the order of starts. */
+  /** The process that will start with a wrong clock, identified by its index in start order. */
   #wrongClock: { readonly index: number; readonly offsetMs: number } | undefined
 
   constructor(
@@ -100,18 +100,18 @@ export class Platform {
     this.#record(process)
     const isReady = this.#runApplication(process, this.run.start(process))
     this.#controls.set(process, { end, isUp: firstValueFrom(merge(isReady, ended$)) })
-    // Subscribed last, so that the application still records what the library reports when the node stops.
+    // Subscribe last, so that the application can still record what the library reports as the node stops.
     gossip.status$.subscribe({ complete: () => queueMicrotask(end) })
     cluster.run(host)
     return process
   }
 
-  /** Resolves when the application is ready, or the process has ended. */
+  /** Resolves once the application is ready or the process has exited. */
   async untilUp(process: Process): Promise<void> {
     await this.#controls.get(process)!.isUp
   }
 
-  /** Sends SIGTERM, which a paused process handles when it resumes. */
+  /** Simulates SIGTERM. A paused process handles it when it resumes. */
   terminate(process: Process): void {
     process.time.whenRunning(() => {
       if (process.endMs !== Infinity) return
@@ -126,7 +126,10 @@ export class Platform {
     this.history.cluster.crash(process.host)
   }
 
-  /** Starts a process and kills it after `lifeMs`, until one meets the condition and keeps running. Returns the number of starts. */
+  /**
+   * Simulates a crash loop: keeps starting a process and killing it after `lifeMs`, until one passes `isHealthy` and is
+   * left running. Resolves to the number of starts.
+   */
   async restartUntil(isHealthy: (process: Process) => boolean, lifeMs = shortLifeMs): Promise<number> {
     const process = this.start()
     await this.history.sleep(lifeMs)
@@ -142,12 +145,12 @@ export class Platform {
     this.history.cluster.switchOff(machine)
   }
 
-  /** Gives a wrong clock to the process that will have this place in the order of starts, counted from 0. */
+  /** Arranges for a future process to have a wrong clock. `index` is its zero-based position in start order. */
   planWrongClock(index: number, offsetMs: number): void {
     this.#wrongClock = { index, offsetMs }
   }
 
-  /** Lets the users cause this many times the normal load. */
+  /** Sets the load from users to `factor` times the normal load. */
   setLoad(factor: number): void {
     this.#extraLoad.next(factor - 1)
   }
@@ -169,8 +172,7 @@ export class Platform {
     const { history } = this
     gossip.diagnostics$.pipe(takeUntil(ended$)).subscribe((diagnostic) => {
       diagnostics.push({ ...diagnostic, atMs: history.nowMs })
-      // The text after the semicolon is advice.
-      // The rest is advice, or a stack that differs between runs.
+      // Keep only the problem. The rest of the message is advice, or a stack trace that varies between runs.
       const [problem] = diagnostic.message.split(/[;\n]/)
       history.note(`${id} reports ${diagnostic.kind}: ${problem}`)
     })
@@ -182,7 +184,7 @@ export class Platform {
 
   async #runApplication(process: Process, { ready, act }: Application): Promise<void> {
     const { history, actEveryMs } = this
-    // An application may still work after it has begun to leave, as a server does for its last requests.
+    // An application may keep working after it starts to leave, like a server finishing its last requests.
     const lastWorkMs = history.dice.one([0, 300, 1500])
     if (lastWorkMs > 0) process.gossip.delayLeave('application', timer(lastWorkMs, process.time))
     if (history.plan.delaysReady) process.gossip.delayReady('application', ready)
@@ -194,7 +196,7 @@ export class Platform {
     }
     process.readyMs = history.nowMs
     history.note(`${process.id} is ready`)
-    // The users of a peak do not wait for the process, so their timers run outside it.
+    // During a peak, users don't slow down for a busy process, so their timers run on the cluster's scheduler.
     const peak$ = this.#extraLoad.pipe(
       switchMap((load) => (load === 0 ? NEVER : this.#randomTicks(actEveryMs / load, history.cluster.scheduler))),
       observeOn(process.time),

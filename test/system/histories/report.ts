@@ -4,7 +4,7 @@ import type { Workload } from './workload.js'
 
 const shownForEachRule = 3
 
-/** Formats a time of the simulation. */
+/** Formats a simulated time in seconds. */
 export const seconds = (ms: number): string => `${(ms / 1000).toFixed(3)} s`
 
 export const brokenRules = ({ violations }: History): string[] => [...new Set(violations.map(({ rule }) => rule))]
@@ -24,7 +24,7 @@ export const describePlan = ({ name }: Workload, plan: Plan): string =>
     ...(plan.shortLivedProcess ? ['a short-lived process'] : []),
   ].join(', ')
 
-/** A history in words: its plan, what happened, the broken promises, and the command that repeats it. */
+/** Formats a history's plan, events and violations, followed by the command to reproduce it. */
 export const describeHistory = (workload: Workload, history: History, isVerbose = false): string => {
   const { plan, lines, violations } = history
   const describeRule = (rule: string): string[] => {

@@ -7,17 +7,20 @@ import { Platform } from './platform.js'
 import { runScenario } from './scenario.js'
 import type { Workload } from './workload.js'
 
-/** The longest fault lasts 40 s, so a deploy or an `afterDeploy` that takes this long is stuck. */
+/**
+ * The timeout for the deploy and for `afterDeploy`. The longest fault lasts 40 s, so a phase that takes this long is
+ * stuck.
+ */
 const phaseWithinMs = 180_000
 
-/** Runs the history of a seed. The same seed and workload always give the same history. */
+/** Runs the history for a seed. The same seed and workload always produce the same history. */
 export const runHistory = async (workload: Workload, seed: number, draw = drawPlan): Promise<History> => {
   const history = new History(draw(seed))
   const { onUnhandledError } = config
   const thrown = (cause: unknown): void => history.violate('nothing throws', (cause as Error).stack ?? String(cause))
   config.onUnhandledError = thrown
   await runWorkload(history, workload).catch(thrown)
-  await afterTimers() // RxJS reports an unhandled error from a timer
+  await afterTimers() // RxJS reports unhandled errors asynchronously, from a timer
   config.onUnhandledError = onUnhandledError
   return history
 }

@@ -9,11 +9,11 @@ const dayMs = 86_400_000
 
 const peakFactor = 9
 
-/** How long the applications act before the deploy, and after both the deploy and the fault. */
+/** How long the applications run before the deploy, and after both the deploy and the fault have finished. */
 const beforeMs = 3000
 const afterMs = 4000
 
-/** Starts a cluster, and replaces each of its processes in turn while the fault of the plan happens. */
+/** Starts a cluster and replaces its processes one by one, injecting the planned fault along the way. */
 export const runScenario = async (history: History, platform: Platform): Promise<void> => {
   const { plan, dice } = history
   if (plan.fault.kind === 'wrong clock') {
@@ -76,7 +76,7 @@ const runSecondPause = async (history: History, process: Process): Promise<void>
   process.time.resume()
 }
 
-/** The processes that a fault hits. */
+/** Picks the processes that the fault will affect. */
 const drawVictims = ({ plan, dice, running }: History): readonly Process[] => {
   const { kind } = plan.fault
   const [one, other] = dice.some(running, 2) as [Process, Process]

@@ -2,23 +2,29 @@ import { interval, type Subscription } from 'rxjs'
 import type { Fault, History } from './history.js'
 import { seconds } from './report.js'
 
-/** The core counts as overloaded while work waits longer than this. Shorter waits excuse no failure. */
+/** The core counts as overloaded while work waits longer than this. Shorter waits don't excuse failures. */
 const overloadedFromMs = 500
 
-/** When work is late, the library must do less. So an overload ends within this time after the deploy and the peak. */
+/**
+ * The deadline for an overload to clear after the deploy and the peak. The library must back off when work runs late,
+ * so it can't keep an overload going.
+ */
 const recoveryWithinMs = 30_000
 
-/** The core has recovered if it has not been overloaded for this long. */
+/** The core counts as recovered after this long without being overloaded. */
 const calmForMs = 5000
 
 const measuringMs = 4000
 
-/** So small that no work waits noticeably, while the core still counts it. */
+/**
+ * The CPU time per input while measuring. It's enough for the core to count inputs, but too small to delay them
+ * noticeably.
+ */
 const measuringCostMs = 0.001
 
 /**
- * The one CPU core of all processes, in the faults that make it slow. Its speed follows from the normal load of the workload, so that
- * each workload fits on it, and only the deploy, a peak or the library's own retries can overload it.
+ * The single CPU core that all processes share during CPU faults. Its speed is calibrated to the workload's normal
+ * load, so only the deploy, a peak or the library's own retries can overload it.
  */
 export class SlowCore {
   #inputsPerMs = NaN
@@ -26,7 +32,7 @@ export class SlowCore {
 
   constructor(private readonly history: History) {}
 
-  /** Counts the messages and timers of the running applications. */
+  /** Measures how many messages and timers the running applications handle per millisecond. */
   async measureNormalLoad(): Promise<void> {
     const { core } = this.history.cluster
     core.costMs = measuringCostMs
@@ -35,7 +41,9 @@ export class SlowCore {
     core.costMs = 0
   }
 
-  /** Lets the normal load take a quarter to a half of the core, and extends the fault for as long as the core is overloaded. */
+  /**
+   * Slows the core until the normal load uses 25–50% of it, and keeps extending the fault while the core is overloaded.
+   */
   slowDown(fault: Fault): void {
     const { history } = this
     const { core, scheduler } = history.cluster
@@ -48,7 +56,7 @@ export class SlowCore {
     })
   }
 
-  /** Waits until the slow core keeps up with the normal load, and then makes it fast again. */
+  /** Waits for the slow core to catch up with the normal load, then restores its speed. */
   async expectRecovery(): Promise<void> {
     const { history } = this
     const fault = history.fault!
@@ -64,7 +72,10 @@ export class SlowCore {
   }
 }
 
-/** The checkers derive bounds from the longest wait. Samples would miss it, so each message and timer records its own. */
+/**
+ * Tracks the longest wait for the core, which the checkers use to derive their bounds. Sampling could miss the maximum,
+ * so this measures every message and timer.
+ */
 export const recordWaits = (history: History): void => {
   const { core } = history.cluster
   const run = core.run.bind(core)

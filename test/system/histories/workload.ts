@@ -3,47 +3,53 @@ import type { SchedulerLike } from 'rxjs'
 import type { History, Process } from './history.js'
 import type { Platform } from './platform.js'
 
-/** An application that runs on each process of a history, and the promises that the library makes to it. */
+/** An application that runs on every process in a history, plus checks for the guarantees that it relies on. */
 export interface Workload {
-  /** The value of `--workload`. */
+  /** The name to pass to `--workload`. */
   readonly name: string
-  /** The mean time between two calls of `act` on one process. */
+  /** The mean interval between `act` calls on each process. */
   readonly actEveryMs: number
-  /** The time between the last call of `act` and the call of `check`. No fault lasts into it. */
+  /** How long to wait between the last `act` and `check`. No fault is active during this time. */
   readonly settleMs: number
-  /** An `afterDeploy` that takes longer is stuck. Default: three minutes. */
+  /** The timeout for `afterDeploy`. Defaults to three minutes. */
   readonly afterDeployWithinMs?: number
-  /** The kinds of warnings that the workload causes on purpose. */
+  /** The kinds of warning that the workload triggers on purpose. */
   readonly expectedWarnings?: readonly Diagnostic['kind'][]
-  /** Called once for each history, before the first process starts. */
+  /** Called once per history, before the first process starts. */
   readonly begin: (history: History) => Run
 }
 
-/** A workload in one history. It uses only the public API, and reports with `history.violate`, at any time. */
+/** A workload's state for one history. It uses only the public API, and can call `history.violate` at any time. */
 export interface Run {
-  /** The seeds of a process, in place of the DNS name. `time` returns its scheduler once it has started. */
+  /**
+   * Returns the seeds that a process should use instead of the DNS name. Once the process has started, `time` returns
+   * its scheduler.
+   */
   readonly seedsOf?: (host: string, time: () => SchedulerLike) => SeedRegistry
-  /** The options of the node of the next process on a host. */
+  /** Returns the node options for the next process on a host. */
   readonly optionsOf?: (host: string) => Partial<GossipOptions>
-  /** The main function of a process. The node starts after it has returned. */
+  /** A process's main function. The node starts after it returns. */
   readonly start: (process: Process) => Application
-  /** Adds a fault of the workload's own, after the deploy and the fault of the plan. */
+  /** Injects a workload-specific fault once the deploy and the planned fault are over. */
   readonly afterDeploy?: (platform: Platform) => Promise<void>
-  /** Compares what the processes have recorded. It observes, and repairs nothing. */
+  /** Checks what the processes recorded. It must only observe, and not repair anything. */
   readonly check: () => void | Promise<void>
 }
 
-/** A workload in one process. */
+/** The part of a workload that runs in one process. */
 export interface Application {
-  /** The deploy goes on when this has resolved. It may reject if the process ends before. */
+  /** The deploy waits for this to resolve. It may reject if the process exits first. */
   readonly ready: Promise<unknown>
-  /** Called at random times from then on, often also at the beginning of a leave, but not while it is paused. */
+  /**
+   * Called at random intervals once the application is ready, and often briefly after it starts to leave. It isn't
+   * called while the process is paused.
+   */
   readonly act: () => void
 }
 
 /**
- * Runs several workloads in the same processes. That costs less than running each alone, and shows whether they disturb each other.
- * They must be `combinable`, because it skips `afterDeploy`, `seedsOf` and `optionsOf`.
+ * Combines several workloads to run in the same processes, which is cheaper than running them separately and shows
+ * whether they interfere. They must be `combinable`, because `afterDeploy`, `seedsOf` and `optionsOf` are ignored.
  */
 export const together = (workloads: readonly Workload[]): Workload => {
   const actsPerMs = workloads.reduce((sum, { actEveryMs }) => sum + 1 / actEveryMs, 0)
@@ -62,7 +68,7 @@ export const together = (workloads: readonly Workload[]): Workload => {
             act: () => applications.forEach(({ act }, i) => actsNow(i) && act()),
           }
         },
-        // A check may advance the time, so all of them must begin before any continues.
+        // A check may advance the clock, so start them all before awaiting any.
         check: async () => {
           await Promise.all(runs.map(async (run) => run.check()))
         },
