@@ -5,44 +5,50 @@ import type { History, Process, Timed } from '../history.js'
 import { seconds } from '../report.js'
 import type { Application, Workload } from '../workload.js'
 
-/** A receiver learns of a loss within this time: gossip reports the failure, and then the sender has 25 s to return. */
+/**
+ * The deadline for a receiver to learn of a loss. It covers gossip detecting the failure, plus the 25 s that the sender
+ * then has to come back.
+ */
 const gapWithinMs = 40_000
 
 interface Broadcast {
-  /** The id of the process. */
+  /** The sending process's id. */
   readonly sender: string
-  /** Counted from 0 for each sender. */
+  /** A per-sender sequence number, starting at 0. */
   readonly number: number
 }
 
-/** What one process has sent and seen. */
+/** Everything that one process sent and received. */
 interface Log {
   readonly process: Process
   /** When `messages.ready()` resolved. */
   readyMs: number
-  /** The time of each of its broadcasts. */
+  /** When each broadcast was sent, indexed by its number. */
   readonly sentMs: number[]
   readonly seen: Timed<Broadcast | Gap>[]
 }
 
-/** The broadcasts of one sender that a receiver lacks between two that it has, or before the first, or after the last. */
+/** A run of consecutive broadcasts from one sender that a receiver missed. */
 interface Hole {
   readonly missing: readonly number[]
-  /** The gaps that the receiver saw at this place, about this sender or about any. */
+  /** The gaps that the receiver saw at this point, either for this sender or with no peer specified. */
   readonly gaps: readonly Timed<Gap>[]
   readonly isLast: boolean
 }
 
-/** Each process broadcasts numbers. Each number reaches each other process once and in order, or that process sees a gap. */
+/**
+ * Every process broadcasts a sequence of numbers. Each other process must either receive them once and in order, or see
+ * a gap.
+ */
 export const broadcasts: Workload = {
   name: 'broadcasts',
   actEveryMs: 400,
   settleMs: gapWithinMs,
   begin: (history) => {
     const logs: Log[] = []
-    // A small queue overflows during a long fault, which gives gaps with a count.
+    // A small queue overflows during a long fault, which produces gaps that have a count.
     const isSmall = history.dice.one([false, true])
-    // A peak would fill it without any fault of the receiver.
+    // Don't combine it with a peak, which would fill the queue even though the receiver is healthy.
     const maxUnackedBytes = isSmall && history.plan.fault.kind !== 'peak' ? 24_000 : undefined
     return {
       start: (process) => {
@@ -80,7 +86,7 @@ const start = (history: History, log: Log, maxUnackedBytes: number | undefined):
     history.trace(process, `broadcasts ${number}`)
     messages.broadcast('number', { sender: process.id, number })
   }
-  act() // before the node has joined
+  act() // also broadcast once before the node has joined
   return {
     ready: messages.ready().then(() => {
       log.readyMs = history.nowMs
@@ -97,7 +103,7 @@ const checkPair = (history: History, logs: readonly Log[], sender: Log, receiver
   const received = numbersOf(sender, receiver)
   if (received.some((number, i) => number <= (received[i - 1] ?? -1)))
     return history.violate('broadcasts arrive at most once and in order', `${from.id} to ${to.id}: ${received.join()}`)
-  // A gap names a peer, so it may be about another process of that name.
+  // A gap only identifies a peer by name, so it may refer to another process with the same name.
   const missingOfNamesakes = logs
     .filter((log) => log !== sender && log.process.name === from.name)
     .reduce((sum, log) => sum + log.sentMs.length - numbersOf(log, receiver).length, 0)
@@ -143,7 +149,10 @@ const holesOf = ({ process, sentMs }: Log, { seen }: Log): Hole[] => {
   return holes
 }
 
-/** Whether the receiver must get this broadcast or a gap. A process that ends is excused for what it could not yet know. */
+/**
+ * Checks whether the receiver must get either this broadcast or a gap. A process that exits is excused for anything it
+ * couldn't have known yet.
+ */
 const isOwed = (history: History, sender: Log, receiver: Log, number: number, isLast: boolean): boolean => {
   if (sender.sentMs[number]! < receiver.readyMs) return false
   if (!isLast) return true
@@ -153,7 +162,10 @@ const isOwed = (history: History, sender: Log, receiver: Log, number: number, is
   return Math.max(dueMs, history.fault!.untilMs) + gapWithinMs < endMs
 }
 
-/** A broadcast waits until its sender is ready. It is never due if the sender is killed before, because no peer may know of it. */
+/**
+ * Returns when a broadcast should have arrived. Broadcasts are queued until the sender is ready, so this is `Infinity`
+ * if it's killed before then, when its peers may not even know about it.
+ */
 const dueMsOf = (history: History, { sentMs, readyMs }: Log, number: number): number =>
   Math.max(sentMs[number]!, readyMs) + transitMs(history)
 

@@ -7,31 +7,34 @@ import type { Application, Workload } from '../workload.js'
 
 const timeoutMs = 10_000
 
-/** Tells the handler what to do. A request has one value. */
+/** Instructions for the handler. For a request, `length` is 1. */
 interface Order {
   readonly id: number
   readonly length: number
-  /** The time before each value. */
+  /** The delay before each value. */
   readonly periodMs: number
-  /** Whether the handler throws in place of its response. */
+  /** Whether the handler should throw instead of responding. */
   readonly throws: boolean
 }
 
 interface Call extends Order {
   readonly kind: 'request' | 'stream'
   readonly caller: Process
-  /** `undefined` for any node. */
+  /** The target peer, or `undefined` if any node may answer. */
   readonly peer: string | undefined
   readonly startMs: number
   readonly values: unknown[]
   endMs: number
   error?: unknown
-  /** The processes on which the handler has run. */
+  /** The processes that ran the handler. */
   readonly handlers: Process[]
   isHandlerRunning: boolean
 }
 
-/** Each process makes requests and opens streams, to the owner of a key or to any node. Each call ends, and says the truth. */
+/**
+ * Every process sends requests and opens streams, either to a key's owner or to any node. Each call must finish and
+ * report its outcome accurately.
+ */
 export const calls: Workload = {
   name: 'calls',
   actEveryMs: 600,
@@ -73,7 +76,7 @@ const start = (history: History, process: Process, all: Call[]): Application => 
 const makeCall = (history: History, caller: Process, messages: Messages, id: number): Call => {
   const { dice } = history
   const kind = dice.chance(0.85) ? 'request' : 'stream'
-  // A stream with a value every 12 s outlasts an idle connection.
+  // A stream that emits only every 12 s exceeds the idle connection timeout.
   const [length, periodMs] =
     kind === 'request'
       ? [1, dice.one([0, 0, 100, 1500])]
@@ -136,10 +139,10 @@ const checkCall = (history: History, call: Call): void => {
   )
   expect('a handler ends with its call', !call.isHandlerRunning || handlers[0]!.endMs < Infinity)
   expect('each call ends', endMs < Infinity)
-  // On a slow core, the timer waits for the CPU like all other work.
+  // On a slow core, the timeout has to wait for the CPU like any other work.
   if (kind === 'request' && history.fault?.kind !== 'pause')
     expect('a request ends within its timeout', endMs <= startMs + timeoutMs + history.longestCpuWaitMs)
-  // The end of a process ends its calls.
+  // A call is simply cut short when its caller exits, so there's no outcome to check.
   if (endMs >= caller.endMs) return
   if (error === undefined) return expect('a call completes only after its last value', values.length === call.length)
   if (!(error instanceof RequestError)) return expect('a call fails with a RequestError', false)
@@ -153,9 +156,10 @@ const hasExcuse = (history: History, { kind, caller, startMs, endMs }: Call, { p
     (callee) => (peer === undefined || callee.name === peer) && callee.startMs <= endMs,
   )
   return callees.some((callee) => {
-    // A node that leaves waits for requests, but not for streams.
+    // A leaving node waits for requests, but not for streams.
     if (kind === 'stream' && callee.endMs <= endMs && callee.endMs + transitMs(history) > startMs) return true
-    // A cut must not end a call later, even one that began before.
+    // Once traffic is routed around a cut link, the cut no longer excuses a failure, even for a call that started
+    // earlier.
     return isDisturbed(
       history,
       [caller, callee],

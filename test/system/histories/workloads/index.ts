@@ -27,5 +27,8 @@ export const workloads: readonly Workload[] = [
   streams,
 ]
 
-/** The workloads that can run `together`. The others add faults or options of their own, which no other checker expects. */
+/**
+ * The workloads that can run `together`. The rest add their own faults or options, which other workloads' checks don't
+ * expect.
+ */
 export const combinable: readonly Workload[] = [values, broadcasts, calls, map, jobs, presence, socketIo]

@@ -10,10 +10,10 @@ import type { Application, Workload } from '../workload.js'
 const scheduled = ['report', 'cleanup']
 const periodMs = 4000
 
-/** A run that starts this much after its time must be reported. */
+/** A run that starts more than this long after its scheduled time must be reported as late. */
 const lateMs = 5000
 
-/** One call of the work of a job. */
+/** One invocation of a job's work function. */
 interface Attempt {
   readonly run: JobRun
   readonly runner: Process
@@ -21,14 +21,14 @@ interface Attempt {
   endMs: number
 }
 
-/** One call of `once`. */
+/** One call to `once`. */
 interface Wait {
   readonly name: string
   readonly process: Process
   outcome?: string
 }
 
-/** Each process has two scheduled jobs, and calls `once` with names that the others use at about the same time. */
+/** Every process schedules two jobs, and calls `once` with names that other processes use at about the same time. */
 export const jobs: Workload = {
   name: 'jobs',
   actEveryMs: 2000,
@@ -80,7 +80,7 @@ const start = (history: History, process: Process, attempts: Attempt[], waits: W
     )
   }
   for (const name of scheduled) jobs.schedule(name, `*/${periodMs / 1000} * * * * *`, work$)
-  // The first process of each generation of the deploy runs a migration, and all later ones find it done.
+  // The first process in each generation of the deploy runs a migration, and the later ones find it already done.
   once('migration')
   once(`migration-${Math.floor(history.processes.length / 3)}`)
   return { ready: jobs.ready(), act: () => once(`task-${Math.floor(history.nowMs / 5000)}`) }
@@ -99,7 +99,7 @@ const checkAttempt = (history: History, attempt: Attempt, attempts: readonly Att
   if (first === undefined) return
   history.count('repeated runs')
   const detail = `${describe(first)} and ${describe(attempt)}`
-  // The record of a finished run may still be on its way when the runner is killed.
+  // If the runner is killed just after finishing, the run's completion may not have reached its peers yet.
   const hasDied = first.runner.wasKilled && first.runner.endMs <= Math.min(startMs, first.endMs + transitMs(history))
   const isUnknowable = [first, attempt].some((one) => isStranded(history, one.runner, one.startMs, one.endMs))
   if (!hasDied && !isSplit) history.violate('a run starts once, unless its node dies or gossip reports a split', detail)
@@ -133,11 +133,14 @@ const checkSchedule = (history: History, name: string, attempts: readonly Attemp
   }
 }
 
-/** A claim waits until a silent peer is reached through a relay, or has failed, which takes longer on slow links. A paused runner is awaited, because it still exists. */
+/**
+ * Returns how long a job may stall. A claim waits until a silent peer is either reached through a relay or declared
+ * failed, which takes longer on slow links. It also waits for a paused runner, since that process still exists.
+ */
 const longestHaltMs = ({ plan }: History): number =>
   20_000 + 20 * plan.latencyMs + (plan.fault.kind === 'pause' || isSlowCut(plan) ? totalFaultMs(plan) : 0)
 
-/** Whether, up to this time, gossip has declared a process failed that was not killed. */
+/** Checks whether, by `untilMs`, any node had declared a process failed even though it wasn't killed. */
 const hasSplit = ({ processes }: History, untilMs: number): boolean =>
   processes.some(({ membership }) =>
     membership.some(

@@ -5,22 +5,25 @@ import type { History, Process } from '../history.js'
 import { seconds } from '../report.js'
 import type { Application, Workload } from '../workload.js'
 
-/** The model knows no clocks. It only knows that a write replaces each write of its key that the writer had seen. */
+/**
+ * A write in the model. The model ignores clocks, and only assumes that a write replaces every write to the same key
+ * that its writer had seen.
+ */
 export interface Write {
-  /** The index among all writes. It is the value that a `set` writes. */
+  /** The index in the list of all writes, which is also the value that a `set` writes. */
   readonly id: number
   readonly key: string
   readonly isDeletion: boolean
   readonly writer: Process
   readonly atMs: number
   readonly replaces: ReadonlySet<Write>
-  /** When `replicated()` said that a peer has it. */
+  /** When `replicated()` confirmed that a peer has the write. */
   confirmedMs: number
-  /** When `replicated()` resolved, even without a peer. */
+  /** When `replicated()` resolved, even if no peer confirmed the write. */
   resolvedMs: number
 }
 
-/** The entries of one process at one moment. */
+/** One process's entries at a point in time. */
 export interface Snapshot {
   readonly reader: Process
   readonly atMs: number
@@ -29,7 +32,7 @@ export interface Snapshot {
 
 export type Numbers = SharedMap<Record<string, number>>
 
-/** Each process sets and deletes keys of a shared map, and lets its peers confirm half of these writes. */
+/** Every process sets and deletes keys in a shared map, and calls `replicated()` after half of its writes. */
 export const map: Workload = {
   name: 'map',
   actEveryMs: 1000,
@@ -91,7 +94,7 @@ export const startWriter = (
   })
   const act = (): void => {
     const id = writes.length
-    // A key gets few writes, so that a later one seldom hides the loss of an earlier one.
+    // Write each key only a few times, so that later writes rarely hide the loss of an earlier one.
     const key = id === 0 || dice.chance(0.5) ? `key-${id}` : dice.one(writes.slice(-20)).key
     const isDeletion = map.get(key) !== undefined && dice.chance(0.5)
     const replaces = new Set([...seen].filter((write) => write.key === key))
@@ -132,7 +135,7 @@ const confirm = (history: History, map: Numbers, write: Write, hasOwnFault: () =
   )
 }
 
-/** For each owed write, the snapshot must show its result, or that of a later or a concurrent write. */
+/** Checks that the snapshot reflects each write in `owed`, or a later or concurrent write to the same key. */
 export const expectWrites = (
   history: History,
   rule: string,
@@ -149,7 +152,7 @@ export const expectWrites = (
   }
 }
 
-/** Only a partition can keep a new process from all replicas of a confirmed write. */
+/** Checks whether a new process could reach any replica of a confirmed write. Only a partition can prevent that. */
 const canReach = (history: History, { reader, atMs }: Snapshot, write: Write): boolean => {
   const { fault, processes } = history
   if (fault?.kind !== 'partition') return true

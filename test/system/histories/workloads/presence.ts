@@ -7,30 +7,33 @@ import type { Application, Workload } from '../workload.js'
 
 const topic = 'room'
 
-/** Gossip has spread a change to each connected node after this time and a few round trips. */
+/** The time allowed for gossip to spread a change to every connected node, not counting a few round trips. */
 const spreadMs = 3000
 
-/** Gossip has reported a killed process after this time. */
+/** The time allowed for gossip to detect a killed process. */
 const detectionMs = 10_000
 
 interface Meta {
-  /** The index of the connection. */
+  /** The index into `Room.connections`. */
   readonly connection: number
   readonly revision: number
 }
 
-/** A user on a server: one call of `track`. */
+/** A user's connection to a server, corresponding to one `track` call. */
 interface Connection {
   readonly user: string
   readonly server: Process
   readonly tracked: Tracked<Meta>
   meta: Meta
   closedMs: number
-  /** When a timer of its server has measured `graceMs` since then. A server that is paused cannot withdraw an entry. */
+  /**
+   * When the grace period after closing ran out, according to the server's own timer. A paused server can't withdraw an
+   * entry, so this may be late.
+   */
   graceOverMs: number
 }
 
-/** The users of a history, and the servers that they connect to. */
+/** A history's users and the servers they connect to. */
 interface Room {
   readonly history: History
   readonly graceMs: number
@@ -40,7 +43,7 @@ interface Room {
   readonly gone: Set<string>
 }
 
-/** Users come and go. When their server drains, they reconnect to another one. */
+/** Users log in and out, and reconnect to another server when theirs drains. */
 export const presence: Workload = {
   name: 'presence',
   actEveryMs: 1000,
@@ -92,7 +95,7 @@ const start = (room: Room, server: Process): Application => {
 const connect = ({ history, servers, connections }: Room, server: Process, user: string): void => {
   history.trace(server, `tracks ${user}`)
   const meta = { connection: connections.length, revision: 0 }
-  // The entry is announced during the call of `track`, and must be known by then.
+  // `track` announces the entry synchronously, so record the connection first.
   const connection = { user, server, meta, closedMs: Infinity, graceOverMs: Infinity }
   connections.push(connection as Connection)
   Object.assign(connection, { tracked: servers.get(server)!.track(topic, user, meta) })
@@ -118,7 +121,9 @@ const reconnect = async (room: Room, connection: Connection): Promise<void> => {
   if (serving.length > 0) connect(room, history.dice.one(serving), connection.user)
 }
 
-/** Each change must follow from the earlier ones. `listed` has the last change of each current entry. */
+/**
+ * Checks that a change is consistent with the earlier ones. `listed` holds the latest change for each current entry.
+ */
 const checkOrder = (
   history: History,
   { id }: Process,
@@ -156,7 +161,7 @@ const checkTruth = (
   if (change.kind === 'joined' && nowMs > withdrawnMs + spreadMs + transitMs(history))
     history.violate('nobody is announced who has gone', detail)
   if (change.kind !== 'left' || observer.gossip.status === 'stopped') return
-  // No protocol can tell a server that it cannot reach from one that has crashed. Such a fault removes a user `graceMs` later.
+  // No protocol can tell an unreachable server from a crashed one, so either fault may remove a user after `graceMs`.
   const isCutOff = (other: Process): boolean =>
     other.wasKilled || isDisturbed(history, [observer, other], nowMs - graceMs, nowMs)
   const sinceThisEntry = connections.slice(change.meta.connection).filter((other) => other.user === user)

@@ -1,15 +1,17 @@
-/** The lower bounds of rate limits: a client below its limit gets through, and so does one whose key was reset. */
+/**
+ * Checks that rate limits aren't too strict: a client must get through if it's under its limit or its key was reset.
+ */
 import { createRateLimitStore, type RateLimitOptions, type RateLimitStore } from 'grapevine-rx/rate-limit'
 import { type kinds, type Limit, type Limiter, limiters } from '../../../features/rate-limit/limited-cluster.js'
 import { isCut, transitMs } from '../disturbance.js'
 import type { Fault, History, Process } from '../history.js'
 
-/** This long after the end of a fault, a delayed hit or counter may still arrive. */
+/** How long after a fault ends a delayed hit or counter may still arrive. */
 const delayedHitsMs = 10_000
-/** A node reports `rate-limit-local` at most once in this time. */
+/** The minimum interval between a node's `rate-limit-local` diagnostics. */
 const reportIntervalMs = 10_000
 
-/** Whether a report of `rate-limit-local` by its own process covers a request. */
+/** Checks whether the process reported a `rate-limit-local` diagnostic that covers the request. */
 export const hasWarned = ({ diagnostics }: Process, store: string, sentMs: number, answeredMs: number): boolean =>
   diagnostics.some(
     ({ kind, key, atMs }) =>
@@ -22,7 +24,10 @@ interface Request {
   isRefused: boolean
 }
 
-/** A rate limit that records its requests. Each refusal needs more than `limit` of them within one window. */
+/**
+ * Wraps a rate limiter and records its requests, to check that it only rejects clients that sent more than `limit` in
+ * one window.
+ */
 export class RefusalChecker {
   readonly #requestsByClient = new Map<string, Request[]>()
 
@@ -47,7 +52,8 @@ export class RefusalChecker {
   check(faults: readonly Fault[]): void {
     const { history } = this
     const { limit, windowMs } = this.options
-    // A window grows by the delay of each message that carries a hit: to the owner, its backup and the next owner.
+    // Extend the window by the latency of the three hops that a hit can take: to the owner, its backup and the next
+    // owner.
     const spanMs = windowMs + 3 * (1.1 * history.plan.latencyMs + history.longestCpuWaitMs + 1)
     for (const [client, requests] of this.#requestsByClient) {
       for (const { sentMs, answeredMs } of requests.filter(({ isRefused }) => isRefused)) {
@@ -65,20 +71,22 @@ export class RefusalChecker {
 interface Lockout {
   readonly user: string
   readonly firstHitMs: number
-  /** The process that has counted the hits, unless it has got the answer of another one. */
+  /** The process that counted the hits locally, or `undefined` if another process answered. */
   readonly countedAloneBy: Process | undefined
-  /** Without a report of `rate-limit-local`, that process was the owner. */
+  /** Whether that process reported `rate-limit-local`. If it didn't, it was the key's owner. */
   readonly wasReported: boolean
 }
 
 interface Reset extends Lockout {
   readonly caller: Process
   readonly resolvedMs: number
-  /** How long the hit after the reset has waited for its answer. */
+  /** How long the first hit after the reset took to be answered. */
   hitWaitMs: number
 }
 
-/** Each user is locked out, gets a reset from any process, and then tries once more. */
+/**
+ * Checks that resets take effect. Each user is locked out, is reset by an arbitrary process, and then tries once more.
+ */
 export class ResetChecker {
   readonly #stores = new Map<Process, RateLimitStore>()
   readonly #resets: Reset[] = []
@@ -90,7 +98,7 @@ export class ResetChecker {
     private readonly options: RateLimitOptions & { readonly timeoutMs: number },
   ) {}
 
-  /** Returns a function that takes the next step of a user on this process. */
+  /** Creates the store on a process, and returns a function that performs some user's next step there. */
   start(process: Process): () => Promise<void> {
     const store = createRateLimitStore(process.gossip, 'logins', this.options)
     store.init({ windowMs: 86_400_000, limit: 2 })
@@ -136,7 +144,7 @@ export class ResetChecker {
       ({ fromMs, untilMs }) => fromMs <= resolvedMs + transitMs(history) && firstHitMs <= untilMs + delayedHitsMs,
     )
     if (totalHits === 0) {
-      // Both replicas of a counter may have been cut off, and then replaced by the deploy.
+      // Both replicas of a counter may have been partitioned off and then replaced by the deploy.
       const mayLoseBoth = faults.some(
         ({ kind, victims, untilMs }) => kind === 'partition' && victims.length > 1 && firstHitMs < untilMs,
       )
@@ -153,14 +161,17 @@ export class ResetChecker {
     else history.count(excuse)
   }
 
-  /** The guide's case: a partition begins within the round trip of a hit, and the owner is declared failed within `timeoutMs`. */
+  /**
+   * Checks for the case in which the guide allows a hit to count twice: a partition starts during the hit's round trip,
+   * and the owner is declared failed within `timeoutMs`.
+   */
   #mayCountTwice({ resolvedMs, hitWaitMs }: Reset, { kind, fromMs }: Fault): boolean {
     const roundTripMs = 2.2 * this.history.plan.latencyMs
     const hasLostAnswer = kind === 'partition' && resolvedMs <= fromMs && fromMs <= resolvedMs + roundTripMs
     return hasLostAnswer && hitWaitMs > transitMs(this.history) && hitWaitMs < this.options.timeoutMs
   }
 
-  /** Why the guide allows earlier hits to outlast a reset during this fault, if it does. */
+  /** Returns the reason, if any, why the guide allows earlier hits to survive a reset during this fault. */
   #excuseFor({ caller, countedAloneBy = caller, wasReported }: Reset, fault: Fault): string | undefined {
     if (caller.endMs <= fault.untilMs + delayedHitsMs) return 'resets that have ended with their process'
     if (countedAloneBy === caller) return undefined

@@ -1,7 +1,7 @@
 /**
- * One rate limit, with either algorithm, and with or without a tolerance. After the deploy and its fault, one process is
- * isolated and keeps answering requests. At the end, each client that has used up its limit tries again. A second limit
- * has either resets or a window of a second.
+ * Tests a rate limit with either algorithm, with or without a tolerance. After the deploy and its fault, one process is
+ * isolated while it keeps serving requests. Finally, every client that used up its limit tries again. A second rate
+ * limit exercises either resets or a one-second window.
  */
 import { kinds, type Limiter } from '../../../features/rate-limit/limited-cluster.js'
 import { isCut, transitMs } from '../disturbance.js'
@@ -11,17 +11,20 @@ import type { Run, Workload } from '../workload.js'
 import { hasWarned, RefusalChecker, ResetChecker } from './rate-limit-lockouts.js'
 
 const limit = 12
-/** The whole history lies in one window, even if a clock is wrong by a day. */
+/** A window long enough to contain the whole history, even if a clock is off by a day. */
 const windowMs = 365 * 86_400_000
 const newClientEveryMs = 1000
 const detectWithinMs = 10_000
 const mergeWithinMs = 20_000
 
 const sides = ['the side of the victims', 'the other side'] as const
-/** After a split has healed, a request may reach the owner of either side. It can then get what the two have left together. */
+/**
+ * The budget for requests just after a split heals. They may reach either side's owner, so they can use whatever both
+ * sides have left.
+ */
 const bothSides = 'both sides'
 
-/** Requests that one client sends to one process at the same time. */
+/** A batch of simultaneous requests from one client to one process. */
 interface Burst {
   readonly process: Process
   readonly wasIsolated: boolean
@@ -49,7 +52,7 @@ class RateLimitRun implements Run {
     this.#kind = history.dice.one(kinds)
     this.#tolerance = history.dice.one([0, 0.75])
     this.#hasResets = history.dice.chance(0.5)
-    // The guide recommends a longer timeout for processes in several regions.
+    // The guide recommends a longer timeout for multi-region clusters.
     this.#timeoutMs = Math.max(1000, 40 * history.plan.latencyMs)
     const options = { tolerance: this.#tolerance, timeoutMs: this.#timeoutMs }
     this.#longWindow = new RefusalChecker(history, this.#kind, { ...options, limit, windowMs })
@@ -78,7 +81,7 @@ class RateLimitRun implements Run {
     await this.#resets.check(this.#faults)
   }
 
-  /** The faults that can delay or lose a message. */
+  /** The faults that can delay or drop messages. */
   get #faults(): Fault[] {
     return [this.history.fault ?? [], this.#isolation ?? []].flat().filter(({ kind }) => !isClockFault(kind))
   }
@@ -108,7 +111,7 @@ class RateLimitRun implements Run {
     const answers = await Promise.all(Array.from({ length: size }, () => this.#limiters.get(process)!(client)))
     const allowed = answers.filter(({ isAllowed }) => isAllowed).length
     const burst = { process, wasIsolated, size, allowed, sentMs, answeredMs: history.nowMs }
-    // The simulation still runs the timers of a killed process, but no client gets its answers.
+    // The simulator still runs a killed process's timers, but a real client would never get these answers.
     if (process.wasKilled) return burst
     this.#burstsByClient.set(client, [...(this.#burstsByClient.get(client) ?? []), burst])
     history.trace(process, `allows ${allowed} of ${size} requests of ${client} after ${history.nowMs - sentMs} ms`)
@@ -135,28 +138,37 @@ class RateLimitRun implements Run {
     this.#isolated = undefined
   }
 
-  /** Whether a burst has reached the limit by itself, and the guide allows no loss of its hits. */
+  /**
+   * Checks whether a burst uses up the limit on its own, under conditions where the guide doesn't allow its hits to be
+   * lost.
+   */
   #usesUpLimit(burst: Burst, bursts: readonly Burst[]): boolean {
     const { wasIsolated, size, allowed, sentMs, answeredMs } = burst
     if (size < limit || this.#hasTimedOut(burst)) return false
-    // The throttler does not count refused requests. The isolated side may continue from zero.
+    // The throttler doesn't count rejected requests, and the isolated side may have started again from zero.
     const hasUncountedRequests = this.#kind === 'throttler' && allowed < limit
     if (hasUncountedRequests && (wasIsolated || this.#mayCountLostHits(burst, bursts))) return false
     const { fault, plan } = this.history
     if (fault === undefined || sentMs > fault.untilMs + mergeWithinMs) return true
-    // Both replicas of a counter may have been cut off, and then replaced by the deploy.
+    // Both replicas of a counter may have been partitioned off and then replaced by the deploy.
     if (plan.fault.kind === 'partition' && fault.victims.length > 1) return false
     return answeredMs + transitMs(this.history) < fault.fromMs
   }
 
-  /** While the owner is isolated, a process counts by itself. That count includes its hits that have timed out, which may be lost. */
+  /**
+   * Checks whether a burst was counted together with hits that may have been lost. While the owner is isolated, a
+   * process counts locally, and that count includes its own timed-out hits.
+   */
   #mayCountLostHits({ process, sentMs, answeredMs }: Burst, bursts: readonly Burst[]): boolean {
     if (this.#isolation === undefined || answeredMs < this.#isolation.fromMs) return false
     const earlier = bursts.filter((other) => other.process === process && other.answeredMs <= answeredMs)
     return hasWarned(process, 'api', sentMs, answeredMs) && earlier.some((other) => this.#hasTimedOut(other))
   }
 
-  /** The first requests may use the allowance of the process. */
+  /**
+   * Checks that a client that used up its limit is still rejected. Its first few requests may get through on the
+   * process's allowance.
+   */
   async #expectRefusal(client: string): Promise<void> {
     const { history } = this
     const allowance = Math.floor((limit * this.#tolerance) / history.running.length)
@@ -168,12 +180,15 @@ class RateLimitRun implements Run {
   #checkWait(client: string, { process, sentMs, answeredMs }: Burst): void {
     const { fault, longestCpuWaitMs } = this.history
     const pausedMs = fault?.kind === 'pause' && fault.victims.includes(process) ? fault.untilMs - fault.fromMs : 0
-    // A request needs the core to send its batch, and again for its timeout.
+    // A request waits for the core twice: once to send its batch, and once to time out.
     if (Math.floor(answeredMs - sentMs) > this.#timeoutMs + pausedMs + 2 * longestCpuWaitMs)
       this.history.violate('no request waits beyond timeoutMs', `${client} from ${sentMs} to ${answeredMs} ms`)
   }
 
-  /** Each allowed request is charged to a budget of one limit. Without a fault, the whole cluster has a single budget. */
+  /**
+   * Checks that a client didn't get too many requests through. Each allowed request is charged to a budget worth one
+   * limit. Without a fault, the whole cluster shares a single budget.
+   */
   #checkBound(client: string, bursts: readonly Burst[]): void {
     const { history } = this
     const firstMs = Math.min(...bursts.map(({ sentMs }) => sentMs))
@@ -184,7 +199,7 @@ class RateLimitRun implements Run {
       spent.set(budget, (spent.get(budget) ?? 0) + burst.allowed)
       const pooled = budget.startsWith(bothSides) ? sides.map((side) => budget.replace(bothSides, side)) : []
       const allowed = [budget, ...pooled].reduce((sum, name) => sum + (spent.get(name) ?? 0), 0)
-      // Each process that starts brings one more allowance.
+      // Each process that starts adds one more allowance.
       const starts = history.processes.filter(
         ({ startMs, readyMs }) => readyMs + transitMs(history) >= firstMs && startMs <= burst.answeredMs,
       )
@@ -201,10 +216,13 @@ class RateLimitRun implements Run {
     history.count(`clients with up to ${Math.ceil(total / (limit * (1 + this.#tolerance)))} times their limit`)
   }
 
-  /** A late answer of an owner looks like a decision of the process itself. Such a budget covers one limit of each. */
+  /**
+   * Checks whether a burst that was charged to its own process may really have been answered by the owner. A late
+   * answer looks like a local decision, so such a budget is worth two limits.
+   */
   #mayBeFromOwner(burst: Burst, budget: string): boolean {
     if (burst.allowed === 0 || !budget.includes(burst.process.id)) return false
-    // On a slow core, the answers of an owner also arrive after `timeoutMs`.
+    // On a slow core, even the owner's answers can arrive after `timeoutMs`.
     return this.#hasTimedOut(burst) ? isCpuFault(this.history.plan.fault.kind) : burst.answeredMs > burst.sentMs
   }
 
@@ -213,12 +231,12 @@ class RateLimitRun implements Run {
     const inIsolation = this.#isolation && this.#budgetDuring(this.#isolation, burst)
     if (inIsolation !== undefined) return `${inIsolation} in the isolation`
     if (fault === undefined || isClockFault(fault.kind)) return 'the cluster'
-    // Both replicas of a counter may have been cut off, and then replaced by the deploy.
+    // Both replicas of a counter may have been partitioned off and then replaced by the deploy.
     const mayLoseBoth = fault.kind === 'partition' && fault.victims.length > 1 && burst.sentMs > fault.fromMs
     return this.#budgetDuring(fault, burst) ?? (mayLoseBoth ? 'the healed cluster' : 'the cluster')
   }
 
-  /** The extra budget that a fault gives to a burst, if any. The guide lists the same bounds. */
+  /** Returns the extra budget, if any, that a burst may use because of a fault. These match the bounds in the guide. */
   #budgetDuring({ kind, victims, fromMs, untilMs }: Fault, burst: Burst): string | undefined {
     const { history } = this
     const { process, sentMs, answeredMs } = burst
@@ -228,7 +246,7 @@ class RateLimitRun implements Run {
     const isSettled = kind === 'partition' && sentMs > detectedMs && answeredMs < untilMs
     if (!isSettled && hasWarned(process, 'api', sentMs, answeredMs)) {
       if (this.#hasTimedOut(burst)) return `the lost hits of ${process.id}`
-      // A process decides by itself either at once, or when no time is left for another attempt.
+      // A process decides locally either immediately, or when there's no time left for another attempt.
       if (answeredMs === sentMs || answeredMs - sentMs > this.#timeoutMs / 2) return `${process.id} alone`
     }
     if (answeredMs <= fromMs + history.plan.latencyMs * 2)
@@ -240,7 +258,8 @@ class RateLimitRun implements Run {
   }
 
   #hasTimedOut({ sentMs, answeredMs }: Burst): boolean {
-    // After an overload, times are fractional, so the difference may miss the timeout by a rounding error.
+    // Round up, because times are fractional after an overload, and rounding errors can put the difference just under
+    // the timeout.
     return Math.ceil(answeredMs - sentMs) >= this.#timeoutMs
   }
 }

@@ -11,25 +11,28 @@ const rooms = ['red', 'green', 'blue']
 
 interface Event {
   readonly sender: Process
-  /** `undefined` for an event to all clients. */
+  /** The target room, or `undefined` if the event goes to all clients. */
   readonly room: string | undefined
   readonly atMs: number
 }
 
-/** What a client knows from a fresh connection on, through all connections for which `recovered` is true. */
+/**
+ * A client's session, which starts with a fresh connection and continues through every reconnection where `recovered`
+ * is true.
+ */
 interface Span {
-  /** When its server had put it into its room. */
+  /** When the server added the client to its room. */
   joinedMs: number
-  /** The indexes of the events. */
+  /** The indexes of the events received. */
   readonly heard: Set<number>
   isWelcomed: boolean
 }
 
-/** Socket.IO with connection state recovery. Clients lose their connections at random, and return to any server. */
+/** Tests Socket.IO's connection state recovery. Clients disconnect at random and reconnect to any server. */
 export const socketIo: Workload = {
   name: 'socket.io',
   actEveryMs: 300,
-  // A client may wait 25 s for a machine that has vanished, and the fault may come just before the applications stop.
+  // A client may wait 25 s for a vanished machine, and the fault may happen just before the applications stop.
   settleMs: 30_000,
   begin: (history) => {
     const { dice } = history
@@ -65,7 +68,10 @@ export const socketIo: Workload = {
   },
 }
 
-/** Separates the pauses and partitions that the guide promises to wait for from the longer ones. */
+/**
+ * Returns a label for the plan's fault. Pauses and partitions are split at 20 s, the longest that the guide promises to
+ * wait for.
+ */
 export const faultClassOf = ({ fault: { kind, durationMs }, secondPause }: Plan): string => {
   if (kind !== 'pause' && kind !== 'partition') return kind
   return `${kind} of ${Math.max(durationMs, secondPause?.durationMs ?? 0) <= 20_000 ? 'up to' : 'over'} 20 s`
@@ -91,7 +97,7 @@ class User {
     readonly room: string,
   ) {}
 
-  /** Connects, stays for a while, loses the connection, and stays away for a while. In the end it stays connected. */
+  /** Repeatedly connects, waits, disconnects and waits again. Once the applications stop acting, it stays connected. */
   async run(index: number): Promise<void> {
     const { history, servers } = this.site
     const { dice } = history
@@ -126,7 +132,7 @@ class User {
     this.#client?.close()
   }
 
-  /** The server may notice the end of the connection, or not. */
+  /** Drops the connection. `isNoticed` controls whether the server finds out. */
   #disconnect(isNoticed: boolean): void {
     this.#isEnding = true
     this.#client?.cut()
@@ -142,7 +148,7 @@ class User {
     socket.on('welcome', (joinedMs: number) => Object.assign(this.#span, { joinedMs, isWelcomed: true }))
     socket.on('x', (event: number) => this.#hear(event))
     socket.on('disconnect', () => this.#judgeDisconnection())
-    // Before the events that the client has buffered.
+    // Watch for the raw CONNECT packet, so that we see the connection before the client emits its buffered events.
     socket.io.on('packet', ({ type, data }) => {
       if (type.valueOf() !== 0) return
       const isRecovered = (data as { sid: string }).sid === sid
@@ -198,7 +204,10 @@ class User {
     this.#expect('"recovered" is true only if no event is missing', attemptMs, this.#awaySinceMs)
   }
 
-  /** No server can know the last events of a sender that ends out of reach. Those count only if the client was away. */
+  /**
+   * Checks that the client received every event it was due. If a sender crashed or exited during a partition, no server
+   * may know about its last events, so only those sent after the client disconnected are required.
+   */
   #expect(rule: string, untilMs: number, awaySinceMs: number): void {
     const { history, events } = this.site
     const { fault } = history

@@ -1,4 +1,7 @@
-/** Jobs with a store. Beside the fault of its plan, a history may have faults of the database, and may end with a kill of all processes and a restart loop. */
+/**
+ * Tests jobs with a store. In addition to the planned fault, a history may include database faults, and may end by
+ * killing every process and entering a restart loop.
+ */
 import { createJobs, JobError, type JobRun, type Jobs } from 'grapevine-rx/jobs'
 import { simulationEpochMs } from 'grapevine-rx/testing'
 import { finalize, type Observable, tap, timer } from 'rxjs'
@@ -13,13 +16,16 @@ import type { Application, Run, Workload } from '../workload.js'
 const periodMs = 5000
 const schedules = { report: {}, payout: { maxAttempts: 1 } }
 const failoverWithinMs = 45_000
-/** The guide promises seven starts. A call to the database that hangs can cost a life, and with it another lease. */
+/**
+ * How many starts a restart loop may need to finish the work. The guide promises seven, but a hung database call can
+ * waste a whole process lifetime, and with it another lease.
+ */
 const maxStarts = { sound: 7, flaky: 7, failing: 14 }
 const longestLifeMs = 45_000
-/** The part of a life before its first claim. */
+/** The time allowed between a process starting and making its first claim. */
 const startupMs = 6000
 
-/** One call of the work of a job. */
+/** One invocation of a job's work function. */
 interface Attempt {
   readonly run: JobRun
   readonly runner: Process
@@ -39,12 +45,12 @@ export const storedJobs: Workload = {
 class StoredJobsRun implements Run {
   readonly #faults: DatabaseFaults
   readonly #attempts: Attempt[] = []
-  /** The ids of the runs whose end a process has seen. */
+  /** The ids of the runs that some process has seen finish. */
   readonly #ended = new Set<string>()
   readonly #pendingCalls = new Set<{ readonly name: string; readonly process: Process }>()
-  /** When the store first had a record of each job. */
+  /** When each job first appeared in the store. */
   readonly #recordedMs = new Map<string, number>()
-  /** How long the upgrade of the last release takes, whose first process is killed during it. */
+  /** The duration of the final release's `upgrade` job. The first process to run it is killed partway through. */
   #upgradeMs: number | undefined
 
   constructor(private readonly history: History) {
@@ -62,7 +68,7 @@ class StoredJobsRun implements Run {
     const work$ = (run: JobRun) => this.#work$(process, run, history.dice.one([0, 100, 800, 2500]))
     for (const [name, options] of Object.entries(schedules))
       jobs.schedule(name, `*/${periodMs / 1000} * * * * *`, work$, options)
-    // This work outlasts a lease, but not a graceful shutdown.
+    // This work takes longer than a lease, but still fits within a graceful shutdown.
     this.#once(process, jobs, 'migration', 22_000)
     if (history.processes.length > history.plan.size) this.#sendInvoices(process, jobs)
     if (this.#upgradeMs !== undefined) this.#once(process, jobs, 'upgrade', this.#upgradeMs)
@@ -92,7 +98,7 @@ class StoredJobsRun implements Run {
       if (starts > maxStarts[this.#faults.kind])
         history.violate('a restart loop completes killed work in time', `after ${starts} starts`)
     }
-    // Over a slow link, two processes would spend most of each life on joining.
+    // On a slow link, two processes would spend most of each lifetime joining.
     const replicas = history.plan.latencyMs === 1 ? 2 : 1
     await Promise.all(Array.from({ length: replicas }, restart))
   }
@@ -121,7 +127,7 @@ class StoredJobsRun implements Run {
       )
   }
 
-  /** No process may repeat this work, so only the end of its own process may abort it. */
+  /** Starts work that must never be retried, so nothing but its own process exiting may abort it. */
   #sendInvoices(process: Process, jobs: Jobs): void {
     const name = `invoices-${process.id}`
     jobs
@@ -169,13 +175,16 @@ class StoredJobsRun implements Run {
     }
   }
 
-  /** Whether one process with the job could read its row for the whole time after the end of the runner. */
+  /** Checks whether some process that has the job was able to read its row continuously after the runner exited. */
   #wasWatched({ run, runner }: Attempt): boolean {
     if (this.#faults.kind !== 'sound' || run.name.startsWith('task-')) return false
     return this.history.running.some(({ readyMs, leaveMs }) => readyMs < runner.endMs && leaveMs === Infinity)
   }
 
-  /** A pause or an overload excuses only the attempts that were claimed before its end. */
+  /**
+   * Checks whether a pause or overload may have stalled the attempt. This only applies to attempts claimed before the
+   * fault ended.
+   */
   #wasStalled({ runner, startMs }: Attempt): boolean {
     const { fault } = this.history
     if (fault === undefined || startMs > fault.untilMs + transitMs(this.history)) return false

@@ -8,7 +8,10 @@ import type { Platform } from '../platform.js'
 import type { Application, Run, Workload } from '../workload.js'
 import { expectWrites, type Numbers, type Snapshot, startWriter, type Write } from './map.js'
 
-/** The writers of the workload `map`, with a store that fails, a deploy that may add the store, and a kill of all processes. */
+/**
+ * Runs the `map` workload's writers with a store. The store may fail, the deploy may introduce it, and every process
+ * may be killed at the end.
+ */
 export const storedMap: Workload = {
   name: 'stored-map',
   actEveryMs: 1000,
@@ -38,12 +41,15 @@ class StoredMapRun implements Run {
     return { ready: ready.then(() => this.#checkAtReady(process)), act }
   }
 
-  /** The database loses its standby, fails over when all processes are killed, and may still be down when their successors start. */
+  /**
+   * Takes away the database's standby, then kills every process and fails over. The database may still be down when the
+   * replacements start.
+   */
   async afterDeploy(platform: Platform): Promise<void> {
     const { history } = this
     const { database } = this.#faults
     if (history.fault === undefined || history.dice.chance(0.3)) return
-    // The guarantees begin when the last process without a store has left.
+    // The guarantees only apply once the last process without a store has left.
     while (!history.running.every((process) => this.#hasStore(process))) await history.sleep(100)
     database.fateOf = () => 'not durable'
     await history.sleep(history.dice.one([0, 3000]))
@@ -70,7 +76,10 @@ class StoredMapRun implements Run {
     expectWrites(history, 'a committed write lasts', last[0]!, owed, this.#writes)
   }
 
-  /** While the database fails, a process may become ready from a peer that a partition has kept from the latest writes. */
+  /**
+   * Checks that a newly ready process has every committed write. This is skipped while the database is unreliable,
+   * because the process may then load from a peer that missed the latest writes in a partition.
+   */
   #checkAtReady(process: Process): void {
     const followsKill = process.startMs >= this.#allKilledMs
     if (!this.#hasStore(process) || (this.#faults.kind !== 'sound' && !followsKill)) return
@@ -88,7 +97,10 @@ class StoredMapRun implements Run {
     return this.#hasStore(writer) && resolvedMs < atMs
   }
 
-  /** A process without a store that leaves beside its ready successor gets its writes into a database that works. */
+  /**
+   * Checks whether a write must have reached the store through a handover. Even a writer without a store gets its
+   * writes saved, if it leaves while its replacement is ready and the database works.
+   */
   #wasHandedOver({ writer, confirmedMs }: Write): boolean {
     const { deploy, fault } = this.history.plan
     const reachesStore = this.#faults.kind === 'sound' && deploy === 'surge' && fault.kind !== 'partition'

@@ -1,6 +1,7 @@
 /**
- * Seeds in a store, beside faults of the database. After the deploy, all processes leave, or they are killed and a restart loop follows.
- * Then the port of the new founder closes, and more processes start. At the end, all must be one cluster.
+ * Tests `storeSeeds` with database faults. After the deploy, all processes either leave, or are killed and enter a
+ * restart loop. The process that bootstraps the new cluster then has its port blocked, and more processes start. They
+ * must all end up in one cluster.
  */
 import { storeSeeds } from 'grapevine-rx/storage'
 import { firstValueFrom } from 'rxjs'
@@ -11,7 +12,10 @@ import { seconds } from '../report.js'
 import type { Workload } from '../workload.js'
 import { values } from './values.js'
 
-/** The time that faults of the database may add to a start. A leave may fail to remove its entry, and an outage lasts up to 40 s. */
+/**
+ * How much database faults may delay a start. A leaving process may fail to remove its entry, and an outage lasts up to
+ * 40 s.
+ */
 const allowancesMs = { sound: 0, flaky: 24_000, failing: 72_000 }
 
 export const storedSeeds: Workload = {
@@ -56,7 +60,7 @@ const replaceAll = async (history: History, platform: Platform, allowanceMs: num
 }
 
 const leaveAll = async (history: History, platform: Platform): Promise<void> => {
-  // The entry of a crashed process has to expire first.
+  // Wait for any crashed process's entry to expire first.
   if (history.processes.some(({ wasKilled }) => wasKilled)) await history.sleep(35_000)
   const spreadMs = history.dice.one([0, 300, 3000])
   history.count('orderly stops of all processes')

@@ -1,7 +1,10 @@
 import type { Process } from '../history.js'
 import type { Workload } from '../workload.js'
 
-/** Gossip alone: each process publishes a counter. If this workload fails, the cause is below the entry points. */
+/**
+ * Tests plain gossip: every process publishes a counter. If this workload fails, the bug is in the core rather than in
+ * a feature built on it.
+ */
 export const values: Workload = {
   name: 'values',
   actEveryMs: 1000,
