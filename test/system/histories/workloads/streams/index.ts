@@ -15,14 +15,17 @@ import { openPage, type Server, startObserver, type Visitor } from './visitors.j
 
 const subjects: readonly Subject[] = ['the values of the live members', 'the shared map', 'the list of presence']
 
-/** A process with the users of its four sources. */
+/** A process, together with the `User` for each of its four sources. */
 interface Member extends Server {
   readonly process: Process
   readonly users: readonly User[]
   readonly sessions: Sessions
 }
 
-/** Holds the six sources of keyed state to the same laws: a node, a shared map, presence, a `Gossiper`, an observer and a page. */
+/**
+ * Checks that all six sources of keyed state obey the same laws: a node, a shared map, presence, a `Gossiper`, an
+ * observer and a browser client.
+ */
 export const streams: Workload = {
   name: 'streams',
   actEveryMs: 800,
@@ -34,7 +37,7 @@ export const streams: Workload = {
 class StreamsRun implements Run {
   readonly #members: Member[] = []
   readonly #visitors: Visitor[] = []
-  /** The hosts whose current process has the strict schema. */
+  /** The hosts whose current process uses the strict schema. */
   readonly #strictHosts = new Set<string>()
   readonly #graceMs: number
   #hasSeenFailure = false
@@ -44,7 +47,8 @@ class StreamsRun implements Run {
     this.#graceMs = dice.one([0, 500])
     this.#visitors.push(openPage(history, () => this.#running.filter(({ process }) => process.readyMs < Infinity)))
     cluster.scheduler.schedule(() => this.#startObserver('observer'), dice.between(1000, 12_000))
-    // A member that outlasts the deploy can pass on what the others miss, so half of the histories have none.
+    // A member that outlives the deploy could hide bugs by passing on what the others missed, so only half of the
+    // histories have one.
     const startGossiper = (): void => void this.#visitors.push(startRestartingGossiper(history))
     if (dice.chance(0.5)) cluster.scheduler.schedule(startGossiper, dice.between(1000, 6000))
   }
@@ -72,7 +76,7 @@ class StreamsRun implements Run {
       presenceSource(room, isStrict),
     ]
     const isEnding = (): boolean => process.wasKilled || process.leaveMs < Infinity
-    // A short pause must not end the long one of the plan.
+    // Disable short pauses if the plan has a long one, because resuming would cut it short.
     const pause = history.plan.fault.kind === 'pause' ? undefined : (ms: number) => this.#pause(process, ms)
     const users = sources.map((source) => new User(history, { id, time, isEnding, pause }, source))
     const from = withReadHook(items, () => users.forEach((user) => user.noteExpiries()))
@@ -87,7 +91,7 @@ class StreamsRun implements Run {
       if (isKey(key)) for (const user of users) user.react(key)
     })
     gossip.failures$.subscribe(() => this.#noteFailure())
-    // A killed node stops after its process has ended.
+    // A killed node only stops after `ended$` emits, so wait a moment before expecting its streams to have completed.
     ended$.pipe(delay(1, history.cluster.scheduler)).subscribe(() => users.forEach((user) => user.end()))
     return {
       ready: Promise.all([items.ready(), room.ready(), sessions.ready]),
@@ -122,8 +126,9 @@ class StreamsRun implements Run {
   }
 
   /**
-   * A map keeps each expiry as a date, so a value that a process holds while its clock steps back a day lasts that much longer there. Its
-   * file and its store can only keep dates. With a second clock for memory, a value that has ended would return from them at a restart.
+   * Leaves out map values with a TTL after a clock step, since copies may then disagree on them. A map stores expiries
+   * as dates, so if a process's clock steps back a day, its values last a day longer. Files and stores can only hold
+   * dates, and using a different clock in memory would bring expired values back from them on restart.
    */
   #comparable(subject: Subject, state: State): State {
     if (subject !== 'the shared map' || this.history.plan.fault.kind !== 'clock step') return state
@@ -134,7 +139,9 @@ class StreamsRun implements Run {
     return this.#members.filter(({ process }) => process.endMs === Infinity)
   }
 
-  /** An observer that starts now gets the values of a peer that it has never seen alive. */
+  /**
+   * Starts an observer shortly after the first failure, so that it receives values from a peer it has never seen alive.
+   */
   #noteFailure(): void {
     if (this.#hasSeenFailure) return
     this.#hasSeenFailure = true

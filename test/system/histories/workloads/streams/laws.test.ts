@@ -7,7 +7,7 @@ const item = (id: string, fields: Partial<Item> = {}): Item => ({ id, tags: [], 
 
 const stateWith = (value: Item | undefined): State => stateOf([['key', value]])
 
-/** A strict source with one key, whose reads and streams a test moves separately. Both begin with the item `a`. */
+/** A strict source with one key, whose reads and streams can be updated independently. Both start with item `a`. */
 class ManualSource {
   readonly time = new VirtualScheduler()
   readonly #states = new BehaviorSubject(stateWith(item('a')))
@@ -44,7 +44,7 @@ class ManualSource {
     this.#changes.complete()
   }
 
-  /** Changes the reads and both streams, as a correct source does. */
+  /** Updates the reads and both streams together, as a correct source would. */
   replace(previous: Item | undefined, value: Item | undefined): void {
     this.store(value)
     this.emitState(value)
@@ -76,7 +76,7 @@ const a = item('a')
 const b = item('b')
 const c = item('c')
 
-describe('the checker of the streams', () => {
+describe('the stream checker', () => {
   test('accepts streams that lag behind the reads, skip a state, and complete with their source', () => {
     const broken = brokenBy((source) => {
       for (const value of [b, c, undefined]) source.store(value)
@@ -93,13 +93,16 @@ describe('the checker of the streams', () => {
   test.each([
     { delayMs: 1, broken: [] },
     { delayMs: 10, broken: [laws.latest, laws.fold] },
-  ])('lets an expiry follow its read only at once: $delayMs ms', ({ delayMs, broken }) => {
-    const expire = (source: ManualSource): void => {
-      source.store(undefined)
-      source.time.schedule(() => source.replace(a, undefined), delayMs)
-    }
-    expect(brokenBy(expire)).toEqual(broken)
-  })
+  ])(
+    'only accepts an expiry that is emitted right after a read shows it (delay: $delayMs ms)',
+    ({ delayMs, broken }) => {
+      const expire = (source: ManualSource): void => {
+        source.store(undefined)
+        source.time.schedule(() => source.replace(a, undefined), delayMs)
+      }
+      expect(brokenBy(expire)).toEqual(broken)
+    },
+  )
 })
 
 test.each<{ fault: string; law: Law; script: (source: ManualSource) => void }>([
@@ -153,7 +156,7 @@ test.each<{ fault: string; law: Law; script: (source: ManualSource) => void }>([
   },
   { fault: 'an early completion', law: laws.completion, script: (source) => source.complete() },
   { fault: 'a missing completion', law: laws.completion, script: (source) => source.followers[0]!.expectCompletion() },
-])('the checker of the streams reports $fault', ({ law, script }) => {
+])('the stream checker detects $fault', ({ law, script }) => {
   expect(brokenBy(script)).toEqual([law])
 })
 
@@ -163,7 +166,7 @@ test.each([
   { copy: 'a copy that lacks the draft without a reason', isStrict: false, value: 'nothing', count: 1 },
   { copy: 'a strict copy with the draft', isStrict: true, value: 'the draft', count: 1 },
   { copy: 'a copy with another item', isStrict: false, value: 'another', count: 1 },
-] as const)('the checker of the streams finds $count disagreements with $copy', ({ isStrict, value, count }) => {
+] as const)('disagreements() finds $count difference(s) for $copy', ({ isStrict, value, count }) => {
   const values = { 'the draft': item('a', { isDraft: true }), another: b, nothing: undefined }
   const copies = [
     { owner: 'one', isStrict: false, state: stateWith(values['the draft']) },

@@ -28,42 +28,51 @@ export const laws = {
 
 export type Law = (typeof laws)[keyof typeof laws]
 
-/** An error that the application throws on purpose inside a pipe. */
+/** An error that the application deliberately throws inside a pipe. */
 export class PipeError extends Error {}
 
-/** Subscribes again at once after a `PipeError`. Any other error is a fault, and passes. */
+/** Resubscribes immediately after a `PipeError`. Any other error is a real failure and is rethrown. */
 export const retryPipeErrors = <T>() =>
   retry<T>({ delay: (error: Error) => (error instanceof PipeError ? of('at once') : throwError(() => error)) })
 
-/** What a follower needs from its application. */
+/** What a `Follower` needs from its application. */
 export interface FollowerContext {
   readonly source: Pick<Source, 'isReady' | 'isStrict'>
   readonly time: SchedulerLike
-  /** Whether the source has begun to shut down. */
+  /** Whether the source has started shutting down. */
   readonly isEnding: () => boolean
   readonly violate: (law: Law, detail: string) => void
-  /** The subscriber of the application. It runs after the checks of an emission, and gets its items. It may throw a `PipeError`. */
+  /**
+   * The application's subscriber. It's called with each emission's items after they've been checked, and may throw a
+   * `PipeError`.
+   */
   readonly onEmission: (items: readonly Item[]) => void
 }
 
-/** The id of the item of each key. The follower keeps no item, because the application tries to change them. */
+/** Maps each key to its item's id. We don't keep the items themselves, because the application tries to mutate them. */
 type Ids = ReadonlyMap<string, string>
 
-/** A read shows an expiry at once, and a stream at its timer, whose delay is rounded up to a millisecond. */
+/**
+ * How far a stream may lag behind a read. Reads reflect an expiry immediately, but streams wait for a timer whose delay
+ * is rounded up to a whole millisecond.
+ */
 const deliveryMs = 2
 
-/** One pipe on a stream, which checks each emission against the reads. After a `PipeError`, it subscribes again and starts over. */
+/**
+ * Subscribes to a stream and checks each emission against the source's reads. After a `PipeError`, it resubscribes and
+ * starts over.
+ */
 export class Follower {
   readonly #unsubscribed = new Subject<void>()
   #hasCompleted = false
-  /** The last state that the stream has emitted, or the fold of its changes. */
+  /** The last state that the stream emitted, or the result of applying all its changes. */
   #shown = new Map<string, string>()
   #emissions = 0
-  /** Whether the current subscription has got a state. */
+  /** Whether the current subscription has received a state. */
   #hasState = false
-  /** For a stream of state: the different results of the reads since the subscription. */
+  /** For a state stream, the sequence of distinct read results since subscribing. */
   #reads: Ids[] = []
-  /** For each key, the index of the earliest read that a later state may show. */
+  /** For each key, the index of the earliest read that future states may match. */
   readonly #earliestRead = new Map<string, number>()
 
   constructor(
@@ -77,12 +86,15 @@ export class Follower {
     else this.#follow(stream.changes$, (change) => this.#takeChange(change))
   }
 
-  /** It also works inside the first emission, before `subscribe` has returned. */
+  /** Unsubscribes. This works even during the first emission, before `subscribe` has returned. */
   unsubscribe(): void {
     this.#unsubscribed.next()
   }
 
-  /** Call it before and after each write, because a stream of state may emit a state after the reads have moved on. */
+  /**
+   * Records the current read. Call this before and after every write, because a state stream may emit a state that the
+   * reads have already moved past.
+   */
   noteRead(): void {
     if (!('states$' in this.stream)) return
     const ids = this.#read()
@@ -90,23 +102,25 @@ export class Follower {
     if (last === undefined || differences(last, ids).length > 0) this.#reads.push(ids)
   }
 
-  /** Compares the stream with the reads. Call it outside of all subscribers. */
+  /**
+   * Compares the stream with the reads, allowing time for pending emissions. Don't call this from inside a subscriber.
+   */
   compare(): void {
     if (this.#lags().length === 0) return
     const emissions = this.#emissions
-    // After a pause, the first of the two timers may run before other work that has waited.
+    // Wait two ticks, because after a pause the first may fire before other overdue work.
     const delivered$ = interval(deliveryMs, this.context.time).pipe(take(2), takeLast(1))
     delivered$.pipe(takeUntil(this.#unsubscribed)).subscribe(() => {
       if (this.#emissions === emissions) this.compareAtRest()
     })
   }
 
-  /** Like `compare`, if no delivery can be due. */
+  /** Like `compare`, but checks immediately. Use it when no emission can be pending. */
   compareAtRest(): void {
     for (const lag of this.#lags()) this.#violate('states$' in this.stream ? laws.latest : laws.fold, lag)
   }
 
-  /** Call it when the source has ended. */
+  /** Checks that the stream has completed. Call this after the source has stopped. */
   expectCompletion(): void {
     if (!this.#hasCompleted) this.#violate(laws.completion, 'it is still open')
   }
@@ -148,7 +162,7 @@ export class Follower {
     this.context.onEmission([...state.values()])
   }
 
-  /** The values that the stream shows for a key must be a subsequence of those that the reads have shown. */
+  /** Checks that the values emitted for a key are a subsequence of the values read for it. */
   #expectLaterRead(key: string, id: string | undefined): void {
     const earliest = this.#earliestRead.get(key) ?? 0
     const index = this.#reads.findIndex((read, i) => i >= earliest && read.get(key) === id)
@@ -196,14 +210,17 @@ export class Follower {
   }
 }
 
-/** What one source holds of a subject. */
+/** One source's copy of a `Subject`. */
 export interface Copy {
   readonly owner: string
   readonly isStrict: boolean
   readonly state: State
 }
 
-/** How the copies differ from the first complete one. A strict copy is complete without the drafts. */
+/**
+ * Describes how the copies differ from the first non-strict one (or the first one, if all are strict). Strict copies
+ * are expected to omit drafts.
+ */
 export const disagreements = (copies: readonly Copy[]): string[] => {
   const model = copies.find(({ isStrict }) => !isStrict) ?? copies[0]
   if (model === undefined) return []
@@ -217,7 +234,7 @@ export const disagreements = (copies: readonly Copy[]): string[] => {
   })
 }
 
-/** The keys whose items differ. */
+/** Returns the keys whose items differ. */
 const differences = (one: Ids, other: Ids): string[] => [
   ...[...one.keys()].filter((key) => one.get(key) !== other.get(key)),
   ...[...other.keys()].filter((key) => !one.has(key)),

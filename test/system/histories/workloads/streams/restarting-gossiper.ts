@@ -10,7 +10,10 @@ import type { Visitor } from './visitors.js'
 
 const host = 'gossiper'
 
-/** A member beside the deploy, whose program calls `stop` and `start` of one `Gossiper` every few seconds, and keeps its listeners. */
+/**
+ * Starts a member that isn't part of the deploy. It stops and restarts the same `Gossiper` every few seconds, keeping
+ * its listeners.
+ */
 export const startRestartingGossiper = (history: History): Visitor => {
   const { cluster, dice } = history
   const time = new NodeTime(cluster.scheduler)
@@ -19,7 +22,7 @@ export const startRestartingGossiper = (history: History): Visitor => {
   let rejoinedAt = Infinity
   let isEnding = false
 
-  // The next node exists while the last one still leaves, so each needs its own name in the simulator.
+  // The next node is created while the previous one is still leaving, so each needs its own name in the simulator.
   const createNode = (): Gossip<AnyValues> => {
     nodeCount += 1
     rejoinedAt = Infinity

@@ -10,8 +10,8 @@ export interface Sessions extends Application {
 }
 
 /**
- * A map whose keys change and expire together, with a pipe that often throws and subscribes again. Nothing reads this map. The reads of
- * a `User` find all due expiries, and so would excuse the pipe for missing them.
+ * Starts a map whose keys change and expire together, and a pipe that often throws and resubscribes. Nothing reads this
+ * map, because a `User`'s reads would process every due expiry and so excuse the pipe for missing them.
  */
 export const startSessions = (history: History, { id, gossip }: Process): Sessions => {
   const { dice } = history

@@ -1,19 +1,21 @@
 import type { Observable } from 'rxjs'
 import { z } from 'zod'
 
-/** The value that all sources hold. */
+/** The type of value that every source holds. */
 export interface Item {
-  /** Two items are equal if their ids are. */
+  /** Items are compared by id. */
   readonly id: string
-  /** Empty when it is written. A subscriber tries to add a tag to the items that it gets. */
+  /**
+   * Always empty when written. Subscribers try to add a tag, to check that mutating an item can't affect the source.
+   */
   readonly tags: string[]
-  /** The time to live with which the item is written. */
+  /** The TTL that the item is written with. */
   readonly ttlMs?: number | undefined
-  /** The strict schema refuses a draft. */
+  /** The strict schema rejects drafts. */
   readonly isDraft?: boolean
 }
 
-/** The schema of some processes. Like most validators it copies its input, and it has a default. */
+/** The strict schema, which only some processes use. It has a default and, like most validators, copies its input. */
 export const strictItem = z.object({
   id: z.string(),
   tags: z.array(z.string()),
@@ -21,7 +23,7 @@ export const strictItem = z.object({
   isDraft: z.literal(false).default(false),
 })
 
-/** Few keys, so that the writes collide. */
+/** There are only a few keys, so that writes collide. */
 export const keys = ['item:1', 'item:2', 'item:3'] as const
 
 export type Key = (typeof keys)[number]
@@ -32,15 +34,15 @@ export type State = ReadonlyMap<string, Item>
 
 export interface Change {
   readonly key: string
-  /** `undefined` if the key has no value any more. */
+  /** The new value, or `undefined` if the key was removed. */
   readonly value: Item | undefined
-  /** `'not told'` if this kind of event has no such field. */
+  /** The previous value, or `'not told'` if this kind of event doesn't include it. */
   readonly previous: Item | undefined | 'not told'
 }
 
 interface StreamBase {
   readonly name: string
-  /** What the getters of the source show of the state that this stream follows. */
+  /** Reads the state that this stream tracks, using the source's getters. */
   readonly read: () => State
 }
 
@@ -50,28 +52,31 @@ export interface StateStream extends StreamBase {
 
 export interface ChangeStream extends StreamBase {
   readonly changes$: Observable<Change>
-  /** Either the stream first emits the current values as changes, or it continues from a read just before the subscription. */
+  /**
+   * Whether the stream starts by emitting the current values as changes, or continues from a read made just before
+   * subscribing.
+   */
   readonly beginsWith: 'the current values' | 'a read'
 }
 
 export type Stream = StateStream | ChangeStream
 
-/** The states of which several sources hold a copy. */
+/** The kinds of state that several sources hold copies of. */
 export type Subject = 'the values of the live members' | 'the shared map' | 'the list of presence'
 
-/** An adapter: one source of keyed state in one process, in the terms that the laws use. */
+/** Adapts one source of keyed state in one process to the interface that the laws are checked against. */
 export interface Source {
   readonly name: 'node' | 'observer' | 'shared map' | 'presence' | 'page' | 'Gossiper'
-  /** Before that, its streams need not emit. */
+  /** Whether the source is ready. Until it is, its streams don't have to emit. */
   readonly isReady: () => boolean
-  /** Whether the strict schema applies to all that it shows. */
+  /** Whether the strict schema applies to everything that the source exposes. */
   readonly isStrict: () => boolean
   readonly streams: readonly Stream[]
   readonly copies: Partial<Record<Subject, () => State>>
-  /** Sets a key, or deletes it if there is no item. An observer and a page cannot write. */
+  /** Sets a key, or deletes it if `item` is `undefined`. Observers and browser clients can't write. */
   readonly write?: (key: Key, item: Item | undefined) => void
 }
 
-/** The state with these entries. It skips those without a value. */
+/** Builds a state from entries, skipping those whose value is `undefined`. */
 export const stateOf = (entries: Iterable<readonly [key: string, value: unknown]>): State =>
   new Map([...entries].filter((entry): entry is [string, Item] => entry[1] !== undefined))

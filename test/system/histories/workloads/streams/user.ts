@@ -4,33 +4,42 @@ import { seconds } from '../../report.js'
 import { Follower, type FollowerContext, PipeError } from './laws.js'
 import { type Item, type Key, keys, type Source, type Stream } from './source.js'
 
-/** Where a user runs: in a process, in an observer or in a browser. */
+/** Where a `User` runs: a process, an observer or a browser. */
 export interface Place {
   readonly id: string
   readonly time: SchedulerLike
-  /** Whether its sources have begun to shut down. */
+  /** Whether its sources have started shutting down. */
   readonly isEnding: () => boolean
-  /** Stops the process for this time, if it can be stopped. */
+  /** Pauses the process for the given time. Omitted if it can't be paused. */
   readonly pause?: ((durationMs: number) => void) | undefined
 }
 
-/** The shortest ends between two actions, and the longest outlasts a restart. */
+/** The TTLs to choose from. The shortest expires between two actions, and the longest outlasts a restart. */
 const ttlsMs = [200, 200, 1000, 8000]
 
-/** A pause across a deadline lets the timers of the user run between an expiry and the library's timer for it. */
+/**
+ * The length of a pause that spans an expiry. It lets the user's timers run after the value expires but before the
+ * library's timer fires.
+ */
 const shortPauseMs = 20
 
-/** Beside the subscriptions that last from the start. */
+/** The maximum number of temporary subscriptions, in addition to the permanent ones. */
 const maxFollowers = 4
 
-/** The code of an application that uses one source at random: also inside its subscribers, and at the moment of an expiry. */
+/**
+ * Simulates application code that uses one source at random, including from inside subscribers and just as values
+ * expire.
+ */
 export class User {
-  /** The subscriptions from the start, one for each stream. */
+  /** The permanent subscriptions, one per stream. */
   readonly #lasting: Follower[] = []
   readonly #passing: Follower[] = []
   readonly #timers = new Subscription()
   readonly #context: FollowerContext
-  /** How often a subscriber may still act. Each write reaches many subscribers, so the writes would multiply without this limit. */
+  /**
+   * How many more times a subscriber may act. Each write reaches many subscribers, so without a limit the writes would
+   * snowball.
+   */
   #reactions = 0
   #writes = 0
   #readAtMs = -Infinity
@@ -56,7 +65,7 @@ export class User {
     this.#actOn(this.history.dice.one(keys))
   }
 
-  /** Acts several times on one key, inside a subscriber. */
+  /** Performs several random actions on one key. Called from inside a subscriber. */
   react(key: Key): void {
     if (!this.#isActive) return
     this.history.count(`${this.source.name}: subscribers that act`)
@@ -64,17 +73,20 @@ export class User {
     for (let count = this.history.dice.between(1, 4); count > 0; count--) this.#actOn(key)
   }
 
-  /** When one read has missed an expired value, all streams may show that gap. So all followers must know of each such read. */
+  /**
+   * Records a read for every follower if time has advanced. Once any read finds a value expired, every stream may emit
+   * that state, so all followers need to know about it.
+   */
   noteExpiries(): void {
     if (this.#readAtMs < this.history.nowMs) this.#noteReads()
   }
 
-  /** Call it when the cluster has been quiet for long. */
+  /** Compares every stream with the reads. Call this after the cluster has settled. */
   compareAtRest(): void {
     for (const follower of this.#followers) follower.compareAtRest()
   }
 
-  /** Call it when the source has ended. */
+  /** Checks that every stream has completed, and unsubscribes. Call this after the source has stopped. */
   end(): void {
     this.#timers.unsubscribe()
     for (const follower of this.#followers) {
@@ -125,7 +137,7 @@ export class User {
     this.#write(key, item)
   }
 
-  /** As a cache does when a read misses: it begins to wait for the value, and sets an equal one. */
+  /** Mimics a cache miss: just as the value expires, it may subscribe and write an equal value. */
   #refillAtExpiry(key: Key, item: Item, ttlMs: number): void {
     const { dice } = this.history
     const { time, pause } = this.place
@@ -157,7 +169,10 @@ export class User {
     this.#follow(stream, this.#passing, this.history.dice.chance(0.5) ? this.#failingContext() : this.#context)
   }
 
-  /** For a pipe that throws a few times. Without that limit, a stream that begins with many values might never get past them. */
+  /**
+   * Returns a context whose subscriber throws up to three times. Without a limit, a stream with many initial values
+   * might never get past them.
+   */
   #failingContext(): FollowerContext {
     let errorsLeft = 3
     const onEmission = (items: readonly Item[]): void => {
@@ -176,12 +191,15 @@ export class User {
     follower?.unsubscribe()
   }
 
-  /** Until a source is ready, its reads may change without an event. */
+  /**
+   * Checks whether a stream can be followed yet. One that continues from a read can't until the source is ready,
+   * because reads may change without an event until then.
+   */
   #canFollow(stream: Stream): boolean {
     return 'states$' in stream || stream.beginsWith === 'the current values' || this.source.isReady()
   }
 
-  /** The follower is listed before it subscribes, because its first emission may already cause writes. */
+  /** Adds a follower to `list` before subscribing it, because its first emission may already trigger writes. */
   #follow(stream: Stream, list: Follower[], context: FollowerContext): void {
     const follower = new Follower(stream, context)
     list.push(follower)
@@ -207,7 +225,7 @@ export class User {
   }
 }
 
-/** A source may either freeze its values or hand out copies. */
+/** Tries to mutate an item. A source may protect itself either by freezing its values or by handing out copies. */
 const tryToChange = ({ tags }: Item): void => {
   if (!Object.isFrozen(tags)) tags.push('changed')
 }

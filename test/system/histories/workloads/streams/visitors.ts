@@ -1,4 +1,4 @@
-// The two users that are no members of the cluster: an observer and a page.
+// The two kinds of `User` that aren't cluster members: observers and browser clients.
 import type { ClusterFeedMessage } from 'grapevine-rx'
 import { defer, map, type Observable, repeat, Subject, takeUntil, timer } from 'rxjs'
 import type { History } from '../../history.js'
@@ -8,15 +8,15 @@ import { nodeSource } from './sources/node.js'
 import { pageSource } from './sources/page.js'
 import { User } from './user.js'
 
-/** A user that the deploy does not replace. */
+/** A `User` that the deploy doesn't replace. */
 export interface Visitor {
   readonly user: User
-  /** Whether the strict schema applies to its copies at this time. */
+  /** Whether the strict schema currently applies to its copies. */
   readonly isStrict: () => boolean
   readonly close: () => Promise<void>
 }
 
-/** A process that serves pages. */
+/** A process that serves feeds to browser clients. */
 export interface Server {
   readonly id: string
   readonly isStrict: boolean
@@ -44,7 +44,10 @@ export const startObserver = (history: History, id: string): Visitor => {
   return { user, isStrict: () => isStrict, close }
 }
 
-/** The page changes its server when that ends its feed, and also every few seconds, as behind a proxy that limits a request. */
+/**
+ * Opens a browser client. It reconnects to a random server when its feed ends, and also every few seconds, as if a
+ * proxy limited the request duration.
+ */
 export const openPage = (history: History, servers: () => readonly Server[]): Visitor => {
   const { cluster, dice } = history
   const { scheduler } = cluster

@@ -7,14 +7,14 @@ import type { History } from '../../../history.js'
 import { type Change, isKey, type Item, type Source, type State } from '../source.js'
 import { memberKey, valuesOf } from './node.js'
 
-/** How long after its expiry the value of a restarted peer may get its `expire`. */
+/** How late the `expire` event may be for a value from a peer that has restarted. */
 const expireWithinMs = 300
 
-/** The value that an event `update` has announced. */
+/** A value announced by an `update` event. */
 interface Announced {
   readonly item: Item
   readonly peer: string
-  /** The node that has received it. Each start of a `Gossiper` has its own. */
+  /** The node that received the value. A `Gossiper` creates a new node each time it starts. */
   readonly reader: Gossip<AnyValues>
   readonly generation: number | undefined
   readonly expiresAt: number | undefined
@@ -31,11 +31,14 @@ interface GossiperContext {
   readonly time: NodeTime
   readonly isStrict: boolean
   readonly ended$: Observable<unknown>
-  /** Since when it knows the members, in Unix ms, if it restarts. From a `stop` until then, this is `Infinity`. */
+  /**
+   * For a `Gossiper` that restarts, returns when it learned the member list, in Unix ms. From `stop` until then, it
+   * returns `Infinity`.
+   */
   readonly rejoinedAt?: () => number
 }
 
-/** Create it before the node starts. */
+/** Adapts a `Gossiper` to `Source`. Call this before the node starts. */
 export const gossiperSource = (gossiper: Gossiper, context: GossiperContext): Source => {
   const { history, time, isStrict, ended$, rejoinedAt = () => -Infinity } = context
   const name = gossiper.peer_name
@@ -58,19 +61,20 @@ export const gossiperSource = (gossiper: Gossiper, context: GossiperContext): So
     }),
   )
   events$('expire').subscribe(({ key }) => announced.delete(key))
-  // A process that is paused at an expiry can emit its `expire` only when it runs again.
+  // A process that is paused when a value expires can't emit `expire` until it resumes.
   let resumedAt = -Infinity
   gossiper.gossip.diagnostics$.pipe(filter(({ kind }) => kind === 'own-pause')).subscribe(() => {
     resumedAt = nowMs()
   })
-  // An exception to the laws, as in the old package: when a peer restarts or is forgotten, `peerValue` loses its values at once. But a
-  // lasting value gets no event, and any other gets its `expire` only at its expiry. A restart of the reader does that to all peers.
+  // An exception to the laws, for compatibility with the old package. When a peer restarts or is forgotten, its values
+  // vanish from `peerValue` immediately, but `expire` is only emitted at their original expiry, and never for values
+  // without one. If the reader restarts, this applies to all its peers.
   const outlastsItsProcess = ({ peer, reader, generation, expiresAt = Infinity }: Announced): boolean => {
     const current = reader.peers.get(peer)
-    // After a step of the clock, the expiry may already have passed when the peer restarts.
+    // After a clock step, the expiry may already have passed by the time the peer restarts.
     const dueAt = Math.max(expiresAt, resumedAt, rejoinedAt(), current?.since ?? -Infinity)
     const isDropped = reader !== gossiper.gossip || current?.generation !== generation
-    // On a slow core, the timer of that `expire` waits like all other work.
+    // On a slow core, the `expire` timer has to wait for the CPU like any other work.
     return isDropped && nowMs() < dueAt + expireWithinMs + history.longestCpuWaitMs
   }
   const read = (): State => {
@@ -87,7 +91,7 @@ export const gossiperSource = (gossiper: Gossiper, context: GossiperContext): So
     isReady: () => true,
     isStrict: () => isStrict,
     streams: [
-      // An `EventEmitter` has no completion.
+      // An `EventEmitter` never completes, so complete this stream on `ended$`.
       {
         name: 'its events',
         read,
@@ -97,7 +101,7 @@ export const gossiperSource = (gossiper: Gossiper, context: GossiperContext): So
     ],
     copies: { 'the values of the live members': () => valuesOf([name, ...gossiper.livePeers()], value) },
     write: (key, item) => {
-      // The old package has no deletion, so a program sets an expiry that has passed.
+      // The old package can't delete, so programs set an expiry that has already passed instead.
       if (item === undefined) gossiper.setLocalState(key, null, nowMs())
       else gossiper.setLocalState(key, item, item.ttlMs === undefined ? undefined : nowMs() + item.ttlMs)
     },

@@ -3,7 +3,7 @@ import { filter, map } from 'rxjs'
 import type { ClusterStreams } from '../../../../../../src/gossip/node/contract/cluster-streams.js'
 import { type Change, isKey, type Item, keys, type Source, type State, stateOf, type Stream } from '../source.js'
 
-/** A member's own node, or an observer. Create it before the node starts. */
+/** Adapts a member's node or an observer to `Source`. Call this before the node starts. */
 export const nodeSource = (name: 'node' | 'observer', gossip: Gossip, isStrict: boolean): Source => {
   const reads: MemberReads = {
     value: (member, key) => gossip.value(member, key),
@@ -22,10 +22,10 @@ export const nodeSource = (name: 'node' | 'observer', gossip: Gossip, isStrict: 
   }
 }
 
-/** The getters for the values of members, which a node and a page have in different forms. */
+/** A common interface for reading members' values, since nodes and browser clients expose them differently. */
 export interface MemberReads {
   readonly value: (member: string, key: string) => unknown
-  /** The members whose values `updates$` emits. */
+  /** Returns the members whose values `updates$` emits. */
   readonly peers: () => readonly string[]
   readonly live: () => readonly string[]
 }
@@ -38,7 +38,7 @@ export const memberKey = (member: string, key: string): string => `${key} of ${m
 export const valuesOf = (members: readonly string[], value: MemberReads['value'], ofKeys: readonly string[] = keys) =>
   stateOf(members.flatMap((member) => ofKeys.map((key) => [memberKey(member, key), value(member, key)] as const)))
 
-/** `updates$`, and `values$` of one key and of the family. */
+/** Returns the streams to check: `updates$`, and `values$` for both a single key and the key family. */
 export const valueStreams = (streams: Pick<ClusterStreams, 'updates$' | 'values$'>, reads: MemberReads): Stream[] => {
   const flatten = (byKey: Iterable<readonly [string, ReadonlyMap<string, unknown>]>): State =>
     stateOf(
@@ -70,13 +70,13 @@ export const valueStreams = (streams: Pick<ClusterStreams, 'updates$' | 'values$
   ]
 }
 
-/** The membership is keyed state, too: the status of each peer is the id of an item. */
+/** Returns the membership streams. They count as keyed state too, with each peer's status as the item id. */
 const membershipStreams = (gossip: Gossip, isObserver: boolean): Stream[] => {
   const statusesOf = (peers: Iterable<Peer>): State =>
     stateOf([...peers].map(({ name, status }) => [name, itemOf(status)]))
   const announced = new Set<string>()
   gossip.membership$.subscribe(({ peer }) => announced.add(peer))
-  // An exception to the laws: an observer lists a peer that it never saw alive, and emits no event for it.
+  // An exception to the laws: if an observer never saw a peer alive, it lists the peer without emitting an event.
   const needsEvent = ({ name, status }: Peer): boolean => !isObserver || status === 'alive' || announced.has(name)
   return [
     {

@@ -9,7 +9,7 @@ import { type Source, type State, stateOf } from '../source.js'
 import { liveNames, type MemberReads, valuesOf, valueStreams } from './node.js'
 import { topic } from './presence.js'
 
-/** A message of a feed, and the schema of the server that has sent it. */
+/** A feed message, and whether the server that sent it uses the strict schema. */
 export interface Received {
   readonly message: ClusterFeedMessage
   readonly isStrict: boolean

@@ -14,7 +14,7 @@ export const topic = 'room'
 export const createRoom = (gossip: Gossip, isStrict: boolean, graceMs: number): Presence<Item> =>
   createPresence<Item>(gossip, { graceMs, ...(isStrict && { schema: strictItem }) })
 
-/** Each entry has an id of its own, which is its key in the state. An entry has no expiry. */
+/** Adapts presence to `Source`. Each entry gets a unique id, which is its key in the state. Entries don't expire. */
 export const presenceSource = (room: Presence<Item>, isStrict: boolean): Source => {
   const read = (): State => stateOfList(room.list(topic))
   const entries = new Map<Key, Tracked<Item>>()
@@ -24,7 +24,7 @@ export const presenceSource = (room: Presence<Item>, isStrict: boolean): Source 
     () => {
       isReady = true
     },
-    () => undefined, // the platform reports a process that does not become ready
+    () => undefined, // `Platform` already reports processes that never become ready
   )
   return {
     name: 'presence',

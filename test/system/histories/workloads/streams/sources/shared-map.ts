@@ -5,7 +5,7 @@ import { type Item, keys, type Source, stateOf, strictItem } from '../source.js'
 
 export type Items = SharedMap<Record<string, Item>>
 
-/** With the strict schema, an absent key reads as this default. */
+/** The map's strict schema. Unset keys read as its default. */
 const schema = strictItem.default(() => ({ id: 'the default', tags: [], isDraft: false as const }))
 
 export const createItems = (gossip: Gossip, isStrict: boolean): Items =>
@@ -31,7 +31,10 @@ export const sharedMapSource = (items: Items, isStrict: boolean): Source => {
   }
 }
 
-/** The map as a feed gets it. A read of the feed can find an expiry, too, so it calls `beforeRead`. */
+/**
+ * Wraps the map for a feed so that `beforeRead` runs before each read, because the feed's reads can also trigger an
+ * expiry.
+ */
 export const withReadHook = (items: Items, beforeRead: () => void): Items => {
   const get: Items['get'] = (key) => {
     beforeRead()
