@@ -1,9 +1,9 @@
-// Sends numbered messages from one host's process, and keeps the numbers that it has sent to and received from each peer.
+// Sends numbered messages from a host's process, and records which numbers it sent to and received from each peer.
 import { Decipheriv } from 'node:crypto'
 import { clearInterval, setInterval } from 'node:timers'
 import { createMessages } from 'grapevine-rx/messages'
 
-/** Counts the bytes that this process decrypts, and how often they contain a secret. */
+/** Counts the bytes that this process decrypts, and how many decrypted chunks contain the secret text. */
 const watchDecryption = () => {
   const decrypted = { bytes: 0, secrets: 0 }
   const { update } = Decipheriv.prototype
@@ -16,7 +16,7 @@ const watchDecryption = () => {
   return decrypted
 }
 
-/** Resolves to the commands that the test can give. */
+/** Starts recording messages, and resolves to the commands that the test can send. */
 export const startAccounting = async (gossip, print) => {
   const messages = createMessages(gossip)
   const accounts = { sent: {}, received: {}, losses: [], replies: 0, decrypted: watchDecryption() }
@@ -35,7 +35,7 @@ export const startAccounting = async (gossip, print) => {
   messages.lost$.subscribe((lost) => losses.push(lost))
   messages.gaps$.subscribe((gap) => losses.push(gap))
 
-  // Some messages span many packets, so that faults also cut a frame in two.
+  // Make some messages span many packets, so that faults can also interrupt a frame partway through.
   const nextValue = () => ({ number: ++number, padding: 'x'.repeat(Math.random() < 0.05 ? 50_000 : 10) })
   const broadcast = () => {
     messages.broadcast('numbers', nextValue())
@@ -53,7 +53,7 @@ export const startAccounting = async (gossip, print) => {
       timer = setInterval(() => (Math.random() < 0.5 ? broadcast() : send()), 50)
     },
     stop: () => clearInterval(timer),
-    /** Sends a request of a megabyte to the second host. */
+    /** Sends a 1 MB request to the second host. */
     ask: () =>
       messages.request('h2', 'echo', 'top secret'.repeat(100_000)).subscribe({
         next: () => {

@@ -4,7 +4,7 @@ import { execa } from 'execa'
 
 const script = fileURLToPath(new URL('node.mjs', import.meta.url))
 
-/** One node in a process of its own on one host, and what it has reported so far. */
+/** Runs a node in its own process on one host, and tracks what it has reported so far. */
 export class HostProcess {
   alive = []
   hosts = []
@@ -48,7 +48,7 @@ export class HostProcess {
     this.process.stdin.write(`${JSON.stringify(command)}\n`)
   }
 
-  /** Sends a signal. "ip netns exec" replaces itself by the command, so the process is the node. */
+  /** Sends a signal to the node. This reaches it directly, because `ip netns exec` replaces itself with the command. */
   kill(signal) {
     this.process.kill(signal)
   }

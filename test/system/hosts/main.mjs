@@ -1,5 +1,5 @@
-// npm run test:hosts [-- --dns-outage SECONDS] [--only gossip,sidecars] [--seed NUMBER]
-// Clusters of five processes on five hosts go through the faults of real networks.
+// Usage: npm run test:hosts [-- --dns-outage SECONDS] [--only gossip,sidecars] [--seed NUMBER]
+// Runs five-process clusters on five hosts, and subjects them to real network faults.
 import { performance } from 'node:perf_hooks'
 import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
@@ -25,7 +25,7 @@ const { values } = parseArgs({
   },
 })
 
-/** What the scenarios work with. Everything that it creates ends with this process. */
+/** Creates the network and helpers for a suite's scenarios. Everything is cleaned up when this process exits. */
 const clusterOver = (suite) => {
   const network = new Network(suite, 5)
   const processes = []

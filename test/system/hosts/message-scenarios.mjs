@@ -1,4 +1,4 @@
-// Encrypted messages through the faults of real networks. Each scenario continues with the cluster of the one before it.
+// Tests encrypted messages under real network faults. Each scenario reuses the cluster from the previous one.
 import { randomBytes } from 'node:crypto'
 import { setTimeout as delay } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
@@ -14,7 +14,7 @@ const start = async ({ network, hosts, nodes, spawn, until }, options) => {
   await until('all nodes take messages', () => nodes.every(({ receivers }) => receivers === nodes.length - 1))
 }
 
-/** Fetches the accounts of all nodes. Throws if one has a loss. */
+/** Fetches every node's message records, and throws if any node reported a loss. */
 const fetchAccounts = async ({ nodes, waitFor }, when) => {
   for (const node of nodes) node.accounts = undefined
   tellAll(nodes, 'report')
@@ -24,7 +24,7 @@ const fetchAccounts = async ({ nodes, waitFor }, when) => {
   return nodes.map(({ accounts }) => accounts)
 }
 
-/** Waits until each node has received exactly the numbers that each other node has sent to it, in their order. */
+/** Waits until every node has received exactly the numbers that each peer sent it, in order. */
 const allArrive = (cluster, when, withinMs) => {
   const { nodes, until } = cluster
   const isBalanced = async () => {
@@ -45,10 +45,10 @@ const sendingThrough = async (cluster, what, fault) => {
   await allArrive(cluster, `through ${what}`)
 }
 
-/** A false failure would be reported within this time after a fault. */
+/** How long to watch for false failure reports after a fault. */
 const detectionMs = 6000
 
-/** Like `sendingThrough`, and no node may report a peer as failed or restarted. */
+/** Like `sendingThrough`, but also checks that no node reports a peer as failed or restarted. */
 const unnoticed = (cluster, what, fault) =>
   sendingThrough(cluster, what, () =>
     cluster.withoutProblems(what, async () => {
@@ -62,7 +62,7 @@ const quietTime = async (cluster, ms, what) => {
   await allArrive(cluster, 'on new connections')
   await cluster.withoutProblems(what, () => delay(ms))
   tellAll(cluster.nodes, 'broadcast')
-  // A sender would need longer to give up a dead connection.
+  // Allow only 3 s, which is less than a sender would need to give up on a dead connection.
   await allArrive(cluster, `after ${what}`, 3000)
 }
 
@@ -93,7 +93,7 @@ const newAddresses = (count, firstNumber) => (cluster) =>
     await waitFor('all learn the new addresses', () => nodes.every(knowsAll))
   })
 
-/** Each kind of fault occurs once. The order, the host and the duration are random. */
+/** Injects each kind of fault once, with a random order, host and duration. */
 const randomFaults = (cluster) =>
   sendingThrough(cluster, 'random resets, partitions, pauses and packet loss', async () => {
     const { network, hosts, nodes, random } = cluster
@@ -121,10 +121,13 @@ const randomFaults = (cluster) =>
 
 export const messageScenarios = [natTimeout, resetPort, newAddresses(1, 50), newAddresses(5, 60), randomFaults]
 
-/** A node adapts its timeouts to this many round trips. */
+/** The number of recent round trips that a node bases its timeouts on. */
 const rememberedRoundTrips = 24
 
-/** All suites start at once and overload the machine. While a node remembers that, it takes a silent peer for a busy one. */
+/**
+ * Waits for the nodes to forget the slow round trips from startup, when all suites launch together and overload the
+ * machine. Until then, they would mistake a silent peer for a busy one.
+ */
 const recoverFromStart = async (cluster) => {
   const before = await fetchAccounts(cluster, 'at the start')
   const hasRecovered = ({ roundTrips }, i) => roundTrips >= before[i].roundTrips + rememberedRoundTrips
@@ -132,7 +135,10 @@ const recoverFromStart = async (cluster) => {
   await cluster.until('all nodes forget the round trips of the start', haveAllRecovered, 60_000)
 }
 
-/** The first node must reach the second one within 10 s of the fault, and no other node may read what it sends. */
+/**
+ * Returns a scenario in which the first node must reach the second within 10 s of the fault, without any other node
+ * being able to read the traffic.
+ */
 const relayedThrough = (what, fault, isRelayed) => async (cluster) => {
   const { network, hosts, nodes, until } = cluster
   const holds = (condition) => async () => condition(await fetchAccounts(cluster, `through ${what}`))
@@ -182,7 +188,10 @@ export const relayScenarios = [
   relayedThrough('a port that refuses', (network, [, second]) => network.reset(second, 7000), false),
 ]
 
-/** Each node listens on loopback and on another port than it advertises, so all its peers seem to have one address. */
+/**
+ * Runs each node behind a sidecar proxy. It listens on loopback, on a different port from the one it advertises, so all
+ * its peers appear to connect from the same address.
+ */
 const behindSidecars = async (cluster) => {
   const { network, hosts } = cluster
   const startSidecar = (host) => network.startSidecar(host, 7000, 7100)

@@ -1,4 +1,4 @@
-// Hosts that are Linux network namespaces, connected by a bridge in a namespace of its own.
+// Simulates hosts with Linux network namespaces, connected by a bridge in a separate namespace.
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -6,7 +6,7 @@ import { execa, execaSync } from 'execa'
 
 const run = (command, ...parameters) => execaSync(command, parameters, { stdin: 'ignore' })
 
-/** Throws an error that says what is missing. */
+/** Checks for Linux, root and the required commands, and throws an error naming whatever is missing. */
 export const checkRequirements = () => {
   if (process.platform !== 'linux') throw new Error('test:hosts needs Linux: it uses network namespaces')
   if (process.getuid() !== 0)
@@ -37,7 +37,7 @@ export class Network {
     run('ip', 'netns', 'add', hub)
     run('ip', '-n', hub, 'link', 'add', 'bridge', 'type', 'bridge')
     run('ip', '-n', hub, 'link', 'set', 'bridge', 'up')
-    // The name server: its machine is there, and drops all queries.
+    // The name server's address exists, but drops all queries.
     run('ip', '-n', hub, 'addr', 'add', '10.77.0.200/24', 'dev', 'bridge')
     this.#rule({ space: hub }, 'drop')
     for (let i = 1; i <= count; i++) {
@@ -49,7 +49,7 @@ export class Network {
       run('ip', '-n', host.space, 'link', 'set', 'lo', 'up')
       run('ip', '-n', host.space, 'addr', 'add', `${host.ip}/24`, 'dev', 'eth0')
       run('ip', '-n', host.space, 'link', 'set', 'eth0', 'up')
-      // "ip netns exec" mounts these files over those in /etc.
+      // `ip netns exec` mounts these files over the ones in /etc.
       mkdirSync(`/etc/netns/${host.space}`, { recursive: true })
       writeFileSync(`/etc/netns/${host.space}/resolv.conf`, 'nameserver 10.77.0.200\n')
       writeFileSync(`/etc/netns/${host.space}/hosts`, '')
@@ -60,48 +60,50 @@ export class Network {
     return this.#hosts
   }
 
-  /** Makes the name "cluster" stand for these hosts, as seen by `host`. Each host also knows the names of all others. */
+  /** Makes the name "cluster" resolve to `members` on `host`. Every host's own name resolves there too. */
   setNames(host, members) {
     const lines = [...this.#hosts.map(({ ip, name }) => `${ip} ${name}`), ...members.map(({ ip }) => `${ip} cluster`)]
-    // Overwrites in place. A lookup that found the file truncated would wait for the silent name server.
+    // Overwrite the file in place, because a lookup that found it truncated would hang on the unresponsive name server.
     const text = `127.0.0.1 localhost\n${lines.join('\n')}`.padEnd(1024, '\n')
     writeFileSync(`/etc/netns/${host.space}/hosts`, text, { flag: 'r+' })
   }
 
-  /** Removes all names: lookups go to a name server that never answers. */
+  /** Clears the hosts file, so that lookups go to a name server that never answers. */
   removeNames(host) {
     writeFileSync(`/etc/netns/${host.space}/hosts`, '')
   }
 
-  /** Gives the host another IP address, as a new DHCP lease does. */
+  /** Changes the host's IP address, as a new DHCP lease would. */
   move(host, ip) {
     run('ip', '-n', host.space, 'addr', 'del', `${host.ip}/24`, 'dev', 'eth0')
     run('ip', '-n', host.space, 'addr', 'add', `${ip}/24`, 'dev', 'eth0')
     host.ip = ip
   }
 
-  /** `host` receives nothing more from `others`. */
+  /** Drops all packets from `others` to `host`. */
   cut(host, others) {
     this.#rule(host, `ip saddr { ${others.map(({ ip }) => ip).join(', ')} } drop`)
   }
 
-  /** Nobody reaches this port of `host`, which can still open connections itself. */
+  /** Drops incoming packets to this port. The host can still open outgoing connections. */
   blockPort(host, port) {
     this.#rule(host, `iif eth0 tcp dport ${port} drop`)
   }
 
-  /** `host` loses this share of what it receives. */
+  /** Drops the given percentage of the host's incoming packets. */
   lose(host, percent) {
     this.#rule(host, `iif eth0 numgen random mod 100 < ${percent} drop`)
   }
 
-  /** `host` answers TCP segments with a reset: those for one port, or all. */
+  /** Makes `host` answer incoming TCP segments with a reset, either on one port or on all of them. */
   reset(host, port) {
     const match = port === undefined ? 'meta l4proto tcp' : `tcp dport ${port}`
     this.#rule(host, `iif eth0 ${match} reject with tcp reset`)
   }
 
-  /** Like a NAT, `host` forgets a connection that is silent for this time, and then drops its packets. */
+  /**
+   * Makes `host` behave like a NAT: it forgets connections that are idle for this long, and then drops their packets.
+   */
   forgetIdleConnections(host, seconds) {
     this.#rule(host, 'ct state invalid drop')
     const settings = '/proc/sys/net/netfilter/nf_conntrack_tcp'
@@ -116,7 +118,10 @@ export class Network {
     )
   }
 
-  /** Starts haproxy on `host`, and returns its process. It forwards a public port to one on loopback, and closes idle connections. */
+  /**
+   * Starts HAProxy on `host` and returns its process. It forwards a public port to a loopback port, and closes idle
+   * connections.
+   */
   startSidecar({ space }, publicPort, innerPort) {
     const file = join(this.#folder, `${space}.cfg`)
     const timeouts = ['connect', 'client', 'server'].map((side) => `timeout ${side} 3s`)
@@ -130,7 +135,7 @@ export class Network {
     return sidecar
   }
 
-  /** Lets the name server answer. The SRV records of "cluster.test" list these hosts by name, with this port. */
+  /** Starts a working name server, whose SRV records for "cluster.test" list each member's name with this port. */
   startNameServer(members, port) {
     const space = `${this.#prefix}-hub`
     const records = members.flatMap(({ name, ip }) => [

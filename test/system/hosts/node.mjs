@@ -1,5 +1,5 @@
-// One host's process. It gets its options as JSON, prints what it sees as JSON lines, and leaves on SIGTERM.
-// Each line of its input is a command in JSON.
+// The process that runs on each host. It takes its options as a JSON argument, reads commands from stdin and prints
+// what it sees (both as JSON lines), and leaves on SIGTERM.
 import { PerformanceObserver } from 'node:perf_hooks'
 import { createInterface } from 'node:readline'
 import { clearInterval, setInterval } from 'node:timers'
@@ -26,7 +26,7 @@ gossip.peers$.subscribe((peers) => {
   print({ state: { alive: alive.map(({ name }) => name), hosts: alive.map(({ address }) => address.host) } })
 })
 const resolvedNames = new Set()
-// Node records only the lookups that succeed.
+// Node only records successful lookups.
 new PerformanceObserver((entries) => {
   for (const { detail } of entries.getEntriesByName('lookup')) resolvedNames.add(detail.hostname)
   print({ state: { resolvedNames: [...resolvedNames] } })

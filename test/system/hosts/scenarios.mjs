@@ -1,4 +1,4 @@
-// Each scenario continues with the cluster that the one before it left behind.
+// Each scenario reuses the cluster from the previous one.
 import { randomBytes } from 'node:crypto'
 import { setTimeout as delay } from 'node:timers/promises'
 
@@ -15,7 +15,8 @@ const splitAtStart = async ({ network, hosts, nodes, spawn, until }) => {
 }
 
 const dnsOutage = async ({ network, hosts, nodes, until, withoutProblems, dnsOutageMs }) => {
-  // A node resolves the name of a peer just after it has learned of that peer. Until then it has no address to keep.
+  // A node resolves a peer's name shortly after discovering it. Wait for that, or there would be no cached address to
+  // fall back on.
   const hasResolvedPeers = (node) => node.hosts.every((name) => node.resolvedNames.includes(name))
   await until('each node resolves the names of its peers', () => nodes.every(hasResolvedPeers))
   for (const host of hosts) network.removeNames(host)

@@ -1,4 +1,4 @@
-// Clients that keep calling shop.ts, and the check of what it has promised them.
+// Clients that call shop.ts continuously, and then check that nothing it confirmed was lost.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { get } from 'node:http'
@@ -9,7 +9,7 @@ const clientsPerOperation = 3
 const ordersPerCheck = 50
 const pauseMs = 100
 
-/** Resolves with `{ value }`, or with the code of an error as `{ error }`. */
+/** Sends a request and resolves to `{ value }`, or to `{ error }` with the error code. */
 export const request = async ({ socketPath }, path) => {
   try {
     const [response] = await once(get({ socketPath, path, agent: false }), 'response')
@@ -20,13 +20,13 @@ export const request = async ({ socketPath }, path) => {
 }
 
 export class ShopClients {
-  /** The processes that get requests, as in a load balancer. */
+  /** The processes to send requests to, like a load balancer's backends. */
   targets = []
-  /** The ids of the orders whose job is confirmed as completed. */
+  /** The ids of the orders whose jobs were confirmed as completed. */
   orders = []
-  /** The path and the error of each request that has failed. */
+  /** The path and error of each failed request. */
   failures = []
-  /** Whether each key must be in the map. A key is left out while its last write is unconfirmed. */
+  /** Maps each key to whether the shared map must contain it. Keys whose last write is unconfirmed are left out. */
   flags = new Map()
   #sequence = 0
   #loops = []
@@ -45,7 +45,10 @@ export class ShopClients {
     await Promise.all(this.#loops)
   }
 
-  /** It also repeats each confirmed order, which starts its job again if the record is lost. */
+  /**
+   * Checks that `target` has every confirmed write. It also resubmits each confirmed order, which would rerun the job
+   * if its record had been lost.
+   */
   async check(target) {
     for (let i = 0; i < this.orders.length; i += ordersPerCheck) {
       const replies = this.orders.slice(i, i + ordersPerCheck).map((id) => request(target, `/order/${id}`))

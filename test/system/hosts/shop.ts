@@ -1,4 +1,5 @@
-// The application of docs/guides/vms-and-paas.md, with jobs and a map. Its only settings are those in its environment.
+// The application from docs/guides/vms-and-paas.md, with jobs and a shared map. It's configured entirely by environment
+// variables.
 import { createServer } from 'node:http'
 import { createGossip, shutDownOnSignal } from 'grapevine-rx'
 import { createJobs } from 'grapevine-rx/jobs'

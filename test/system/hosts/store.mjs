@@ -1,6 +1,6 @@
-// `.ci/run hosts` runs this program. To run it alone: npx tsx test/system/hosts/store.mjs
-// Three processes on separate hosts keep their jobs, maps and seeds in one PostgreSQL. Under load, they go through a deploy,
-// a failover of the database, and a kill of all. No address is used twice.
+// This program is part of `.ci/run hosts`. To run it alone: npx tsx test/system/hosts/store.mjs
+// Three processes on separate hosts keep their jobs, maps and seeds in one PostgreSQL database. While under load, they
+// go through a deploy and a database failover, and are then all killed. No address is ever reused.
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
@@ -11,12 +11,12 @@ import { killProcesses, startProcess } from '../../support/processes.js'
 import { checkRequirements, Network } from './network.mjs'
 import { request, ShopClients } from './shop-clients.mjs'
 
-/** The schedule of the report in shop.ts. */
+/** The interval of the `report` job in shop.ts. */
 const jobIntervalMs = 10_000
-/** Only ends a run that hangs. The simulations check the time bounds. */
+/** This timeout only catches hangs. The time bounds are checked by the simulations. */
 const stepTimeoutMs = 120_000
 
-// One bundle spares nine processes the loading of the TypeScript sources.
+// Bundle once, so that the nine processes don't each have to compile the TypeScript sources.
 const bundle = 'node_modules/.cache/hosts/shop.mjs'
 buildSync({
   entryPoints: ['test/system/hosts/shop.ts'],
@@ -44,7 +44,7 @@ const until = async (description, holds) => {
   console.log(`${process.uptime().toFixed(1).padStart(6)} s  ${description}`)
 }
 
-/** Each process serves HTTP on a Unix socket, because the test is outside their network. */
+/** Starts a shop on an unused host. It serves HTTP on a Unix socket, because the test runs outside its network. */
 const startShop = () => {
   const { name, space } = unusedHosts.shift()
   const socketPath = join(database.folder, `${name}.sock`)
@@ -67,7 +67,7 @@ const untilMoreWrites = () => {
 
 const printed = (pattern) => allShops.flatMap((shop) => [...shop.process.output.matchAll(pattern)])
 
-/** The scheduled times of the job that any process has printed after this word, in their order. */
+/** Returns the job's scheduled times that any process printed after `word`, in ascending order. */
 const jobTimes = (word) =>
   printed(new RegExp(`^${word} (\\d+)$`, 'gm'))
     .map(([, unixMs]) => Number(unixMs))
@@ -104,7 +104,10 @@ const failOver = async () => {
   )
 }
 
-/** The kill comes between two runs, because the library rightly repeats a run whose end is not recorded. */
+/**
+ * Kills every process and waits until a run is due. The kill happens between runs, because the library correctly
+ * retries a run whose completion wasn't recorded.
+ */
 const killAllAcrossRun = async () => {
   const nextRunMs = () => jobTimes('recorded').at(-1) + jobIntervalMs
   await until('the job is between two runs', () => nextRunMs() - Date.now() > 2000)

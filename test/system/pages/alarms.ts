@@ -1,7 +1,7 @@
 import type { AnyValues, Gossip } from 'grapevine-rx'
 import { map, timer } from 'rxjs'
 
-/** Holds a lease, and collects the failures of peers and the expiries of leases whose holders have not left. */
+/** Holds a lease, and returns a live list of alarms: peer failures, and expired leases whose holders hadn't left. */
 export const alarmsOf = (gossip: Gossip<AnyValues>): readonly string[] => {
   const alarms: string[] = []
   timer(0, 2000)

@@ -1,4 +1,5 @@
-// `npm run test:pages`: the controller of the guide to browsers serves one room through its reconnects, a deploy and an overload.
+// Entry point for `npm run test:pages`. It runs the controller from the browsers guide, and has it serve one room
+// through reconnects, a deploy and an overload.
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { Command } from 'commander'
@@ -33,7 +34,8 @@ const controller = blockWith('docs/guides/browsers.md', 'class FeedController').
 const source = `import { serve } from './server.js'\n${controller}\nawait serve(FeedController)`
 buildNestProgram(source, import.meta.dirname, program)
 
-// This process is the peer of the servers. It writes the time into the flag, so that a page shows the age of its data.
+// This process is the servers' peer. It writes the current time to the flag, so we can tell how stale a client's data
+// is.
 const gossip = createGossip({ cluster: 'pages' })
 const presence = createPresence(gossip, { graceMs: 10_000 })
 const flags = createSharedMap(gossip, 'flags')
@@ -75,7 +77,7 @@ const check = (holds: boolean, problem: string): void => {
   process.exitCode = 1
 }
 
-/** Watches the pages until the phase is over, and checks what must hold under any load. */
+/** Monitors the clients until the phase is over, and checks the invariants that must hold under any load. */
 const runPhase = async (title: string, isOver: (elapsedMs: number) => boolean) => {
   console.log(title)
   const startMs = performance.now()

@@ -4,14 +4,17 @@ import type { ClusterFeedMessage } from 'grapevine-rx'
 import { FeedReader } from '../../../src/integrations/angular/feed-reader.js'
 import { emptyState } from '../../../src/integrations/angular/feed-state.js'
 
-/** After this time without data, a page of Angular gives up its connection. */
+/** How long the Angular client waits without data before dropping its connection. */
 export const maxSilenceMs = 25_000
 
-/** A page that reconnects as one of Angular does. Thousands of real ones would need more CPU than the server. */
+/**
+ * A lightweight browser client that reconnects like the Angular one. Thousands of real ones would need more CPU than
+ * the server.
+ */
 export class Page {
-  /** Only a page that parses its messages has a state. */
+  /** The feed's current state. It stays empty unless `parses` is set. */
   state = emptyState
-  /** The server that has last sent a whole message. */
+  /** The server that most recently sent a complete message. */
   servedBy: string | undefined
   lastDataMs = performance.now()
   connectionCount = 0
@@ -50,14 +53,14 @@ export class Page {
     })
       .on('response', (response) => this.#read(response, server))
       .on('timeout', () => this.#request?.destroy())
-      .on('error', () => undefined) // `close` follows
+      .on('error', () => undefined) // a `close` event follows
       .on('close', () => this.#connectSoon())
   }
 
   #read(response: IncomingMessage, server: string): void {
     response.on('data', (data: Buffer) => {
       if (data.includes('data:')) this.lastDataMs = performance.now()
-      // The last part of a message ends with a list, and each other part with `hasMore`.
+      // A message's final part ends with a list, whereas earlier parts end with `hasMore`.
       if (data.includes(']}\n\n')) this.servedBy = server
     })
     if (!this.parses) return

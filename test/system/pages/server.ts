@@ -1,4 +1,4 @@
-// The application around the controller of the guide to browsers.
+// The NestJS application that hosts the controller from the browsers guide.
 import 'reflect-metadata'
 import { type CanActivate, type ExecutionContext, Logger, Module, type Type } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
@@ -7,13 +7,13 @@ import { GossipModule, GossipService, PresenceService, SharedMapModule } from 'g
 import { liveHeapBytes } from '../../../bench/lib/usage.js'
 import { alarmsOf } from './alarms.js'
 
-/** The answer to each message of the parent process. */
+/** The server's reply to any message from the parent process. */
 export interface ServerReport {
   readonly heapBytes: number
   readonly alarms: readonly string[]
 }
 
-/** Takes the user from a header. */
+/** Reads the user from a request header. */
 export class AuthGuard implements CanActivate {
   canActivate(context: ExecutionContext): boolean {
     const request = context.switchToHttp().getRequest<{ headers: { user: string }; user: object }>()

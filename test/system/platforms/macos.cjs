@@ -1,4 +1,5 @@
-// With `--require`, this file gives Node on Linux the network rules of macOS. It needs Node 22.12 or later.
+// Preload this file with `--require` to make Node on Linux follow macOS's networking rules. It needs Node 22.12 or
+// later.
 const { syncBuiltinESMExports } = require('node:module')
 const { createServer } = require('node:net')
 const os = require('node:os')
@@ -6,7 +7,7 @@ const os = require('node:os')
 const { TCP, constants } = process.binding('tcp_wrap')
 const { EADDRINUSE, EADDRNOTAVAIL } = os.constants.errno
 
-/** Replaces a method of TCP handles. The replacement gets the original method as its first argument. */
+/** Patches a method on TCP handles. The replacement receives the original method as its first argument. */
 function wrap(name, replacement) {
   const original = TCP.prototype[name]
   TCP.prototype[name] = function (...args) {
@@ -14,10 +15,14 @@ function wrap(name, replacement) {
   }
 }
 
-/** Servers can share a port if their addresses differ, such as 0.0.0.0 and 127.0.0.1. The most specific one gets a connection. */
+/**
+ * Lets servers share a port if their addresses differ, such as 0.0.0.0 and 127.0.0.1. Connections go to the most
+ * specific address.
+ */
 function sharePorts() {
   wrap('bind', (bind, host, port, flags = 0) => bind(host, port, flags | constants.UV_TCP_REUSEPORT))
-  // Linux would now share even the same address. An abstract socket serves as a lock that ends with its process.
+  // With that flag, Linux would even let servers share the same address. Prevent that with an abstract socket, which
+  // acts as a lock and is released when its process exits.
   wrap('listen', function (listen, backlog) {
     const bound = {}
     const status = this.getsockname(bound)
@@ -32,15 +37,15 @@ function sharePorts() {
   })
 }
 
-/** macOS has 127.0.0.1, and no other address of that network. */
+/** Makes binding to other 127.x.x.x addresses fail, because macOS only has 127.0.0.1. */
 function removeLoopbackAddresses() {
-  // `process.platform` stays 'linux', so the conformance test of the transports uses the second of these.
+  // Keep 127.0.31.1 too. The transport conformance test uses it, because `process.platform` is still 'linux'.
   const kept = ['127.0.0.1', '127.0.31.1']
   const isMissing = (host) => host.startsWith('127.') && !kept.includes(host)
   wrap('bind', (bind, host, ...args) => (isMissing(host) ? -EADDRNOTAVAIL : bind(host, ...args)))
 }
 
-/** A laptop has several adapters, and its owner may have switched IPv6 off. */
+/** Simulates a laptop with several network adapters and IPv6 disabled. */
 function useLaptopAdapters() {
   const { networkInterfaces } = os
   const adapter = (address) => [

@@ -1,4 +1,7 @@
-/** `npm run test:platforms`: runs the demo and the fast tests under Wine, and under an emulation of the network of macOS. */
+/**
+ * Entry point for `npm run test:platforms`, which runs the demo and the fast tests under Wine and with emulated macOS
+ * networking.
+ */
 import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { Command, Option } from 'commander'
@@ -26,13 +29,13 @@ const program = new Command('npm run test:platforms --')
   .parse()
 const { only, demo } = program.opts<{ only?: string; demo: boolean }>()
 
-/** The titles of the failed tests, or the name of the file if it has failed outside its tests. */
+/** Returns the titles of the failed tests, or the file name if the file failed outside of any test. */
 const failuresIn = ({ name, status, assertionResults }: FileResult): string[] => {
   const titles = assertionResults.filter((test) => test.status === 'failed').map(({ fullName }) => fullName)
   return status === 'failed' && titles.length === 0 ? [name] : titles
 }
 
-// Both functions start their program without npm: Wine's cmd skips the command in npm's batch files, and reports success.
+// Both functions bypass npm, because Wine's cmd skips the command in npm's batch files and still reports success.
 const failuresOfDemo = async ({ runNode }: System): Promise<string[]> =>
   (await runNode(['examples/demo/start.mjs'])) ? [] : ['the demo']
 

@@ -1,4 +1,4 @@
-/** The two stand-ins for other operating systems, and their installation. */
+/** Sets up the stand-ins for macOS and Windows. */
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { execa } from 'execa'
@@ -7,9 +7,11 @@ import { succeeds } from '../../support/processes.js'
 import { type Defect, wineDefects } from './wine-defects.js'
 
 export interface System {
-  /** Runs Node in the root of the repository or of its copy, and prints the output. Resolves to whether it has succeeded. */
+  /**
+   * Runs Node from the root of the repository (or its copy) and prints the output. Resolves to whether it succeeded.
+   */
   readonly runNode: (args: readonly string[]) => Promise<boolean>
-  /** The defects of the stand-in itself. */
+  /** Known defects in the stand-in itself. */
   readonly defects: readonly Defect[]
 }
 
@@ -19,7 +21,7 @@ const run = execa({ stdio: 'inherit' })
 
 export const macos = (): System => {
   const node = nodeOf(22)
-  // With `CI`, no test would be skipped on Linux.
+  // Clear `CI`, because no tests are skipped on Linux when it's set.
   const env = { NODE_OPTIONS: `--require "${join(import.meta.dirname, 'macos.cjs')}"`, CI: '' }
   return { runNode: async (args) => !(await run(node, args, { cwd: root, env, reject: false })).failed, defects: [] }
 }
@@ -35,7 +37,7 @@ export const wine = async (): Promise<System> => {
   await configureWine()
   const cwd = await copyForWindows()
   const env = { ...wineEnv, NODE_OPTIONS: '--require C:/no-keep-alive.cjs' }
-  // Under Wine, Node can write its output to a file, but not to a pipe of Linux.
+  // Under Wine, Node can write its output to a file, but not to a Linux pipe.
   const script = ': >output.log; wine "$@" </dev/null >output.log 2>&1 & tail -n +1 -f --pid $! output.log; wait $!'
   return {
     runNode: async (args) =>
@@ -49,7 +51,7 @@ const configureWine = async (): Promise<void> => {
   if (existsSync(preload)) return
   await run({ env: wineEnv })`wineboot --init`
   await run({ env: wineEnv })`wine winecfg -v win10`
-  // esbuild, SWC and Jest's resolver need one function that Wine 8 has under another name.
+  // esbuild, SWC and Jest's resolver need `ProcessPrng`, which Wine 8 only provides under another name.
   writeFileSync(
     join(driveC, 'prng.def'),
     'LIBRARY bcryptprimitives.dll\nEXPORTS\nProcessPrng = advapi32.SystemFunction036\n',
@@ -58,11 +60,14 @@ const configureWine = async (): Promise<void> => {
   await run({
     cwd: driveC,
   })`x86_64-w64-mingw32-ld --shared -e 0 -o windows/system32/bcryptprimitives.dll prng.def empty.o`
-  // Wine 8 refuses Node's keep-alive option, so each `fetch` would fail.
+  // Wine 8 rejects Node's keep-alive socket option, which would make every `fetch` fail.
   writeFileSync(preload, "require('net').Socket.prototype.setKeepAlive = function () { return this }\n")
 }
 
-/** Copies the working tree, and installs its packages for Windows. The path has a space, as that of many users does. */
+/**
+ * Copies the working tree and installs its Windows dependencies. The path deliberately contains a space, as many users'
+ * paths do.
+ */
 const copyForWindows = async (): Promise<string> => {
   const copy = join(cache, 'windows copy')
   mkdirSync(copy, { recursive: true })

@@ -1,7 +1,7 @@
 /** A way in which Wine 8 differs from Windows. */
 export interface Defect {
   readonly description: string
-  /** The full titles of the tests that it can fail. The workflow runs them on Windows. */
+  /** The full titles of the tests that this defect can cause to fail. The CI workflow runs them on real Windows. */
   readonly tests: readonly string[]
 }
 
