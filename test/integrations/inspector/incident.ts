@@ -51,7 +51,7 @@ export const afterIncident = async (size: number, phaseMs: number): Promise<Inci
   own.secrets.set('payment-key', 'sk-live-1234')
   const inspector = await inspect(gossip, { jobs: own.jobs, maps: { flags: { from: own.flags, keys: 'all' } } })
 
-  // The inspected node asks the others in turn.
+  // The inspected node alternates requests between the node that will hang and the one that will be cut off.
   const ask$ = (i: number) => own.messages.request(i % 2 === 0 ? hung : cutOff, 'price', i, { timeoutMs: 2000 })
   interval(250, cluster.time(inspected))
     .pipe(mergeMap((i) => ask$(i).pipe(catchError(() => EMPTY))))
@@ -96,7 +96,7 @@ const startApplication = (cluster: SimulatedCluster, name: string) => {
 
 const roleOf = (i: number): string => (i % 6 === 2 ? 'web' : i % 3 === 0 && i > 0 ? 'worker' : 'api')
 
-/** Names as a Deployment, a StatefulSet and EC2 give them. */
+/** Returns a node name in the style of a Kubernetes Deployment, a StatefulSet or an EC2 host, depending on the role. */
 const nameOf = (i: number, random: () => number): string => {
   if (roleOf(i) === 'web') return `web-${(i - 2) / 6}`
   if (roleOf(i) === 'worker') return `ip-10-0-${3 + (i >> 7)}-${17 + (i % 128)}.ec2.internal`

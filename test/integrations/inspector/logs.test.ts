@@ -1,7 +1,7 @@
 import type { JobStatus } from '../../../src/features/jobs/index.js'
 import { EventLog, JobLog } from '../../../src/integrations/inspector/logs.js'
 
-test('a diagnostic continues its entry for two minutes after its last repetition', () => {
+test('EventLog merges a diagnostic into its existing entry if it repeats within two minutes', () => {
   const log = new EventLog()
   for (const at of [0, 120_000, 240_000, 360_001])
     log.addDiagnostic({ kind: 'transport', severity: 'warning', message: 'act' }, at)
@@ -11,7 +11,7 @@ test('a diagnostic continues its entry for two minutes after its last repetition
   ])
 })
 
-test('the log keeps the latest 300 joins, and they do not displace an older restart', () => {
+test('EventLog keeps the latest 300 joins without evicting an older restart event', () => {
   const log = new EventLog()
   const event = { address: { host: 'host', port: 1 }, generation: 1 }
   log.addMembership({ ...event, kind: 'restarted', peer: 'db', at: 0 })
@@ -19,7 +19,7 @@ test('the log keeps the latest 300 joins, and they do not displace an older rest
   expect([log.all.length, log.all[0]?.peer, log.all[1]?.peer]).toEqual([301, 'db', 'pod-101'])
 })
 
-test('the log keeps the 200 schedules and the 20 one-time jobs that have changed last', () => {
+test('JobLog keeps the 200 scheduled jobs and 20 one-time jobs that changed most recently', () => {
   const log = new JobLog()
   const add = (kind: JobStatus['kind'], name: string) =>
     log.add({ kind, name, lastRun: undefined, nextRunAt: undefined })

@@ -11,7 +11,10 @@ export const operations = join(__dirname, '../../../docs/operations')
 const rulesFile = join(operations, 'alerts.yml')
 const rules = readFileSync(rulesFile, 'utf8')
 
-/** Throws the output of promtool if it fails. An object among the arguments becomes a file; JSON is valid YAML. */
+/**
+ * Runs promtool, and throws with its output if it fails. An object argument is written to a file as JSON (which is
+ * valid YAML) and replaced by the file's path.
+ */
 export const promtool = (args: readonly (string | object)[], input = ''): void => {
   const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-promtool-'))
   const fileOf = (content: object): string => {
@@ -25,15 +28,18 @@ export const promtool = (args: readonly (string | object)[], input = ''): void =
   if (failed) throw new Error(stdout + stderr)
 }
 
-/** Prometheus scrapes different targets at different moments, which are multiples of this. */
+/**
+ * The time resolution of the recorded metrics. Prometheus staggers its scrapes, so we offset each target by a multiple
+ * of this step.
+ */
 const stepSeconds = 5
 
 interface Monitoring {
-  /** The interval of scrapes and evaluations. The Kubernetes guide sets 15 s, and the default of Prometheus is 60 s. */
+  /** The scrape and rule evaluation interval. Our Kubernetes guide uses 15 s, and Prometheus defaults to 60 s. */
   readonly intervalSeconds?: 15 | 60
-  /** Queries that must have a result at the end. */
+  /** PromQL queries that must return a result at the end of the run. */
   readonly queries?: readonly string[]
-  /** The label `namespace` of a node. By default there is none. */
+  /** Returns a node's `namespace` label. By default, nodes don't have that label. */
   readonly namespaceOf?: (name: string) => string
 }
 
@@ -44,13 +50,16 @@ interface Target {
   isRemoved: boolean
 }
 
-/** A simulated cluster whose metrics are recorded as Prometheus would scrape them. promtool then evaluates the alerts. */
+/**
+ * A simulated cluster that records its metrics as Prometheus would scrape them, so promtool can evaluate the alert
+ * rules.
+ */
 export class MonitoredCluster {
   readonly cluster = new SimulatedCluster({ seed: 5 })
-  /** The diagnostics of all nodes, as `node: kind: message`. */
+  /** Every node's diagnostics, formatted as `node: kind: message`. */
   readonly log: string[] = []
   readonly #targets = new Map<string, Target>()
-  /** The samples of each series by instance, in the notation of promtool. A hole is a step without a scrape. */
+  /** The samples in promtool's notation, keyed by instance and then by series. Array holes are steps with no scrape. */
   readonly #series = new Map<string, Map<string, (number | 'stale' | undefined)[]>>()
   readonly #expectations: object[] = []
   readonly #expected = new Set<string>()
@@ -61,24 +70,24 @@ export class MonitoredCluster {
     this.#stepsPerScrape = (monitoring.intervalSeconds ?? 15) / stepSeconds
   }
 
-  /** Starts a node, and makes it a target. It replaces a target of that name. */
+  /** Starts a node and adds it as a scrape target, replacing any target with the same name. */
   start(name: string, options?: NodeOptions): Gossip {
     const gossip = this.cluster.prepare(name, options)
     const used = [rules, this.monitoring.queries].join()
     const metrics = nodeMetrics(gossip).metrics.filter((metric) => used.includes(prometheusName(metric)))
     gossip.diagnostics$.subscribe(({ kind, message }: Diagnostic) => this.log.push(`${name}: ${kind}: ${message}`))
     this.cluster.run(name)
-    const phase = this.#targets.get(name)?.phase ?? (this.#targets.size * 7) % this.#stepsPerScrape // 7 spreads the phases over both intervals
+    const phase = this.#targets.get(name)?.phase ?? (this.#targets.size * 7) % this.#stepsPerScrape // multiplying by 7 staggers the targets for either scrape interval
     this.#targets.set(name, { gossip, metrics, phase, isRemoved: false })
     return gossip
   }
 
-  /** Ends the scrapes of a node, as service discovery does after the deletion of its pod. */
+  /** Stops scraping a node, as service discovery would once its pod is deleted. */
   removeTarget(name: string): void {
     this.#targets.get(name)!.isRemoved = true
   }
 
-  /** Lets time pass. `everySecond` runs the application. */
+  /** Advances the simulation and records scrapes. Calls `everySecond` once per simulated second. */
   run(seconds: number, everySecond: (second: number) => void = () => undefined): void {
     for (let second = 0; second < seconds; second++) {
       everySecond(second)
@@ -87,13 +96,13 @@ export class MonitoredCluster {
     }
   }
 
-  /** Exactly these alerts must fire now. */
+  /** Records that exactly these alerts should be firing now. `verify` does the actual check. */
   expectAlerts(...names: readonly string[]): void {
     for (const name of names) this.#expected.add(name)
     this.#expectations.push(this.#expectation('ALERTS{alertstate="firing"}', names))
   }
 
-  /** Checks the expectations, and that no other alert has fired at any time. */
+  /** Runs promtool to check the recorded expectations, and that no other alert fired at any point. */
   verify(): void {
     const ever = this.#expectation('max_over_time(ALERTS{alertstate="firing"}[1d])', [...this.#expected])
     const series = [...this.#series.values()].flatMap((ofInstance) => [...ofInstance])

@@ -4,14 +4,14 @@ import { createGossip } from '../../../src/gossip/index.js'
 import { inspect } from '../../../src/integrations/inspector/index.js'
 import { MonitoredCluster, operations, promtool } from './monitored-cluster.js'
 
-test('promtool accepts /metrics', async () => {
+test("the /metrics output passes promtool's checks", async () => {
   await using gossip = createGossip({ cluster: 'promtool' })
   await using inspector = await inspect(gossip)
   promtool(['check', 'metrics'], await (await fetch(`${inspector.url}metrics`)).text())
 })
 
 test.each([15, 60] as const)(
-  'each query of the Grafana dashboard has a result with a scrape every %i s',
+  'every Grafana dashboard query returns data with a %i s scrape interval',
   (intervalSeconds) => {
     const text = readFileSync(join(operations, 'grafana.json'), 'utf8')
     const { panels } = JSON.parse(text) as { panels: { targets: { expr: string }[] }[] }

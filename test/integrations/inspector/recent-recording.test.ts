@@ -14,8 +14,8 @@ const twoNodes = () => {
   return { ada, write }
 }
 
-describe('the recording of an inspector', () => {
-  it('reaches back between five and ten minutes [slow]', () => {
+describe("the inspector's recording", () => {
+  it('covers the last five to ten minutes [slow]', () => {
     const { ada, write } = twoNodes()
     const recording = new RecentRecording(ada, { keys: 'all' })
     for (let minute = 0; minute < 9; minute++) write(`minute ${minute}`, 60_000)
@@ -24,7 +24,7 @@ describe('the recording of an inspector', () => {
     expect(recording.text.match(/(?<=minute )\d/g)?.join('')).toBe('456789')
   })
 
-  it('keeps between 4 and 8 MiB of changes in a busy cluster, without a gap [slow]', () => {
+  it('keeps the latest 4 to 8 MiB of changes from a busy cluster, with no gaps [slow]', () => {
     const { ada, write } = twoNodes()
     const recording = new RecentRecording(ada, { keys: 'all' })
     for (let count = 0; count < 1300; count++) write(String(count).padEnd(8000), 100)
@@ -34,7 +34,7 @@ describe('the recording of an inspector', () => {
     expect(counts).toEqual(counts.map((_, index) => 1300 - counts.length + index))
   })
 
-  it('reports a redact function that throws', async () => {
+  it('reports a diagnostic if the redact function throws', async () => {
     const { ada, write } = twoNodes()
     const recording = new RecentRecording(ada, { keys: 'all', redact: (value) => decodeURI(value as string) })
     const reported = firstValueFrom(ada.diagnostics$)
@@ -43,7 +43,7 @@ describe('the recording of an inspector', () => {
     expect(marblesOf(recording.text)).toBe('bob:7000  -')
   })
 
-  it('is served only with the token, and ends with the inspector', async () => {
+  it('requires the token to download, and stops when the inspector closes', async () => {
     const { ada, write } = twoNodes()
     const token = 'a-token-for-tests'
     const redact = jest.fn(() => 'hidden')
@@ -57,7 +57,7 @@ describe('the recording of an inspector', () => {
     expect(redact).toHaveBeenCalledTimes(1)
   })
 
-  it('exists only with the option, which must name the keys', async () => {
+  it('is only enabled by the "record" option, which must list the keys', async () => {
     const { ada } = twoNodes()
     await expect(inspect(ada, { record: {} as never })).rejects.toThrow('option "keys" must be')
     await expect(inspect(ada, { record: { keys: [], maxBytes: 1 } as never })).rejects.toThrow('no option "maxBytes"')

@@ -8,12 +8,12 @@ const portsOfWorkers = async (port: number): Promise<unknown[]> => {
   return JSON.parse(stdout) as unknown[]
 }
 
-test('with port 0, each worker of node:cluster gets an inspector port of its own', async () => {
+test("with port 0, each node:cluster worker's inspector gets its own port", async () => {
   const ports = await portsOfWorkers(0)
   expect([...new Set(ports)]).toEqual([expect.any(Number), expect.any(Number)])
 })
 
-test('a worker may have the fixed inspector port of another one, as it does during a reload', async () => {
+test('two node:cluster workers can use the same fixed inspector port, as they do during a reload', async () => {
   const port = await reservePorts()
   expect(await portsOfWorkers(port)).toEqual([port, port])
 })

@@ -1,5 +1,5 @@
-// A NestJS application as a team would write it. `nestjs.slow.test.ts` runs two of them as processes of their own.
-// Arguments: NAME SEED-PORT|0
+// A typical NestJS application. `nestjs.slow.test.ts` runs two instances of it as separate processes.
+// Arguments: NAME SEED-PORT (0 for no seed)
 import 'reflect-metadata'
 import { Controller, Get, Inject, Injectable, Module, Param, Put, Res } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'

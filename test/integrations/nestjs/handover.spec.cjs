@@ -1,11 +1,12 @@
-// An application's tests of a deploy. scripts/package/jest.mjs runs them against the packed package.
+// Deploy tests, written as an application's author would write them. scripts/package/jest.mjs runs them against the
+// packed tarball.
 /* global afterEach, expect, test */
 const { Test } = require('@nestjs/testing')
 const { GossipService, GossipTestingModule, MessagesService } = require('grapevine-rx/nestjs')
 const { SimulatedCluster } = require('grapevine-rx/testing')
 const { asyncScheduler, concatMap, delay, NEVER, range } = require('rxjs')
 
-/** Starts two replicas. When `ada` leaves, it sends 20 devices to `bob`, one after the other. */
+/** Starts two replicas. When `ada` leaves, it hands 20 devices over to `bob`, one at a time. */
 const start = async (options = {}, devices$ = range(20)) => {
   const cluster = new SimulatedCluster()
   const problems = []
@@ -30,13 +31,16 @@ const handedOver = { devices: 20, status: 'stopped', problems: [] }
 
 afterEach(() => jest.useRealTimers())
 
-test.each([false, true])('a module with autoAdvance: %p hands its state over when it closes', async (autoAdvance) => {
-  const { ada, outcome } = await start({ autoAdvance })
-  await ada.close()
-  expect(outcome()).toEqual(handedOver)
-})
+test.each([false, true])(
+  'GossipTestingModule with autoAdvance: %p completes its handover on close',
+  async (autoAdvance) => {
+    const { ada, outcome } = await start({ autoAdvance })
+    await ada.close()
+    expect(outcome()).toEqual(handedOver)
+  },
+)
 
-test('a module also closes if a wrapper passes on only the methods that the type of the cluster names', async () => {
+test('GossipTestingModule closes with a cluster wrapper that exposes only the methods in its declared type', async () => {
   const cluster = new SimulatedCluster()
   const methods = ['prepare', 'run', 'autoAdvance', 'settle'].map((name) => [name, cluster[name].bind(cluster)])
   const imports = [GossipTestingModule.forRoot(Object.fromEntries(methods))]
@@ -45,14 +49,14 @@ test('a module also closes if a wrapper passes on only the methods that the type
   expect(replica.get(GossipService).status).toBe('stopped')
 })
 
-test('fake timers that the cluster does not follow change nothing', async () => {
+test("fake timers don't affect the handover if the cluster doesn't follow them", async () => {
   jest.useFakeTimers()
   const { ada, outcome } = await start()
   await ada.close()
   expect(outcome()).toEqual(handedOver)
 })
 
-test('if the cluster follows fake timers, they drive the handover and its own timers', async () => {
+test('fake timers drive the handover, including its RxJS delay, if the cluster follows them', async () => {
   const { cluster, ada, outcome } = await start({}, range(20).pipe(delay(2000)))
   jest.useFakeTimers({ now: cluster.now() })
   cluster.follow(asyncScheduler, Infinity)
@@ -62,7 +66,7 @@ test('if the cluster follows fake timers, they drive the handover and its own ti
   expect(cluster.gossip('bob').peers.get('ada:7000').status).toBe('left')
 })
 
-test('work that hangs costs neither the handover nor the end, however long the timeout is', async () => {
+test("hung work doesn't prevent the handover or the shutdown, even with a very long timeout", async () => {
   const { ada, outcome } = await start({ shutdown: { timeoutMs: 600_000 } })
   ada.get(GossipService).delayLeave('an import', NEVER)
   await ada.close()

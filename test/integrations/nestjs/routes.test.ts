@@ -17,12 +17,12 @@ test.each([
   ['>', ['a', 'a.b'], []],
   ['a*', ['a*'], ['ab']],
   ['a.>.c', ['a.>.c'], ['a.b.c']],
-])('the pattern %s matches %j, and not %j', (pattern, matched, others) => {
+])('the route pattern %s matches %j but not %j', (pattern, matched, others) => {
   const { routes } = twoNodes({ pattern, takesCalls: false })
   expect([...matched, ...others].filter((subject) => routes.matching(subject).length === 1)).toEqual(matched)
 })
 
-test('a failed peer keeps its routes for events, but takes no calls', () => {
+test("a failed peer's routes still match events, but no longer accept calls", () => {
   const { cluster, routes } = twoNodes(
     { pattern: 'a.b', takesCalls: true },
     { pattern: 'a.*', takesCalls: true, queue: 'mail' },
@@ -36,7 +36,7 @@ test('a failed peer keeps its routes for events, but takes no calls', () => {
   ])
 })
 
-test('a route ends when its process withdraws it', () => {
+test('a route stops matching when its process withdraws it', () => {
   const { cluster, routes, withdrawals } = twoNodes({ pattern: 'a', takesCalls: true })
   expect(routes.matching('a')).toHaveLength(1)
   for (const withdraw of withdrawals) withdraw()
@@ -44,7 +44,7 @@ test('a route ends when its process withdraws it', () => {
   expect(routes.matching('a')).toEqual([])
 })
 
-test('a route still matches after 1,000 other subjects, and ends when gossip forgets its crashed process', () => {
+test('a route still matches after over 1,000 other subjects, and is removed once its crashed process is forgotten', () => {
   const cluster = new SimulatedCluster({ options: { tuning: { failedGraceMs: 10_000 } } })
   const [caller, service] = cluster.startMany(['caller', 'service'])
   brokerOf(service, {}).publish({ pattern: 'user.*', takesCalls: false })

@@ -1,4 +1,5 @@
-// The ways to test an application with a simulated cluster. Prints the events and the health of the node, and a response.
+// Exercises the different ways to test an application on a simulated cluster. Prints the node's events and health, and
+// the response to a request.
 import 'reflect-metadata'
 import { Injectable } from '@nestjs/common'
 import { Test, type TestingModuleBuilder } from '@nestjs/testing'
@@ -29,10 +30,10 @@ class Journal {
   }
 }
 
-// A second token for the same instance must not call its handlers twice.
+// Aliasing the provider must not make its handlers run twice.
 const providers = [Journal, { provide: 'alias', useExisting: Journal }]
 
-// A canary writes a new key twice a second.
+// A canary writes a key that the old schema doesn't know, twice a second. The warning should be logged only once.
 const deploy = new SimulatedCluster({ options: { schema: { load: t.number } } })
 const log = (line: string): void => {
   if (line.startsWith('unknown-key')) console.log('the log has unknown-key')
@@ -78,7 +79,8 @@ await play((cluster) =>
     .useValue(cluster.start('app')),
 )
 
-// By default time runs, so a request can be awaited. It stops with the module, or this process would not end.
+// By default, simulated time advances automatically, so we can await a request. It must stop when the module closes, or
+// this process would never exit.
 const cluster = new SimulatedCluster()
 const other = cluster.start('other')
 createMessages(other).answer('price', () => 42)
@@ -86,6 +88,6 @@ const module = await Test.createTestingModule({ imports: [GossipTestingModule.fo
 await module.init()
 const messages = module.get<MessagesService>(MessagesService)
 console.log('the price is', await firstValueFrom(messages.requestAny('price')))
-messages.broadcast('news', 'unconfirmed') // the leave has to wait for a timer now
+messages.broadcast('news', 'unconfirmed') // an unconfirmed message makes leaving wait for a timer
 await module.close()
 console.log('the peer sees', (await cluster.settle(other.membership$)).kind)

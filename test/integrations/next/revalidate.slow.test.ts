@@ -1,4 +1,4 @@
-// Two production builds of one application, with and without `cacheComponents`. Each page caches a random price.
+// Runs two production builds of the same app, with and without `cacheComponents`. Each page caches a random price.
 import { cpSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -12,7 +12,10 @@ import { reservePorts } from '../../support/ports.js'
 import { type RunningProcess, startNode } from '../../support/processes.js'
 
 const root = join(__dirname, '../../..')
-/** Next.js is installed here and not by `npm ci`, which it would make much slower. It builds no application inside of `node_modules`. */
+/**
+ * The directory where we install Next.js and build the app. Next.js isn't a dev dependency because it would slow down
+ * `npm ci`, and it can't build an app inside `node_modules`.
+ */
 const folder = join(tmpdir(), 'grapevine-rx-next')
 const packages = ['next@16.5.2', 'react@19.3.1', 'react-dom@19.3.1', 'rxjs@7.8.2']
 
@@ -22,7 +25,10 @@ const buildOf = (variant: Variant): string => join(folder, '.builds', variant)
 
 const env = { ...process.env, NEXT_TELEMETRY_DISABLED: '1', NODE_ENV: 'production' as const }
 
-/** Stands for the instances of an earlier deploy: a cluster that is older than a build knows all revalidations since that build. */
+/**
+ * Stands in for an earlier deploy's instances. A cluster that predates a build has seen every revalidation since that
+ * build.
+ */
 const seed = createGossip({ cluster: 'shop' })
 
 beforeAll(async () => {
@@ -31,7 +37,7 @@ beforeAll(async () => {
   const clockMargin = setTimeout(11_000)
   mkdirSync(folder, { recursive: true })
   for (const old of readdirSync(folder)) if (old !== 'node_modules') rmSync(join(folder, old), { recursive: true })
-  // `prepack` would also generate the reference, which this test does not need.
+  // Build directly instead of through `prepack`, which would also generate the reference docs.
   if (!isPackageBuilt) await execa('npm', ['run', 'build'], { cwd: root })
   await execa('npm', ['pack', '--ignore-scripts', '--pack-destination', folder], { cwd: root })
   const tarball = readdirSync(folder).find((name) => name.endsWith('.tgz')) as string
@@ -61,11 +67,14 @@ const stop = ({ child }: Instance): Promise<unknown> => child.end('SIGTERM')
 
 afterAll(() => Promise.all([seed.stop(), ...instances.map(stop)]))
 
-/** Starts the standalone server of a build. Resolves as soon as it accepts connections, so that a test makes the first request. */
+/**
+ * Starts a build's standalone server. Resolves as soon as it's listening, so the test gets to make the first request.
+ */
 const start = async (variant: Variant, seedPort?: number): Promise<Instance> => {
   const port = await reservePorts()
   const gossipPort = await reservePorts()
-  // A copy for each, as on separate machines: Next.js also caches on disk. The copy has new file times, as after many deploys.
+  // Next.js also caches on disk, so give each instance its own copy of the build, as on separate machines. Copying
+  // resets the file times, as many deploy tools do.
   const cwd = join(folder, '.builds', `instance-${instances.length}`)
   const modules = join(buildOf(variant), 'node_modules')
   cpSync(buildOf(variant), cwd, { recursive: true, verbatimSymlinks: true, filter: (path) => path !== modules })
@@ -95,23 +104,23 @@ const builtPrice = (variant: Variant, path: string): string =>
 const revalidate = (query: string) => (instance: Instance) =>
   fetch(`${instance.url}/revalidate?${query}`, { method: 'POST' })
 
-/** Submits the form of the page as a browser without JavaScript does. */
+/** Submits the page's form the way a browser without JavaScript would. */
 const submit = async (instance: Instance): Promise<Response> => {
   const body = new FormData()
   body.set(match(await read(instance, '/'), /\$ACTION_ID_\w+/), '')
   return fetch(instance.url, { method: 'POST', body })
 }
 
-// The tests are the steps of one story, and depend on their order.
+// These tests are consecutive steps in one scenario, so they must run in order.
 const running = {} as Record<Variant, Instance>
 
-describe('two builds during a deploy', () => {
+describe('with two Next.js builds running during a deploy', () => {
   test.each(variants)('the first instance of the %s build serves its prerendered page', async (variant) => {
     running[variant] = await start(variant, seed.address.port)
     expect(await priceAt(running[variant], '/prerendered')).toBe(builtPrice(variant, '/prerendered'))
   })
 
-  test('an edge route works beside the wrapped handler', async () => {
+  test('an edge route still works when the cache handler is wrapped', async () => {
     expect(await read(running.classic, '/edge')).toMatch(pricePattern)
   })
 
@@ -125,7 +134,7 @@ describe('two builds during a deploy', () => {
     ['revalidateTag for the fetch cache', 'classic', '/fetched', revalidate('tag=fetched')],
     ['revalidatePath for a page', 'components', '/prerendered', revalidate('path=/prerendered')],
     ['revalidatePath for a route handler', 'classic', '/static-route', revalidate('path=/static-route')],
-  ])('%s reaches the %s build from the other one', async (_, variant, path, act) => {
+  ])('%s propagates to the %s build from the other build', async (_, variant, path, act) => {
     const reader = running[variant]
     const writer = running[variant === 'classic' ? 'components' : 'classic']
     const before = await priceAt(reader, path)
@@ -135,11 +144,11 @@ describe('two builds during a deploy', () => {
   })
 })
 
-describe('after all earlier instances have been replaced one by one', () => {
+describe('after a rolling deploy replaces the earlier instances', () => {
   beforeAll(() => seed.stop())
 
   test.each(variants)(
-    'a new instance of the %s build renders the revalidated page anew, and keeps the other',
+    'a new instance of the %s build re-renders the revalidated page, but not the untouched one',
     async (variant) => {
       const old = running[variant]
       running[variant] = await start(variant, running.classic.gossipPort)
@@ -149,7 +158,7 @@ describe('after all earlier instances have been replaced one by one', () => {
     },
   )
 
-  test('updateTag in a server action reaches another instance', async () => {
+  test('updateTag in a server action propagates to another instance', async () => {
     const reader = await start('components', running.components.gossipPort)
     const before = await priceAt(reader, '/')
     expect(await priceAt(reader, '/')).toBe(before)
@@ -159,7 +168,7 @@ describe('after all earlier instances have been replaced one by one', () => {
 })
 
 test.each(variants)(
-  'after a stop of all instances, the %s build serves no page of the build, and caches again',
+  'after a full cluster restart, the %s build discards its prerendered page and caches a fresh one',
   async (variant) => {
     await Promise.all(instances.map(stop))
     const instance = await start(variant)

@@ -6,10 +6,12 @@ type NodeOptions = Parameters<SimulatedCluster['start']>[1]
 
 let cluster: SimulatedCluster
 let warnings: string[]
-/** A build from after the start of the instance "a". */
+/** A build time that's later than the start of instance "a". */
 let builtAt: number
 
-/** An instance that keeps at most 10 tags. `atStart` has the tags that its handler gets before the first request. */
+/**
+ * Starts an instance that keeps at most 10 tags. `atStart` holds the tags that it expires before serving any requests.
+ */
 const start = async (name: string, buildTime: number | undefined, options: NodeOptions = {}) => {
   const gossip = cluster.start(name, { seeds: cluster.names, ...options })
   const tags = new SharedTags(gossip, (problem) => warnings.push(problem), 10)
@@ -40,8 +42,8 @@ beforeEach(async () => {
   builtAt = cluster.time('a').clock().wallMs
 })
 
-describe('a new instance', () => {
-  it('expires the tags since its build, also if their writer has crashed a week ago [slow]', async () => {
+describe('a new SharedTags instance', () => {
+  it('expires tags revalidated since its build, even if their writer crashed a week ago [slow]', async () => {
     const editor = await start('editor', builtAt)
     await revalidate(editor, ['price', 'long'.repeat(250)], { expire: 3600 })
     cluster.crash('editor')
@@ -53,30 +55,30 @@ describe('a new instance', () => {
     expect(warnings).toEqual([])
   })
 
-  it('expires the tags of the 10 s before its build, because the clock of the build may be ahead', async () => {
+  it('also expires tags revalidated up to 10 s before its build, to allow for clock skew', async () => {
     await revalidate(a, ['price'], undefined)
     expect((await start('near', builtAt + 9000)).atStart).toEqual(['price'])
     expect((await start('far', builtAt + 11_000)).atStart).toEqual([])
   })
 
-  it('expires everything if it does not know the time of its build', async () => {
+  it('expires everything if its build time is unknown', async () => {
     expect((await start('new', undefined)).atStart).toEqual([everything])
   })
 
-  it('expires everything after a stop of all instances, and so do later instances of that build', async () => {
+  it('expires everything after a full cluster restart, as do later instances of the same build', async () => {
     cluster.crash('a')
     expect((await start('first', builtAt)).atStart).toEqual([everything])
     expect((await start('second', builtAt)).atStart).toEqual([everything])
   })
 
-  it('expires everything if its only peer crashes before it has sent all tags', async () => {
+  it('expires everything if its only peer crashes before sending all the tags', async () => {
     await revalidate(a, ['price'.repeat(30_000)], undefined)
     cluster.network.setLinks({ mtuBytes: 50_000 })
     cluster.scheduler.schedule(() => cluster.crash('a'), 200)
     expect((await start('new', builtAt)).atStart).toEqual([everything])
   })
 
-  it('expires everything if it cannot reach the cluster, and gets later revalidations when it can', async () => {
+  it("expires everything if it can't reach the cluster, and receives later revalidations once it can", async () => {
     cluster.network.partition(['a'])
     const lonely = await start('lonely', builtAt)
     expect(lonely.atStart).toEqual([everything])
@@ -87,15 +89,15 @@ describe('a new instance', () => {
   })
 })
 
-describe('with more tags than fit', () => {
-  it('a connected instance gets each tag and keeps its cache, and a new one expires everything', async () => {
+describe('when SharedTags exceeds its tag limit', () => {
+  it('a connected instance receives every tag and keeps its cache, but a new one expires everything', async () => {
     const b = await start('b', builtAt)
     for (const tag of products(25)) await revalidate(a, [tag], undefined)
     expect(b.calls).toEqual(products(25).map((tag) => [[tag]]))
     expect((await start('new', builtAt)).atStart).toEqual([everything])
   })
 
-  it('an instance that was cut off expires everything, and its own revalidation survives the cleanup', async () => {
+  it('a partitioned instance expires everything, and its own revalidation survives the eviction', async () => {
     const b = await start('b', builtAt)
     await revalidate(b, ['price'], undefined)
     cluster.network.partition(['b'])
@@ -111,7 +113,7 @@ describe('with more tags than fit', () => {
     expect(a.calls).toEqual([[['price']], [['price']]])
   })
 
-  it('an instance that has missed a removed tag expires everything, also if it has another one of the same time [slow]', async () => {
+  it('an instance that missed an evicted tag expires everything, even if it has a tag with the same timestamp [slow]', async () => {
     const b = await start('b', builtAt)
     await revalidate(a, products(4), undefined)
     cluster.network.partition(['b'])
@@ -128,7 +130,7 @@ describe('with more tags than fit', () => {
   })
 })
 
-test('both instances get the other revalidation of a tag after a partition, with the remaining stale time', async () => {
+test('after a partition, two instances exchange their revalidations of a tag, with the remaining stale time', async () => {
   const b = await start('b', builtAt)
   cluster.network.partition(['b'])
   await revalidate(a, ['price'], { expire: undefined })
@@ -139,7 +141,7 @@ test('both instances get the other revalidation of a tag after a partition, with
   expect(warnings).toEqual(Array(2).fill('a revalidation may reach some instances late'))
 })
 
-test('a revalidation ends when the other instances have it, and after a second at the latest', async () => {
+test('SharedTags.publish resolves once the other instances have the revalidation, or after one second', async () => {
   const b = await start('b', builtAt)
   await revalidate(a, ['price'], undefined)
   expect(b.calls).toEqual([[['price']]])
@@ -149,19 +151,19 @@ test('a revalidation ends when the other instances have it, and after a second a
   expect((cluster.scheduler.now() - startMs) / 1000).toBeCloseTo(1, 1)
 })
 
-test('a revalidation that the node refuses expires everything on the other instances', async () => {
+test("a revalidation that's too large to publish expires everything on the other instances", async () => {
   const b = await start('b', builtAt)
   await revalidate(a, ['x'.repeat(2 ** 21)], undefined)
   expect([b.calls, warnings]).toEqual([[[[everything]]], [expect.stringContaining('does not fit')]])
 })
 
-test('a cache handler that throws causes a warning', async () => {
+test('SharedTags logs a warning if the cache handler throws', async () => {
   await a.tags.connect({ updateTags: () => JSON.parse('') as never }, undefined)
   expect(warnings).toEqual([`cannot revalidate ["${everything}"]`])
 })
 
 test.each([{ NEXT_PHASE: 'phase-production-build' }, { NODE_ENV: 'development' }])(
-  'shareTags starts no node with %j',
+  "shareTags doesn't start a node when the environment has %j",
   async (env) => {
     const environment = jest.replaceProperty(process, 'env', env)
     const handler: TagHandler = { updateTags: () => Promise.resolve() }

@@ -1,29 +1,30 @@
-// What a transport of NestJS does. Jest reads the expectations here, and `main.ts` observes them, because Jest cannot load NestJS 12.
+// The behaviours expected of a NestJS transport. Jest can't load NestJS 12, so `main.ts` runs each `observe` function
+// in a child process, and Jest compares the result with `expected`.
 import type { ClientProxy } from '@nestjs/microservices'
 import { firstValueFrom, lastValueFrom, type Observable, take } from 'rxjs'
 
 export const transports = ['TCP', 'NATS', 'gossip'] as const
 export type TransportName = (typeof transports)[number]
 
-/** An application with the handlers of `handlers.ts`. */
+/** A running application that serves the handlers in `handlers.ts`. */
 export interface Service {
   readonly status: Observable<string>
   readonly on: (event: string, callback: () => void) => unknown
   readonly close: () => Promise<void>
 }
 
-/** A service and a client that work, and the means to start more. All of them end after the observation. */
+/** A running service, a connected client, and helpers to start more. They're all closed after `observe` finishes. */
 export interface Setup {
   readonly service: Service
   readonly client: ClientProxy
-  /** What the handlers of all services have noted, and the warnings and errors of all loggers. */
+  /** The values recorded by all services' handlers. `logged` holds every warning and error that was logged. */
   readonly noted: readonly unknown[]
   readonly logged: readonly string[]
-  /** Resolves when `client` reaches it. With TCP, `client` still knows the first service only. */
+  /** Starts another service, and resolves once `client` can reach it. With TCP, `client` stays on the first service. */
   readonly startService: (options: { readonly queue?: string; readonly isWorker?: boolean }) => Promise<Service>
-  /** A client of the latest service that has not connected yet. */
+  /** Creates an unconnected client for the most recently started service. */
   readonly newClient: () => Promise<ClientProxy>
-  /** All values of a stream, and its error. */
+  /** Collects a stream's values, followed by its error if it fails. */
   readonly outcomeOf: (stream$: Observable<unknown>) => Promise<unknown[]>
   readonly until: (holds: () => boolean) => Promise<void>
 }
@@ -31,7 +32,10 @@ export interface Setup {
 interface Behaviour {
   readonly observe: (setup: Setup) => Promise<unknown>
   readonly expected: unknown
-  /** What single transports do instead. `null` if the transport lacks the feature. docs/guides/nestjs-microservices.md lists ours. */
+  /**
+   * Overrides `expected` for individual transports. `null` means that the transport lacks the feature. Our differences
+   * are listed in docs/guides/nestjs-microservices.md.
+   */
   readonly except?: Partial<Record<TransportName, unknown>>
 }
 
@@ -40,7 +44,7 @@ const sending =
   ({ client, outcomeOf }) =>
     outcomeOf(client.send(pattern, data))
 
-/** What the handlers note, once they have noted `count` things. */
+/** Builds an `observe` function that emits an event and waits for the handlers to record `count` values. */
 const emitting =
   (pattern: unknown, data: unknown, count = 1): Behaviour['observe'] =>
   async ({ client, noted, until }) => {

@@ -9,7 +9,7 @@ import { behaviours, transports } from './behaviours.js'
 const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-contract-'))
 let natsPort: string
 
-/** Debian puts the program into /usr/sbin. Resolves to the port. */
+/** Starts nats-server and returns its port. Adds /usr/sbin to the PATH, because Debian installs it there. */
 const startNats = async (): Promise<string> => {
   const env = { PATH: `${process.env['PATH']}:/usr/sbin` }
   const server = startProcess('nats-server', ['--addr', '127.0.0.1', '--port', '-1'], { env })
@@ -38,7 +38,7 @@ afterAll(async () => {
   rmSync(folder, { recursive: true })
 })
 
-describe.each(transports)('the %s transport of NestJS', (transport) => {
+describe.each(transports)('the %s transport for NestJS', (transport) => {
   let runner: RunningProcess | undefined
   const observe = async (title: string): Promise<unknown> => {
     if (runner?.child.connected !== true) {

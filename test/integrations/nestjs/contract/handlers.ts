@@ -17,7 +17,7 @@ import { gate } from '../scenarios/support.js'
 
 export const noted: unknown[] = []
 
-/** The token of what tells one service from another. */
+/** The injection token for the object that identifies a service instance. */
 export const identity = Symbol('identity')
 
 const wrapping = {
@@ -115,7 +115,9 @@ export class Handlers {
     return NEVER
   }
 
-  /** Ends only after the stream of `statements`, and so after their caller has gone. */
+  /**
+   * Resolves only after the `statements` stream is torn down, which means that their shared caller has disconnected.
+   */
   @MessagePattern('transfer')
   @UseInterceptors(transaction)
   async transfer(): Promise<void> {

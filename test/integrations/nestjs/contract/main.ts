@@ -1,4 +1,5 @@
-// Observes the behaviours that `contract.slow.test.ts` names, on a real transport. The argument is the port of a NATS server.
+// A child process that runs behaviours on a real transport when `contract.slow.test.ts` asks. Its argument is the NATS
+// server's port.
 import { until } from '../../../support/polling.js'
 import { logged, moduleOf, nodeBeside, outcomeOf, quiet, startSeed } from '../scenarios/support.js'
 import type { ModuleMetadata } from '@nestjs/common'
@@ -17,16 +18,16 @@ interface Started {
   readonly get: (token: typeof GossipService) => GossipService
 }
 
-/** What differs between the transports. */
+/** The transport-specific parts of the setup. */
 interface Network {
   readonly imports: (name: string) => NonNullable<ModuleMetadata['imports']>
   readonly serverOptions: (queue: string | undefined, isWorker: boolean) => object
-  /** Resolves when the clients that exist reach this service. */
+  /** Resolves once the existing clients can reach the service. */
   readonly reach: (service: Started) => Promise<unknown>
   readonly newClient: () => Promise<ClientProxy>
 }
 
-/** Ends the applications and clients of an observation. */
+/** Callbacks that close the applications and clients started for the current behaviour. */
 const closers: (() => unknown)[] = []
 let lastId = 0
 
@@ -66,7 +67,8 @@ const networks: Record<TransportName, () => Network | Promise<Network>> = {
       imports: (name) => [nodeBeside(seed, name)],
       serverOptions: (queue, isWorker) => gossipTransport({ queue, waitsForInit: !isWorker }),
       reach: (service) => {
-        // Nest starts the transport after the last hook, so the node may be ready before it has published its handlers.
+        // Nest starts the transport after the last lifecycle hook, so the node may be ready before it publishes its
+        // handlers.
         const own = service.get(GossipService)
         const keyCount = (node: Gossip): number => node.namespace('messages:nestjs').entries(own.name).size
         const knows = (node: Gossip): boolean =>
@@ -126,7 +128,7 @@ const observe = async (transport: TransportName, title: string): Promise<unknown
   }
 }
 
-/** The name and the code of each error take its place, because the texts are no part of the contract. */
+/** Recursively replaces each error with its name and code, because error messages aren't part of the contract. */
 const plain = (value: unknown): unknown => {
   if (value instanceof Error) return { name: value.name, ...('code' in value && { code: value.code }) }
   if (Array.isArray(value)) return value.map(plain)

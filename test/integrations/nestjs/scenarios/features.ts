@@ -1,4 +1,4 @@
-// Shared maps, jobs, the rate limit and the PubSub, wired as their guides show.
+// Scenarios for shared maps, jobs, rate limiting and PubSub, each set up as its guide describes.
 import { Controller, Get, Injectable, type ModuleMetadata } from '@nestjs/common'
 import { APP_GUARD, NestFactory } from '@nestjs/core'
 import { ThrottlerGuard, ThrottlerModule } from '@nestjs/throttler'
@@ -27,7 +27,7 @@ const listen = async (seed: Gossip, name: string, { imports = [], ...metadata }:
   return app
 }
 
-/** What an application finds in a map with a store, which its predecessor has written just before its shutdown. */
+/** Writes to a store-backed map just before shutdown, and returns what the next application reads from it. */
 export const storedMap = async () => {
   @Injectable()
   class Database {
@@ -59,7 +59,7 @@ export const storedMap = async () => {
   return { visits }
 }
 
-/** The order of slow work that writes to a store, and the hooks of a provider. */
+/** Shuts down during slow work that writes to a store. Returns the order in which the work and the hooks finished. */
 export const workAtShutdown = async (work: 'a running job' | 'work that begins after the drain') => {
   const steps: string[] = []
   const started = gate()
@@ -73,7 +73,7 @@ export const workAtShutdown = async (work: 'a running job' | 'work that begins a
   }
   const hooks = {
     onModuleDestroy: () => steps.push('onModuleDestroy'),
-    // The last HTTP requests also run at this time.
+    // In a real application, the last HTTP requests may still be running at this point.
     beforeApplicationShutdown: () => {
       if (work === 'work that begins after the drain') app.get(GossipService).delayLeave('payment', pay())
     },
@@ -91,7 +91,7 @@ export const workAtShutdown = async (work: 'a running job' | 'work that begins a
   return steps
 }
 
-/** Why the node of an application is not ready whose map has another store than that of the cluster. */
+/** Starts an application whose map uses a different store from the cluster's, and returns the error from `ready()`. */
 export const refusedMap = async () => {
   const seed = await startSeed()
   await createSharedMap(seed, 'flags', { store: memoryStore() }).ready()
@@ -104,7 +104,10 @@ export const refusedMap = async () => {
   return reason
 }
 
-/** The header `X-RateLimit-Remaining` of each allowed request, and the status of each other one. */
+/**
+ * Sends rate-limited requests during a deploy. Returns each response's `X-RateLimit-Remaining` header, or its status if
+ * it was rejected.
+ */
 export const throttler = async () => {
   @Controller()
   class Hello {
@@ -120,7 +123,7 @@ export const throttler = async () => {
       inject: [GossipService],
       useFactory: (gossip: GossipService) => ({
         throttlers: [{ limit: 10, ttl: 600_000 }],
-        // The owner answers in time also on a busy machine.
+        // Use a long timeout so that the key's owner responds in time even on a busy machine.
         storage: createThrottlerStorage(gossip, 'api', { timeoutMs: 20_000 }),
       }),
     })

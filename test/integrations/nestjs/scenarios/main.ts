@@ -1,4 +1,5 @@
-// Runs the scenarios that `nestjs.slow.test.ts` names, and sends it what they have observed. Jest cannot load NestJS 12 itself.
+// A child process that runs scenarios for `nestjs.slow.test.ts` and sends back the results, because Jest can't load
+// NestJS 12 itself.
 import * as features from './features.js'
 import * as handlers from './handlers.js'
 import * as inspector from './inspector.js'

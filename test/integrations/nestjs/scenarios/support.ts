@@ -4,7 +4,7 @@ import { createGossip, type Gossip } from 'grapevine-rx'
 import { GossipModule, type GossipModuleOptions } from 'grapevine-rx/nestjs'
 import { catchError, lastValueFrom, type Observable, of, toArray } from 'rxjs'
 
-/** Collects warnings and errors. */
+/** The warnings and errors logged by applications that use `quiet`. */
 export const logged: string[] = []
 const log = (message: unknown): void => void logged.push(String(message))
 const logger: LoggerService = { log: () => undefined, warn: log, error: log }
@@ -25,7 +25,7 @@ export const startSeed = async (): Promise<Gossip> => {
 export const nodeBeside = (seed: Gossip, name: string, options: Partial<GossipModuleOptions> = {}) =>
   GossipModule.forRoot({ cluster: 'nest', name, seeds: [`127.0.0.1:${seed.address.port}`], ...options })
 
-/** A promise that the scenario resolves. */
+/** Returns a promise, `passed`, that resolves when you call `open`. */
 export const gate = (): { readonly passed: Promise<void>; readonly open: () => void } => {
   let open = (): void => undefined
   return {
@@ -36,7 +36,7 @@ export const gate = (): { readonly passed: Promise<void>; readonly open: () => v
   }
 }
 
-/** All values of a stream, and its error. */
+/** Collects a stream's values, followed by its error if it fails. */
 export const outcomeOf = (stream$: Observable<unknown>): Promise<unknown[]> =>
   lastValueFrom(
     stream$.pipe(

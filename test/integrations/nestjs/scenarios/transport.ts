@@ -181,7 +181,7 @@ export const hybridStart = async () => {
   app.connectMicroservice(gossipTransport())
   await app.startAllMicroservices()
 
-  // The event and the call come between `listen` of the transport and `onModuleInit`.
+  // The event and the call arrive after the transport's `listen` but before `onModuleInit`.
   const caller = await startCaller(seed, 1)
   await outcomeOf(caller.client.emit('ordered', 'tea'))
   const who = outcomeOf(caller.client.send('who', {}))
@@ -198,7 +198,9 @@ export const hybridStart = async () => {
   return result
 }
 
-/** The events that a running client emits, each right after the `listen()` of a new worker, and that the worker gets. */
+/**
+ * Starts six workers in turn, emitting an event right after each one's `listen()`. Returns the events they received.
+ */
 export const firstEvents = async () => {
   const seed = await startSeed()
   const caller = await NestFactory.createApplicationContext(
@@ -227,14 +229,14 @@ export const firstEvents = async () => {
     const worker = await NestFactory.createMicroservice(module, { ...gossipTransport(), ...quiet })
     await worker.listen()
     client.emit('first', round)
-    await firstValueFrom(client.send('heard', {})) // follows the event on the same connection
+    await firstValueFrom(client.send('heard', {})) // uses the same connection, so it arrives after the event
     await worker.close()
   }
   await Promise.all([caller.close(), seed.leave()])
   return heard
 }
 
-/** The status of the node when it reports its long wait, and after `listen`. */
+/** Delays `listen` by 20 s. Returns the node's status and warnings before that call, and its status afterwards. */
 export const slowHybridStart = async () => {
   const cluster = new SimulatedCluster()
   const module = moduleOf({ imports: [GossipTestingModule.forRoot(cluster)], controllers: [Handlers] })
@@ -302,7 +304,7 @@ export const callsDuringShutdown = async () => {
   const closed = old.close()
   await until(() => seed.peers.get('old')?.isDraining === true)
   const later = await Promise.all([1, 2, 3].map(() => outcomeOf(client.send('who', {}))))
-  await old.get<GossipService>(GossipService).drain() // without the wait for running calls, the shutdown would go on now
+  await old.get<GossipService>(GossipService).drain() // the shutdown would continue here if it didn't wait for running calls
   await new Promise(setImmediate)
   slow.open()
   await closed
@@ -321,7 +323,7 @@ export const abandonedCallDuringShutdown = async () => {
   await until(() => events.includes('abandoned'))
   const closed = old.close()
   await until(() => seed.peers.get('old')?.isDraining === true)
-  await old.get<GossipService>(GossipService).drain() // without the wait for the handler, the shutdown would go on now
+  await old.get<GossipService>(GossipService).drain() // the shutdown would continue here if it didn't wait for the handler
   await new Promise(setImmediate)
   slow.open()
   await closed
@@ -350,7 +352,7 @@ class MixedQueues {
   }
 }
 
-/** How the start of a service with `MixedQueues` ends, given the options of its transport. */
+/** Starts a `MixedQueues` service with the given transport options. Returns `'listens'` or the startup error. */
 export const startWithMixedQueues = async (options: { readonly queue?: string }) => {
   const seed = await startSeed()
   const module = moduleOf({ imports: [nodeBeside(seed, 'service')], controllers: [MixedQueues] })

@@ -10,7 +10,7 @@ export default {
   outputFileTracingRoot: root,
   turbopack: { root },
   cacheComponents: VARIANT === 'components',
-  // A file like `page.classic.jsx` belongs to one variant only.
+  // Files like `page.classic.jsx` are only included in that variant's build.
   pageExtensions: [`${VARIANT}.jsx`, `${VARIANT}.js`, 'jsx', 'js'],
   generateBuildId: () => `${VARIANT}-${Date.now()}`,
   cacheHandlers: { default: join(root, 'cache-handler.mjs') },
