@@ -58,7 +58,7 @@ export class DeployedExample {
   #started = 0
   #lastSlot = -1
 
-  /** @param preload A CommonJS file that each process loads first. */
+  /** @param preload A CommonJS file to preload into every process. */
   static async create(preload?: string): Promise<DeployedExample> {
     if (!succeeds('haproxy', '-v')) throw new Error('the chaos test needs HAProxy: apt install haproxy')
     return new DeployedExample(await reservePorts(), await reservePorts(), preload)

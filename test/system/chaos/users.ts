@@ -49,7 +49,7 @@ export class Users {
   #flagWrites = 0
   #newFlags = 0
 
-  /** @param maxFlags After so many flags of one kind, the writes begin with the first one again. */
+  /** @param maxFlags How many flags of each kind to create before reusing their keys. */
   constructor(
     private readonly url: string,
     private readonly maxFlags = Infinity,

@@ -38,7 +38,7 @@ export class Fleet {
   readonly #key = randomBytes(32).toString('base64')
   #gatewayOfPage: Gateway | undefined
 
-  /** @param ports The range of the gateways, which are the seeds. */
+  /** @param ports The gateways' port range, which also serves as the seed list. */
   constructor(private readonly ports: string) {}
 
   /**

@@ -38,7 +38,7 @@ test.each(faultKinds.map((_, i) => drawPlan(i + 1)))(
 
 // Both cases fail if a dialler times out and loses its place in a busy peer's queue.
 test.each([
-  { cluster: 'with keys', workload: values, seed: 1 },
+  { cluster: 'with encryption keys', workload: values, seed: 1 },
   { cluster: 'with calls, presence and a map', workload: together([calls, presence, map]), seed: 2 },
 ])('a busy cluster $cluster recovers from an overload', async ({ workload, seed }) => {
   const history = await runHistory(workload, seed, drawOverloadPlan)

@@ -69,7 +69,7 @@ export const map: Workload = {
   },
 }
 
-/** @param hasOwnFault Whether the workload has added a fault to that of the plan. */
+/** @param hasOwnFault Whether the workload has injected its own fault, in addition to the planned one. */
 export const startWriter = (
   history: History,
   process: Process,

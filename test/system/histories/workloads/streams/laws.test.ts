@@ -116,7 +116,7 @@ test.each<{ fault: string; law: Law; script: (source: ManualSource) => void }>([
   },
   { fault: 'a wrong previous value', law: laws.previous, script: (source) => source.replace(c, b) },
   {
-    fault: 'an older state after a newer one',
+    fault: 'an older state emitted after a newer one',
     law: laws.order,
     script: (source) => {
       source.replace(a, b)
@@ -124,7 +124,7 @@ test.each<{ fault: string; law: Law; script: (source: ManualSource) => void }>([
     },
   },
   {
-    fault: 'a first state from before the subscription',
+    fault: 'an initial state that was already stale on subscription',
     law: laws.order,
     script: (source) => {
       source.store(b)
@@ -133,7 +133,7 @@ test.each<{ fault: string; law: Law; script: (source: ManualSource) => void }>([
     },
   },
   {
-    fault: 'a state before a read shows it',
+    fault: 'a state emitted before reads show it',
     law: laws.order,
     script: (source) => {
       source.emitState(b)
@@ -148,9 +148,13 @@ test.each<{ fault: string; law: Law; script: (source: ManualSource) => void }>([
       source.emitChange(a, b)
     },
   },
-  { fault: 'a draft', law: laws.refused, script: (source) => source.replace(a, item('b', { isDraft: true })) },
   {
-    fault: 'the tag of a subscriber',
+    fault: 'a draft in a strict source',
+    law: laws.refused,
+    script: (source) => source.replace(a, item('b', { isDraft: true })),
+  },
+  {
+    fault: 'an item mutated by a subscriber',
     law: laws.immutable,
     script: (source) => source.store(item('a', { tags: ['changed'] })),
   },
@@ -161,11 +165,11 @@ test.each<{ fault: string; law: Law; script: (source: ManualSource) => void }>([
 })
 
 test.each([
-  { copy: 'an equal copy', isStrict: false, value: 'the draft', count: 0 },
+  { copy: 'an identical copy', isStrict: false, value: 'the draft', count: 0 },
   { copy: 'a strict copy without the draft', isStrict: true, value: 'nothing', count: 0 },
-  { copy: 'a copy that lacks the draft without a reason', isStrict: false, value: 'nothing', count: 1 },
+  { copy: 'a non-strict copy without the draft', isStrict: false, value: 'nothing', count: 1 },
   { copy: 'a strict copy with the draft', isStrict: true, value: 'the draft', count: 1 },
-  { copy: 'a copy with another item', isStrict: false, value: 'another', count: 1 },
+  { copy: 'a copy with a different item', isStrict: false, value: 'another', count: 1 },
 ] as const)('disagreements() finds $count difference(s) for $copy', ({ isStrict, value, count }) => {
   const values = { 'the draft': item('a', { isDraft: true }), another: b, nothing: undefined }
   const copies = [

@@ -16,9 +16,10 @@ export interface Received {
 }
 
 /**
- * A page: the parts of `grapevine-rx/angular` below its signals, which only read the same state. Angular itself would bring its own clock.
+ * Adapts a browser client to `Source`, using the layer beneath the signals in `grapevine-rx/angular`. The signals only
+ * read the same state, and Angular itself would bring its own clock.
  *
- * @param received$ The messages of all servers that the page has used in turn. It completes when the page is closed.
+ * @param received$ The messages from each server that the client connects to. It completes when the client is closed.
  */
 export const pageSource = (received$: Observable<Received>, time: SchedulerLike): Source => {
   const reader = new FeedReader()
