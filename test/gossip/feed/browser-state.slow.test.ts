@@ -8,7 +8,10 @@ import { browserOf } from './browser.js'
 
 type AnyUpdate = Update<UnknownValues>
 
-/** The current values of a peer. On the way, it checks `previous`, and that no value has expired before `nowMs`. */
+/**
+ * Replays a peer's updates and returns its current values. Also checks each update's `previous`, and that every
+ * remaining value expires after `nowMs`.
+ */
 const fold = (updates: readonly AnyUpdate[], peer: string, nowMs: number): Map<string, unknown> => {
   const current = new Map<string, AnyUpdate>()
   for (const update of updates.filter((update) => update.peer === peer)) {
@@ -29,7 +32,7 @@ const step = fc.record({
   waitMs: fc.constantFrom(0, 40, 300, 600, 8000),
 })
 
-test('the state of a browser and each fold of its updates$ equal the entries of its server, whenever the fold begins', () => {
+test("a browser's state and its replayed updates$ match the server's entries, no matter when it subscribes", () => {
   const property = fc.property(fc.array(step, { minLength: 10, maxLength: 16 }), (steps) => {
     const cluster = new SimulatedCluster({ options: { tuning: { failedGraceMs: 5000 } } })
     const server = cluster.start('a', { options: { schema: { x: t.number, ['__proto__']: t.number } } })
@@ -38,7 +41,7 @@ test('the state of a browser and each fold of its updates$ equal the entries of 
     const states = record(browser.state$)
     const subscribers = [record(browser.updates$)]
     let isConnected = true
-    // The feed collects changes for 100 ms. Without a connection, the browser keeps its values.
+    // The feed batches changes for 100 ms, so an expiry can be that late. A disconnected browser doesn't expire values.
     const valuesIn = (updates: AnyUpdate[], peer: string) =>
       fold(updates, peer, isConnected ? cluster.scheduler.now() - 102 : 0)
     const family = record(browser.state$, valuesSelector('*'))
@@ -70,7 +73,7 @@ test('the state of a browser and each fold of its updates$ equal the entries of 
         expect(valuesIn(subscribers[0]!, peer)).toEqual(new Map(states.at(-1)!.values.get(peer)))
     }
 
-    // A needless snapshot would repair what the changes have missed.
+    // Reconnect only if we have to, because a new snapshot would hide any changes that the feed had missed.
     if (!isConnected) browser.reconnect()
     isConnected = true
     cluster.advanceBy(20_500)

@@ -4,7 +4,7 @@ import { FeedReader } from '../../../src/integrations/angular/feed-reader.js'
 import type { Decode } from '../../../src/integrations/angular/feed-state.js'
 import { updatesOf$ } from '../../../src/integrations/angular/feed-updates.js'
 
-/** The browser's side of a feed of all keys, without Angular. It is connected at first. */
+/** Simulates a browser, without Angular, that follows a feed of all keys. It starts out connected to `server`. */
 export const browserOf = (server: Gossip, scheduler: SchedulerLike = asyncScheduler, decode?: Decode) => {
   const reader = new FeedReader(decode)
   let connection = Subscription.EMPTY

@@ -2,7 +2,10 @@ import { VirtualScheduler } from 'grapevine-rx/testing'
 import type { SchedulerLike } from 'rxjs'
 import { FeedQueue } from '../../../src/gossip/feed/feed-queue.js'
 
-/** A queue in virtual time whose tasks take time. `turns` has the names of the tasks that ran in each turn of the event loop. */
+/**
+ * Creates a queue in virtual time, with tasks that block for a given duration. `turns` has one string per event loop
+ * turn, made up of the one-letter names of the tasks that ran in it.
+ */
 const start = () => {
   const virtual = new VirtualScheduler()
   const turns: string[] = []
@@ -29,7 +32,7 @@ const start = () => {
   return { queue, turns, hooks, task, tasks, block, advanceBy }
 }
 
-test('each task waits for its own delay, and keeps its place if it is added again', async () => {
+test("FeedQueue runs each task after its own delay, and keeps a task's place if it's added again", async () => {
   const { queue, turns, task, advanceBy } = start()
   const first = task('a', 0)
   queue.add('changes', first)
@@ -42,7 +45,7 @@ test('each task waits for its own delay, and keeps its place if it is added agai
   expect(turns).toEqual(['a', 'b'])
 })
 
-test('a task that throws stops no other', async () => {
+test('FeedQueue keeps running other tasks after one throws', async () => {
   const { queue, turns, task, advanceBy } = start()
   queue.add('changes', () => {
     throw new Error('a broken teardown')
@@ -53,7 +56,7 @@ test('a task that throws stops no other', async () => {
   expect(turns.join('')).toBe('a')
 })
 
-test('the timer ends with the last task', async () => {
+test('FeedQueue cancels its timer when the last task is deleted', async () => {
   const { queue, turns, task, advanceBy } = start()
   const only = task('a', 0)
   queue.add('keepAlive', only)
@@ -66,15 +69,18 @@ test.each([
   { hostMs: 0, turnMs: 2 },
   { hostMs: 50, turnMs: 50 },
   { hostMs: 900, turnMs: 100 },
-])('on a host whose turns take $hostMs ms, those of the queue take $turnMs ms', async ({ hostMs, turnMs }) => {
-  const { queue, turns, hooks, tasks, block, advanceBy } = start()
-  hooks.beforeTurn = () => block(hostMs)
-  for (const task of tasks(3 * turnMs, 'c', 1)) queue.add('changes', task)
-  await advanceBy(200)
-  expect(turns.map(({ length }) => length)).toEqual([turnMs, turnMs, turnMs])
-})
+])(
+  'when the application blocks for $hostMs ms per turn, FeedQueue works for $turnMs ms per turn',
+  async ({ hostMs, turnMs }) => {
+    const { queue, turns, hooks, tasks, block, advanceBy } = start()
+    hooks.beforeTurn = () => block(hostMs)
+    for (const task of tasks(3 * turnMs, 'c', 1)) queue.add('changes', task)
+    await advanceBy(200)
+    expect(turns.map(({ length }) => length)).toEqual([turnMs, turnMs, turnMs])
+  },
+)
 
-test('keep-alives do not wait behind slow changes', async () => {
+test("FeedQueue doesn't make keep-alives wait behind slow changes", async () => {
   const { queue, turns, tasks, advanceBy } = start()
   for (const task of tasks(11, 'k', 1)) queue.add('keepAlive', task)
   await advanceBy(9900)
@@ -83,7 +89,7 @@ test('keep-alives do not wait behind slow changes', async () => {
   expect(turns).toEqual(['ck', 'ckkkkk', 'ckkkkk', 'c'])
 })
 
-test('snapshots run at once for 20 ms in a second, and the others in later turns', async () => {
+test('FeedQueue runs up to 20 ms of snapshots per second immediately, and defers the rest to later turns', async () => {
   const { queue, turns, task, tasks, advanceBy } = start()
   for (const snapshot of tasks(4, 's', 10)) queue.admit(snapshot)
   expect(turns).toEqual(['ss'])
@@ -93,7 +99,7 @@ test('snapshots run at once for 20 ms in a second, and the others in later turns
   expect(turns).toEqual(['s'])
 })
 
-test('while a page connects in each turn, the queue waits for 50 ms, and then works as long', async () => {
+test('while a client connects on every turn, FeedQueue alternates between yielding and working for 50 ms', async () => {
   const { queue, turns, hooks, tasks, block, advanceBy } = start()
   const waiting = tasks(13, 's', 20)
   const accept = (): void => {
@@ -107,7 +113,7 @@ test('while a page connects in each turn, the queue waits for 50 ms, and then wo
   expect(turns.slice(1, 14).join()).toBe('s,,,,,sss,,,,,sss,s,s')
 })
 
-test('a snapshot waits while 16 others are unfinished', async () => {
+test("FeedQueue doesn't start a snapshot while 16 others are unfinished", async () => {
   const { queue, task, advanceBy } = start()
   const counts = { begun: 0, finished: 0, mostUnfinished: 0 }
   const sendPart = (number: number): void => {

@@ -35,12 +35,15 @@ const startServer = () => {
   return { cluster, gossip, presence }
 }
 
-describe('a page in a busy room', () => {
+describe('a feed for a busy presence topic', () => {
   const write = fc.record({ id: fc.nat(79), meta: fc.option(fc.nat(2)), isSecret: fc.boolean() })
   const burst = fc.record({ writes: fc.array(write, { maxLength: 300, size: 'max' }), pauseMs: fc.nat(150) })
   type Burst = typeof burst extends fc.Arbitrary<infer T> ? T : never
 
-  /** Negative metadata is hidden from the page, but not from its neighbour. An id may have an entry of each kind. */
+  /**
+   * Plays bursts of presence writes and returns what a client received. Entries with negative metadata are hidden from
+   * that client, but visible to a second one. An id can have both a hidden and a visible entry.
+   */
   const play = (bursts: readonly Burst[], { hasSecrets }: { hasSecrets: boolean }) => {
     const { cluster, gossip, presence } = startServer()
     if (hasSecrets) openPage(clusterFeed(gossip, { presence: { ...room, from: presence, select: 'all' } }))
@@ -64,7 +67,7 @@ describe('a page in a busy room', () => {
     return { ...page, timesMs, list: presence.list('hall') }
   }
 
-  test('ends with the list of its server, and gets the same messages at the same times beside hidden changes [slow]', () => {
+  test("converges on the server's list, and hidden changes don't affect its messages or timing [slow]", () => {
     const isUnaffected = (bursts: Burst[]): void => {
       const alone = play(bursts, { hasSecrets: false })
       const shown = alone.states.at(-1)?.presence.get('hall') ?? []
@@ -75,7 +78,7 @@ describe('a page in a busy room', () => {
   })
 
   test.each(['the presence', 'a wrapper with lists of its own'])(
-    'filters most of a burst in its turn, with %s',
+    'filters the first 32 changes of a burst immediately and defers the rest, given %s',
     (source) => {
       const { cluster, gossip, presence } = startServer()
       const list = (topic: string) => {
@@ -105,7 +108,7 @@ describe('a page in a busy room', () => {
   )
 })
 
-test('a codec decodes an object once for all pages, outside their requests, and encodes it in each request', () => {
+test("a value is decoded once for all clients, outside their request contexts, and encoded in each client's context", () => {
   const request = new AsyncLocalStorage<string>()
   const Names = t.array(t.string)
   const withUser = (names: string[]): string[] => names.concat(request.getStore() ?? [])
@@ -122,7 +125,7 @@ test('a codec decodes an object once for all pages, outside their requests, and 
   expect(decode).toHaveBeenCalledTimes(1)
 })
 
-test('a page that changes all parts of its messages, or fails, harms no other', () => {
+test("a client that mutates its messages, or whose feed fails, doesn't affect other clients", () => {
   const spoil = (part: unknown): void => {
     if (typeof part !== 'object' || part === null) return
     if (part instanceof Date) part.setTime(0)
@@ -150,7 +153,7 @@ test('a page that changes all parts of its messages, or fails, harms no other', 
   expect(error).toHaveBeenCalledTimes(1)
 })
 
-test('an overloaded server sends keep-alives before and within snapshots, and no page shows half a map [slow]', async () => {
+test('an overloaded server sends keep-alives before and during snapshots, and no client sees a partial map [slow]', async () => {
   const cluster = new VirtualCluster()
   let blockedMs = 0
   const clock = () => ({ monotonicMs: cluster.nowMs + blockedMs, wallMs: cluster.nowMs + blockedMs })
@@ -173,7 +176,7 @@ test('an overloaded server sends keep-alives before and within snapshots, and no
     return openPage(clusterFeed(gossip, { maps: { map: { from, keys: slowFilter } } }).pipe(tap(noteSilence)))
   })
   cluster.run(100)
-  // A turn has two parts of a second each, and the keep-alive may just have missed the previous turn.
+  // Each turn sends two parts that take a second each, and a keep-alive may have just missed the previous turn.
   expect(Math.max(...silencesMs)).toBeLessThan(15_000)
   const keepAlives = pages.flatMap(({ messages }) => messages).filter(({ maps }) => maps === undefined)
   expect(keepAlives).toContainEqual({ format: 1, kind: 'all', hasMore: true })
@@ -189,7 +192,7 @@ test.each([
   { waitedMs: 20_000, snapshotMs: 30_000, snapshotSize: 0, isWhole: false },
   { waitedMs: 65_000, snapshotMs: 30_000, snapshotSize: 0, isWhole: false },
   { waitedMs: 65_001, snapshotMs: 30_000, snapshotSize: 0, isWhole: true },
-])('1,001 changed keys become a whole map only if they are late and outnumber the snapshot: %j', (row) => {
+])("Backlog resends the whole map only if 1,001 changed keys are late and outnumber the snapshot's: %j", (row) => {
   const now = { monotonicMs: 0, wallMs: 0 }
   const backlog = new Backlog(
     () => now,
@@ -206,7 +209,7 @@ test.each([
   expect(backlog.take('changes').read()?.maps?.[0]?.isWhole).toBe(row.isWhole)
 })
 
-test('escapes count for the size of a part', () => {
+test('JSON escape sequences count toward the size of a snapshot part', () => {
   const { cluster, gossip } = startServer()
   const from = createSharedMap(gossip, 'map')
   cluster.advanceBy(5000)
