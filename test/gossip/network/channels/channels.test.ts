@@ -35,7 +35,7 @@ beforeAll(async () => {
 })
 const certified = async (name: string): Promise<Transport> => nssocketTransport({ tls: await authority.issue(name) })
 
-/** A node that echoes each frame, and throws at the frame `invalid`. */
+/** Starts a node that echoes every frame, but throws if the frame is the text `invalid`. */
 const start = async (name: string, options: Partial<GossipOptions> = {}, transport?: Transport) => {
   const gossip = createGossip({ cluster: 'test', name, ...options }, { transport })
   const diagnostics = new ReplaySubject<Diagnostic>(100)
@@ -64,7 +64,10 @@ const start = async (name: string, options: Partial<GossipOptions> = {}, transpo
   return { name, address: gossip.address, gossip, channels, open, accepted, closings, diagnostics, reported }
 }
 
-/** `outcome` is `opened` or why the channel closed. `ask` resolves to the echo, or to why the channel closed. */
+/**
+ * Opens a channel. `outcome` is either `opened` or the reason it closed. `ask` sends a frame and resolves to the echo,
+ * or to the reason the channel closed.
+ */
 const dial = async (from: Awaited<ReturnType<typeof start>>, to: { name: string; address: Address }) => {
   const events = new Subject<string>()
   const drains = new Subject<true>()
@@ -81,7 +84,7 @@ const dial = async (from: Awaited<ReturnType<typeof start>>, to: { name: string;
   return { outcome: await next(events), channel, ask, events, drains }
 }
 
-/** Publishes a port under another number, and records what diallers send. */
+/** Starts a proxy to `target` that records everything dialers send. */
 const proxyTo = async (target: Address) => {
   const { server, address } = await rawServer()
   const chunks: Buffer[] = []
@@ -92,7 +95,7 @@ const proxyTo = async (target: Address) => {
   return { address, recording: () => Buffer.concat(chunks) }
 }
 
-/** It has no TCP port, so channels open their own. */
+/** Creates a custom transport. It has no TCP port, so channels have to open their own. */
 const custom = (): Transport => wrapped(new SimulatedNetwork().transport())
 
 const wrapped = ({ listen, send, close, received$, problems$ }: Transport): Transport => ({
@@ -108,7 +111,7 @@ describe.each<[string, (name: string) => Transport | Promise<Transport>]>([
   ['TLS', certified],
   ['a custom transport', custom],
   ['a wrapper around TCP', () => wrapped(nssocketTransport())],
-])('with gossip over %s, a channel to the gossip address', (_, transportOf) => {
+])('when gossip runs over %s, a channel', (_, transportOf) => {
   const open = async () => {
     const port = await reservePorts()
     const a = await start('a', { port, encryptionKeys }, await transportOf('a'))
@@ -116,7 +119,7 @@ describe.each<[string, (name: string) => Transport | Promise<Transport>]>([
     return { a, b, ...(await dial(a, b)) }
   }
 
-  test('carries the largest frame in both directions, and closes with a diagnostic at a larger one', async () => {
+  test('carries a maximum-size frame both ways, and closes with a diagnostic on a larger one', async () => {
     const { a, b, ask } = await open()
     expect(await ask('x'.repeat(maxFrameBytes))).toHaveLength(maxFrameBytes)
     expect(b.accepted).toEqual(['a'])
@@ -125,21 +128,21 @@ describe.each<[string, (name: string) => Transport | Promise<Transport>]>([
     expect(await b.reported('transport')).toContain('oversized')
   })
 
-  test('is reset by destroy, so that the kernel retransmits nothing stale', async () => {
+  test("resets the connection on destroy(), so the kernel doesn't retransmit stale data", async () => {
     const { b, channel } = await open()
     channel.destroy()
     expect(await next(b.closings)).toContain('ECONNRESET')
   })
 })
 
-test('a channel asks its writer to wait when the buffers are full, and signals when there is room', async () => {
+test('a channel\'s write returns false when its buffers are full, and "drained" fires once there\'s room', async () => {
   const { channel, drains } = await dial(await start('a'), await start('b'))
   while (channel.write(Buffer.alloc(10_000)));
   await next(drains)
   expect(channel.write(Buffer.alloc(1))).toBe(true)
 })
 
-test('an error of the receiver closes only that channel, and its text stays off the network', async () => {
+test("an error in the receiver closes only that channel, and its message isn't sent to the peer", async () => {
   const a = await start('a')
   const b = await start('b')
   const first = await dial(a, b)
@@ -149,7 +152,7 @@ test('an error of the receiver closes only that channel, and its text stays off 
   expect(await second.ask('hello')).toBe('hello')
 })
 
-test('a channel takes no frame from a subscriber to the diagnostic of its fault', async () => {
+test('a failing channel rejects a write made while its diagnostic is being emitted', async () => {
   const a = await start('a')
   const { channel } = await dial(a, await start('b'))
   const written: boolean[] = []
@@ -163,7 +166,7 @@ test.each<[string, Partial<GossipOptions>, Diagnostic['kind'], string]>([
   ['another key', { encryptionKeys: [generateKey()] }, 'other-key', 'the sender uses the key'],
   ['another cluster', { encryptionKeys, cluster: 'other' }, 'refused-message', 'different clusters'],
   ['a name that "admit" rejects', { encryptionKeys, name: 'mallory' }, 'not-admitted', '"admit"'],
-])('a dialler with %s is refused, and both nodes report why', async (_, options, kind, why) => {
+])('a dialer with %s is rejected, and both nodes report why', async (_, options, kind, why) => {
   const a = await start('a', options)
   const b = await start('b', { encryptionKeys, admit: ({ name }) => name === 'a' })
   expect((await dial(a, b)).outcome).toContain(why)
@@ -172,7 +175,7 @@ test.each<[string, Partial<GossipOptions>, Diagnostic['kind'], string]>([
   expect(b.accepted).toEqual([])
 })
 
-test('"admit" gets the address of the dialler, and also closes an open channel', async () => {
+test('"admit" receives the dialer\'s address, and can close a channel that\'s already open', async () => {
   let blocked = '10.0.0.1'
   const { ask } = await dial(await start('a'), await start('b', { admit: ({ address }) => address !== blocked }))
   expect(await ask('hello')).toBe('hello')
@@ -180,7 +183,7 @@ test('"admit" gets the address of the dialler, and also closes an open channel',
   expect(await ask('hello')).toContain('rejected by the "admit" option')
 })
 
-test('the services of a node share its port, and each opens and closes by itself', async () => {
+test("a node's services share its port, but open and close independently", async () => {
   const a = await start('a')
   const b = await start('b')
   const other = { ...a, channels: await a.open('other') }
@@ -195,7 +198,7 @@ test('the services of a node share its port, and each opens and closes by itself
   expect(await first.ask('hello')).toBe('hello')
 })
 
-test('a node does not accept a channel that is meant for the former owner of its address', async () => {
+test('a node rejects a channel meant for the previous owner of its address', async () => {
   const a = await start('a')
   const c = await start('c')
   expect((await dial(a, { name: 'b', address: c.address })).outcome).toBe('closed: that address now belongs to c')
@@ -205,7 +208,7 @@ test('a node does not accept a channel that is meant for the former owner of its
 test.each([
   [[1, 2], ['a']],
   [[2, 3], []],
-])('a hello with the versions %j and an unknown property opens the channels %j', async (versions, accepted) => {
+])('a hello with versions %j and an unknown property results in accepted channels %j', async (versions, accepted) => {
   const b = await start('b')
   const { socket, closed } = await rawClient(b.address)
   const hello = JSON.stringify({ cluster: 'test', from: 'a', to: 'b', service: 'echo', versions, later: true })
@@ -218,7 +221,7 @@ test.each([
 test.each([
   ['has a line break', 'a\nb'],
   ['is too long', 'a'.repeat(766)],
-])('a hello is refused if its name %s', async (_, from) => {
+])("a hello is rejected if the sender's name %s", async (_, from) => {
   const b = await start('b')
   const { socket, closed } = await rawClient(b.address)
   const hello = JSON.stringify({ cluster: 'test', from, to: 'b', service: 'echo', versions: [1, 1] })
@@ -229,7 +232,7 @@ test.each([
   expect(await b.reported('refused-message')).toContain('the hello is malformed')
 })
 
-test('a dialler may not announce a large record before its hello', async () => {
+test('a node rejects an oversized frame sent before the hello', async () => {
   const b = await start('b', { encryptionKeys })
   const { socket } = await rawClient(b.address)
   await once(
@@ -239,7 +242,7 @@ test('a dialler may not announce a large record before its hello', async () => {
   expect(await b.reported('transport')).toContain('a frame longer than 16384 bytes')
 })
 
-test('a recorded connection is refused by its receiver, by a restarted receiver and by another node', async () => {
+test('a replayed connection is rejected by the original receiver, a restarted one and a different node', async () => {
   const b = await start('b', { encryptionKeys })
   const { address, recording } = await proxyTo(b.address)
   const { ask } = await dial(await start('a', { encryptionKeys }), { name: 'b', address })
@@ -253,7 +256,7 @@ test('a recorded connection is refused by its receiver, by a restarted receiver 
   }
 })
 
-test('a channel stays open from plain through two keys, and is readable only while it is plain', async () => {
+test('a channel survives enabling encryption and rotating the key, and is only readable before encryption', async () => {
   const first = generateKey()
   const second = generateKey()
   const keys = new BehaviorSubject(['plain', first])
@@ -271,7 +274,7 @@ test.each<[string, () => Promise<TlsCredentials>, RegExp]>([
   ['an expired certificate', () => authority.issue('b', -2), /expired/],
   ['the certificate of another node', () => authority.issue('c'), /certificate is for c/],
   ['a certificate of another authority', async () => (await makeAuthority()).issue('b'), /failed verification/],
-])('a renewal to %s closes the open channel, and none opens in either direction [slow]', async (_, issue, why) => {
+])('switching to %s closes the open channel and blocks new ones both ways [slow]', async (_, issue, why) => {
   const tls = new BehaviorSubject(await authority.issue('b'))
   const a = await start('a', {}, await certified('a'))
   const b = await start('b', {}, nssocketTransport({ tls }))
@@ -293,20 +296,20 @@ test('a hello from a client without a certificate is rejected before it is parse
   expect(await next(b.diagnostics)).toMatchObject({ kind: 'not-admitted' })
 })
 
-test('a node with certificates accepts no channel without TLS', async () => {
+test("a node with certificates rejects a channel that doesn't use TLS", async () => {
   const b = await start('b', {}, await certified('b'))
   expect((await dial(await start('a'), b)).outcome).toMatch(/^closed/)
   expect(await b.reported('transport')).toContain('(does that node use certificates from the same authority?)')
 })
 
-test('channels without keys refuse to bypass a transport that has its own encryption', async () => {
+test("opening channels without encryptionKeys fails if they would bypass the transport's own encryption", async () => {
   await expect(start('a', {}, { ...nssocketTransport(), isProtected: true })).rejects.toThrow('pass "encryptionKeys"')
 })
 
 test.each<[string, () => Transport, number]>([
   ['once beside a custom transport', custom, 1],
   ['never beside a wrapper around TCP', () => wrapped(nssocketTransport()), 0],
-])('a node with two services reports an extra port %s', async (_, transportOf, count) => {
+])('a node with two services reports "extra-port" %s', async (_, transportOf, count) => {
   const port = await reservePorts()
   const { open, diagnostics } = await start('a', { port }, transportOf())
   await open('second')
@@ -315,13 +318,13 @@ test.each<[string, () => Transport, number]>([
   expect(messages).toEqual(Array(count).fill(expect.stringContaining(`TCP port 127.0.0.1:${port}`)))
 })
 
-test('with a custom transport, a TCP port in use is a BindError that says why the port is needed', async () => {
+test('with a custom transport, opening channels on a busy TCP port fails and explains why the port is needed', async () => {
   const port = await reservePorts()
   await rawServer({ host: '127.0.0.1', port })
   await expect(start('a', { port }, custom())).rejects.toThrow(/messaging needs a TCP port.*in use/)
 })
 
-test('a peer that takes 2.5 s for its TLS handshake is reached directly, and no search for a relay begins [slow]', async () => {
+test('a peer whose TLS handshake takes 2.5 s is reached directly, without searching for a relay [slow]', async () => {
   const a = await start('a', {}, await certified('a'))
   const b = await start('b', { seeds: [`127.0.0.1:${a.address.port}`] }, await certified('b'))
   await next(a.gossip.peers$, (peers) => peers.has('b'))
@@ -336,10 +339,13 @@ test('a peer that takes 2.5 s for its TLS handshake is reached directly, and no 
   expect({ outcome, channel, listed }).toMatchObject({ outcome: 'opened', channel: { way: 'direct' }, listed: [] })
 })
 
-describe('if two members cannot dial each other [needs 127.0.0.2]', () => {
+describe("when two members can't dial each other [needs 127.0.0.2]", () => {
   afterEach(() => jest.restoreAllMocks())
 
-  /** For `a` and `b`, the advertised host leads to an address on which nobody listens. */
+  /**
+   * Starts `a`, `b` and the relay `c`. The hosts that `a` and `b` advertise resolve to an address where nothing is
+   * listening.
+   */
   const startCut = async (hasCertificates: boolean) => {
     const port = await reservePorts()
     const join = async (name: string, i: number) => {
@@ -353,7 +359,7 @@ describe('if two members cannot dial each other [needs 127.0.0.2]', () => {
     const a = await join('a', 1)
     const b = await join('b', 2)
     await next(a.gossip.peers$, (peers) => peers.has('b'))
-    /** Dials as a service does, until the outcome is not that of the direct link. */
+    /** Redials as a service would, until the result is something other than the direct link's ECONNREFUSED. */
     const redial = async (): ReturnType<typeof dial> => {
       const dialled = await dial(a, b)
       return dialled.outcome.includes('ECONNREFUSED') ? delay(50).then(redial) : dialled
@@ -365,13 +371,14 @@ describe('if two members cannot dial each other [needs 127.0.0.2]', () => {
     ['keys', false],
     ['certificates', true],
   ])(
-    'with %s, a relay passes on large frames and the end, and has no frame in clear [slow]',
+    'a relay forwards large frames and the close, and never sees plaintext (with %s) [slow]',
     async (_, hasCertificates) => {
       const { b, redial } = await startCut(hasCertificates)
       const { ask, channel, drains } = await redial()
       const unwrap = jest.spyOn(RecordLayer.prototype, 'unwrap')
       expect(await ask('secret'.padEnd(maxFrameBytes))).toHaveLength(maxFrameBytes)
-      // Each end reads the frame once. The channels to and from the relay would make it four more times.
+      // Each end decrypts the frame once. If the relay's channels carried it as plaintext, there would be four more
+      // matches.
       expect(unwrap.mock.results.filter(({ value }) => (value as Buffer).includes('secret'))).toHaveLength(2)
       unwrap.mockRestore()
       while (channel.write(Buffer.alloc(100_000)));
@@ -382,7 +389,7 @@ describe('if two members cannot dial each other [needs 127.0.0.2]', () => {
     },
   )
 
-  test('a relay cannot answer in place of the peer with its own certificate [slow]', async () => {
+  test("a relay can't impersonate the peer using its own certificate [slow]", async () => {
     const { redial } = await startCut(true)
     const ofRelay = new Tls(await authority.issue('c'))
     await ofRelay.open(() => undefined)

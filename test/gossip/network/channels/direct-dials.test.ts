@@ -5,7 +5,10 @@ import { SimulatedNetwork } from '../../../../src/tools/testing/simulated-networ
 import { VirtualScheduler } from '../../../../src/tools/testing/virtual-scheduler.js'
 import { testSessions } from '../transport/json-codec.js'
 
-/** The dials of `a` to `b`, whose connections wait in `queue` until the test answers them. */
+/**
+ * Creates the `DirectDials` from `a` to `b`. Its connections wait in `queue`, which stands in for `b`'s accept queue,
+ * until the test answers them.
+ */
 const make = async () => {
   const scheduler = new VirtualScheduler()
   const network = new SimulatedNetwork({ scheduler, link: { latencyMs: 1 } })
@@ -18,14 +21,14 @@ const make = async () => {
     const entry: (typeof queue)[number] = { connection, isClosed: false }
     const received = (salt: Buffer) => Object.assign(entry, { salt })
     connection.events = { ...ignored, received, closed: () => Object.assign(entry, { isClosed: true }) }
-    scheduler.schedule(() => connection.prove(0)) // a connection in the queue of a kernel has no timeout
+    scheduler.schedule(() => connection.prove(0)) // connections in the kernel's accept queue don't time out
     queue.push(entry)
   })
   const clock = new LoadAwareClock({ awakeMs: () => scheduler.now(), roundTripMs: () => 0 }, scheduler)
   const peer = { at, isAlive: jest.fn(() => true), answered: jest.fn(), emptied: jest.fn() }
   const dials = new DirectDials({ connections: a.connections!, keyring: undefined, clock }, peer)
 
-  /** `results` has the place in the queue of the connection that the attempt got, or its error. */
+  /** Starts an attempt. `results` receives the queue index of the connection that it gets, or its error message. */
   const attempt = () => {
     const results: (number | string)[] = []
     const accepted = jest.fn()
@@ -50,7 +53,7 @@ const make = async () => {
   return { scheduler, network, peer, dials, queue, attempt, timeOut, answer, closed }
 }
 
-test('attempts at the same time each get a connection of their own', async () => {
+test('DirectDials gives each concurrent attempt its own connection', async () => {
   const { scheduler, attempt, answer, peer } = await make()
   const attempts = [attempt(), attempt()]
   scheduler.advanceBy(10)
@@ -61,7 +64,7 @@ test('attempts at the same time each get a connection of their own', async () =>
   expect(peer.emptied).toHaveBeenCalled()
 })
 
-test('an attempt takes over the place of one that has timed out', async () => {
+test('a dial attempt reuses the queued connection of an attempt that timed out', async () => {
   const { attempt, timeOut, answer, closed } = await make()
   timeOut(1)
   const { results, accepted } = attempt()
@@ -70,7 +73,7 @@ test('an attempt takes over the place of one that has timed out', async () => {
   expect([results, closed()]).toEqual([[0], [false]])
 })
 
-test('further attempts wait for an overdue connection, and dial when it is answered', async () => {
+test("new dial attempts wait behind an overdue connection, and only dial once it's answered", async () => {
   const { queue, attempt, timeOut, answer, scheduler } = await make()
   timeOut(1)
   const attempts = [attempt(), attempt(), attempt()]
@@ -80,7 +83,7 @@ test('further attempts wait for an overdue connection, and dial when it is answe
   expect(attempts.map(({ results }) => results)).toEqual([[0], [1], [2]])
 })
 
-test('a live peer gets further connections after 10, 20 and 40 s, and an answer closes the stuck ones', async () => {
+test('DirectDials redials a live peer after 10, 20 and 40 s, and an answer closes older stuck connections', async () => {
   const { queue, attempt, timeOut, answer, closed } = await make()
   const queuedAfter = (attempts: number): number => {
     timeOut(attempts)
@@ -92,7 +95,7 @@ test('a live peer gets further connections after 10, 20 and 40 s, and an answer 
   expect([results, closed()]).toEqual([[2], [true, true, false, false]])
 })
 
-test('a failed peer gets one connection, which closes after 120 s', async () => {
+test('DirectDials opens only one connection to a failed peer, and closes it after 120 s', async () => {
   const { scheduler, peer, timeOut, closed } = await make()
   peer.isAlive.mockReturnValue(false)
   timeOut(23)
@@ -102,7 +105,7 @@ test('a failed peer gets one connection, which closes after 120 s', async () => 
   expect(peer.emptied).toHaveBeenCalled()
 })
 
-test('an answer between two attempts serves the next one, in a later turn', async () => {
+test('a connection answered between two dial attempts goes to the next attempt, asynchronously', async () => {
   const { scheduler, peer, attempt, timeOut, answer, closed } = await make()
   timeOut(1)
   answer(0)
@@ -114,7 +117,7 @@ test('an answer between two attempts serves the next one, in a later turn', asyn
   expect([results, closed()]).toEqual([[0], [false]])
 })
 
-test('an answered connection that no attempt takes closes after 2 s', async () => {
+test('DirectDials closes an answered connection that no attempt claims within 2 s', async () => {
   const { scheduler, timeOut, answer, closed } = await make()
   timeOut(1)
   answer(0)
@@ -122,7 +125,7 @@ test('an answered connection that no attempt takes closes after 2 s', async () =
   expect(closed()).toEqual([true])
 })
 
-test('an attempt does not get an answered connection that the peer has closed', async () => {
+test("a dial attempt isn't given an answered connection that the peer has since closed", async () => {
   const { scheduler, queue, attempt, timeOut, answer } = await make()
   timeOut(1)
   queue[0]!.connection.write(Buffer.from('salt'))
@@ -134,7 +137,7 @@ test('an attempt does not get an answered connection that the peer has closed', 
   expect(results).toEqual([1])
 })
 
-test('an attempt fails when the connection that it has taken over does', async () => {
+test('a dial attempt fails if the connection it took over is reset', async () => {
   const { scheduler, queue, attempt, timeOut } = await make()
   timeOut(1)
   const { results } = attempt()
@@ -143,14 +146,14 @@ test('an attempt fails when the connection that it has taken over does', async (
   expect(results).toEqual(['the connection was reset'])
 })
 
-test('a connection that no machine has accepted ends with its attempt', async () => {
+test("DirectDials cancels a connection that hasn't been accepted when its attempt gives up", async () => {
   const { network, peer, attempt } = await make()
   network.cut('a', 'b')
   attempt().giveUp()
   expect(peer.emptied).toHaveBeenCalled()
 })
 
-test('a node that stops keeps no connection beyond its last attempt', async () => {
+test('after close(), DirectDials closes its connection as soon as the last attempt gives up', async () => {
   const { scheduler, dials, attempt, timeOut, closed } = await make()
   timeOut(1)
   const { giveUp } = attempt()

@@ -1,4 +1,4 @@
-// A cluster without keys, and a party that speaks the protocol of relays but does not follow it.
+// These tests run a cluster without keys, in which an attacker speaks the relay protocol but breaks its rules.
 import { SimulatedCluster } from 'grapevine-rx/testing'
 import { mergeMap, type Observable, of, tap } from 'rxjs'
 import { hostFor } from '../../../../src/gossip/node/contract/host.js'
@@ -12,7 +12,7 @@ import { binaryFrame } from '../../../../src/gossip/network/transport/tcp/frame.
 const relayService = 'grapevine-rx:relay'
 const frameOf = (signal: object): Buffer => Buffer.from(JSON.stringify(signal))
 
-/** `b` has a service, and refuses the host `mallory`. The relay `c` admits every host. */
+/** Starts a cluster in which `b` runs a service and rejects the host `mallory`, while the relay `c` admits everyone. */
 const startCluster = () => {
   const cluster = new SimulatedCluster()
   const c = cluster.start('c', { options: { cluster: 'shop' } })
@@ -44,7 +44,7 @@ const startCluster = () => {
   const inside$ = (carrier: PeerChannel) =>
     tunnel$(connections, carrier, { isDialler: true, remote: '', via: c.name, hold: () => undefined })
   const toRelay$ = (connection$ = connections.dial$(c.address)) => channel$(c.name, relayService, connection$)
-  /** A tunnel to `c` itself, whose other end claims to be at this address. */
+  /** Opens a tunnel to `c` itself, claiming to come from the address `remote`. */
   const claiming$ = (remote: string) =>
     toRelay$().pipe(
       tap((carrier) => carrier.write(frameOf({ kind: 'open', remote }))),
@@ -85,7 +85,7 @@ const startCluster = () => {
   }
 }
 
-test('a relay passes on the true address of its client, also if the client claims another in a tunnel', () => {
+test("a relay passes on its client's real address, even if the client claims another one in a tunnel", () => {
   const { b, accept, channel$, toRelay$, claiming$, forwarded$, outcomeOf } = startCluster()
   const order$ = (carrier$: Observable<PeerChannel>) => channel$(b.name, 'orders', forwarded$(carrier$, b.name))
   expect(outcomeOf(order$(toRelay$()))).toContain('rejected by the "admit" option')
@@ -93,21 +93,24 @@ test('a relay passes on the true address of its client, also if the client claim
   expect(accept).not.toHaveBeenCalled()
 })
 
-test('a tunnel carries no further tunnel, so one connection cannot occupy a chain of relays', () => {
+test("a relay rejects nested tunnels, so one connection can't tie up a chain of relays", () => {
   const { toRelay$, claiming$, outcomeOf } = startCluster()
   const signalled$ = toRelay$(claiming$('mallory:1')).pipe(mergeMap((carrier) => answer$(carrier)))
   expect(outcomeOf(signalled$)).toContain('refused')
 })
 
-test.each(['c:7000', 'nobody:7000', 'database:5432'])('a relay does not forward to %s, which is no live peer', (to) => {
-  const { toRelay$, forwarded$, outcomeOf } = startCluster()
-  expect(outcomeOf(forwarded$(toRelay$(), to))).toMatch(/closed/)
-})
+test.each(['c:7000', 'nobody:7000', 'database:5432'])(
+  "a relay doesn't forward to %s, which isn't one of its live peers",
+  (to) => {
+    const { toRelay$, forwarded$, outcomeOf } = startCluster()
+    expect(outcomeOf(forwarded$(toRelay$(), to))).toMatch(/closed/)
+  },
+)
 
-test('a peer that takes each offer cannot make a node open connections without end', () => {
+test("a peer that accepts every relay offer can't make a node open unlimited connections", () => {
   const { cluster, c, mallory, context, connections, channel$, inside$ } = startCluster()
   hostFor(c).openChannels({ service: 'orders', maxFrameBytes: 100, accept: () => ignored })
-  // A hostile port keeps all its connections open.
+  // The attacker has no connection limit, and keeps every connection open.
   Object.assign(cluster.network.connectionLimits, { maxInboundConnections: Infinity })
   let taken = 0
   const take = (offer: PeerChannel): void => {
@@ -126,7 +129,7 @@ test('a peer that takes each offer cannot make a node open connections without e
   expect(taken).toBeLessThanOrEqual(maxCarriers)
 })
 
-test('incomplete frames in tunnels have a common limit', () => {
+test('incomplete frames in all tunnels share one memory limit', () => {
   const { cluster, c, channel$, inside$, toRelay$ } = startCluster()
   const MiB = 1024 * 1024
   const options = { service: 'orders', maxFrameBytes: 61 * MiB, accept: () => ignored }

@@ -8,7 +8,7 @@ test.each([
   { when: 'later if the round trips grow meanwhile', roundTripMs: (ms: number) => (ms < 1000 ? 1 : 500), after: '4s' },
   { when: 'soon after the round trips fall', roundTripMs: (ms: number) => (ms < 3000 ? 1500 : 1), after: '4s' },
   { when: 'later by the time that the process has lost', roundTripMs: () => 1, lostMs: 7000, after: '9s' },
-])('a timer of 2 s fires $when', ({ roundTripMs, lostMs = 0, after }) =>
+])('a 2 s LoadAwareClock timer fires $when', ({ roundTripMs, lostMs = 0, after }) =>
   inVirtualTime(({ scheduler, expectObservable }) => {
     const awakeMs = (): number => Math.max(0, scheduler.now() - lostMs)
     const clock = new LoadAwareClock({ awakeMs, roundTripMs: () => roundTripMs(scheduler.now()) }, scheduler)

@@ -7,7 +7,7 @@ import { maxForwarded } from '../../../../src/gossip/network/channels/relay.js'
 
 const echo = (channel: Channel): ChannelEvents => ({ ...ignored, received: (frame) => void channel.write(frame) })
 
-/** Only `a` and `b` have a service. `b` echoes each frame. */
+/** Starts a cluster in which only `a` and `b` run a service. By default, the service echoes every frame. */
 const startCluster = (names: readonly string[], options: SimulatedClusterOptions = {}, accept = echo) => {
   const cluster = new SimulatedCluster(options)
   const diagnostics: Diagnostic[] = []
@@ -23,7 +23,7 @@ const startCluster = (names: readonly string[], options: SimulatedClusterOptions
   cluster.advanceBy(10_000)
   const { name, address } = cluster.gossip('b')
 
-  /** Makes one attempt. `events` lists what has happened to it. */
+  /** Dials `b` once. `events` records what happens to the channel. */
   const dial = () => {
     const events: string[] = []
     const channel = channels.connect(name, address, {
@@ -38,7 +38,7 @@ const startCluster = (names: readonly string[], options: SimulatedClusterOptions
     const dialled = dial()
     return { ...dialled, elapsedMs: cluster.runUntil(() => dialled.events.length > 0, 5000, 10) }
   }
-  /** Dials until a channel opens, as a service does, and checks that it carries frames. */
+  /** Redials until a channel opens, as a service would, then checks that the channel carries frames. */
   const reach = (withinMs: number) => {
     const endMs = cluster.scheduler.now() + withinMs
     let dialled = attempt()
@@ -61,7 +61,7 @@ const cutAndBlock: Fault = (network) => {
   network.blockInbound('b')
 }
 
-describe.each([1, 80])('with links of %i ms', (latencyMs) => {
+describe.each([1, 80])('with %i ms of latency,', (latencyMs) => {
   test.each<[string, string[], Fault, string]>([
     ['a cut link', ['a', 'b', 'c'], cut, 'through c'],
     [
@@ -80,7 +80,7 @@ describe.each([1, 80])('with links of %i ms', (latencyMs) => {
     ['a blocked port in a cluster of two', ['a', 'b'], (net) => net.blockInbound('b'), 'that the peer opens'],
     ['a port that refuses', ['a', 'b'], (net) => net.blockInbound('b', 'reject'), 'that the peer opens'],
     ['a blocked port and a cut link', ['a', 'b', 'c'], cutAndBlock, 'through c'],
-  ])('a channel gets around %s, reports it, and takes the direct link back [slow]', (_, names, fault, way) => {
+  ])('a channel routes around %s, reports it, and later goes direct again [slow]', (_, names, fault, way) => {
     const { cluster, network, a, reach, reported } = startCluster(names, { link: { latencyMs } })
     fault(network)
     const { events } = reach(9000)
@@ -104,7 +104,7 @@ describe.each([1, 80])('with links of %i ms', (latencyMs) => {
     ['is paused', (cluster, relay) => cluster.pause(relay)],
     ['is cut off from the dialler', ({ network }, relay) => network.cut('a', relay)],
     ['is cut off from the peer', ({ network }, relay) => network.cut('b', relay)],
-  ])('the next channel takes another relay if the first one %s [slow]', (_, fault) => {
+  ])('the next channel uses another relay if the first relay %s [slow]', (_, fault) => {
     const { cluster, network, reach, reported } = startCluster(['a', 'b', 'c', 'd'], { link: { latencyMs } })
     cut(network)
     reach(5000)
@@ -119,7 +119,7 @@ test.each<[string, (cluster: SimulatedCluster) => void, number]>([
   ['has vanished', (cluster) => cluster.network.partition(['b']), 2000],
   ['is paused', (cluster) => cluster.pause('b'), 5000],
 ])(
-  'a peer that %s closes each channel as early as without relays, and costs one search [slow]',
+  "if a peer %s, relaying doesn't delay channel failures, and only one relay search runs [slow]",
   (_, fault, closedMs) => {
     const others = ['c', 'd', 'e', 'f', 'g', 'h', 'i']
     const { cluster, network, a, dial, reported } = startCluster(['a', 'b', ...others])
@@ -131,7 +131,7 @@ test.each<[string, (cluster: SimulatedCluster) => void, number]>([
     cluster.advanceBy(closedMs)
     for (const { events } of attempts) expect(events).toEqual([expect.stringMatching(/^closed/)])
     cluster.advanceBy(20_000)
-    // A search asks four relays, and each of them dials once. The rest are tests of the direct link.
+    // A search asks four relays, and each relay dials once. The remaining dials probe the direct link.
     expect(dials.flatMap(({ mock }) => mock.calls).length - attempts.length).toBeLessThanOrEqual(12)
     expect([reported('relayed'), a.namespace('relay').get('unreachable')]).toEqual([[], undefined])
   },
@@ -140,7 +140,7 @@ test.each<[string, (cluster: SimulatedCluster) => void, number]>([
 test.each<[string, (applicant: { name: string; address: string }, at: string) => boolean]>([
   ['the peer refuses the address of the dialler', ({ address }, at) => at !== 'b' || address !== 'a'],
   ['the dialler refuses the address of the peer', ({ address }, at) => at !== 'a' || address !== 'b'],
-])('a relay does not get around "admit" if %s', (_, admits) => {
+])('a relay doesn\'t bypass "admit" when %s', (_, admits) => {
   const cluster = new SimulatedCluster()
   const start = (name: string) => cluster.start(name, { options: { admit: (applicant) => admits(applicant, name) } })
   start('c')
@@ -158,7 +158,7 @@ test.each<[string, (applicant: { name: string; address: string }, at: string) =>
   expect(closed).toHaveBeenLastCalledWith(expect.stringContaining('rejected by the "admit" option'))
 })
 
-test('a relay makes the writer wait while the receiver does not read, and then delivers all in order', () => {
+test("a relay applies backpressure while the receiver isn't reading, then delivers everything in order", () => {
   const received: number[] = []
   const accept = (channel: Channel): ChannelEvents => ({
     ...ignored,
@@ -177,7 +177,7 @@ test('a relay makes the writer wait while the receiver does not read, and then d
   }
   cluster.pause('b')
   writeFor(1000)
-  // Each of the two simulated connections holds 1 MiB.
+  // Each of the two simulated connections buffers 1 MiB.
   expect(written).toBeLessThan(20)
   cluster.resume('b')
   writeFor(200)
@@ -186,11 +186,12 @@ test('a relay makes the writer wait while the receiver does not read, and then d
   expect(received).toEqual(Array.from({ length: written }, (_, i) => i))
 })
 
-test('a channel opens although its relay takes an offer just as the peer withdraws it [slow]', () => {
+test('a channel opens even if its relay accepts an offer just as the peer withdraws it [slow]', () => {
   const { cluster, network, dial, reach } = startCluster(['a', 'b', 'c'], { link: { latencyMs: 80 } })
   cutAndBlock(network)
   reach(9000)
-  // The relay takes the oldest of four offers, and each lasts 10 s. So these intervals reach the last moments of an offer.
+  // The relay uses the oldest of four offers, and each offer lasts 10 s, so these intervals hit offers just before they
+  // expire.
   const attempts = Array.from({ length: 40 }, (_, step) => {
     cluster.advanceBy(2400 + 5 * step)
     return dial()
@@ -199,11 +200,11 @@ test('a channel opens although its relay takes an offer just as the peer withdra
   for (const { events } of attempts) expect(events).toEqual(['opened'])
 })
 
-test('a relay limits its tunnels, and has room again when one closes [slow]', () => {
+test('a relay limits its number of tunnels, and accepts a new one after another closes [slow]', () => {
   const { cluster, network, dial, attempt, reach } = startCluster(['a', 'b', 'c'])
   cut(network)
   const first = reach(5000)
-  // All handshakes are under way at once.
+  // Allow all the handshakes to run concurrently.
   network.connectionLimits.maxUnprovenConnections = Infinity
   const others = Array.from({ length: maxForwarded - 1 }, dial)
   cluster.advanceBy(100)
@@ -213,12 +214,12 @@ test('a relay limits its tunnels, and has room again when one closes [slow]', ()
   reach(100)
 })
 
-test('an open channel to a busy peer stays when a further one needs a relay, because it would have to queue again', () => {
+test('a direct channel to a busy peer stays open when a second channel has to use a relay', () => {
   const { cluster, network, a, reach } = startCluster(['a', 'b', 'c'])
   const open = reach(100)
   const connections = network.transportAt(a.address)!.connections!
   const { dial$ } = connections
-  // The machine of b accepts each further connection of a, and the process never reads it.
+  // Simulate a busy `b`: its machine accepts new connections from `a`, but the process never reads them.
   jest
     .spyOn(connections, 'dial$')
     .mockImplementation((to) =>
