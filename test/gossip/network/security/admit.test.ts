@@ -15,7 +15,7 @@ test.each<[string, Admit, string[]?]>([
   ['refuses it in a cluster with a key', ({ name }) => name !== 'b', [generateKey()]],
   ['answers with a promise', ({ name }) => name !== 'b' || (Promise.resolve(false) as unknown as boolean)],
   ['throws', ({ name }) => (name === 'b' ? (JSON.parse('') as boolean) : true)],
-])('a node cannot join if "admit" %s, and both sides report why [slow]', async (...[, admit, encryptionKeys]) => {
+])('a node can\'t join if "admit" %s, and both sides report why [slow]', async (...[, admit, encryptionKeys]) => {
   const a = await cluster.start('a', { admit, encryptionKeys })
   const b = cluster.make('b', { seeds: ['a:9000'], encryptionKeys })
   const diagnostics: Diagnostic[] = []
@@ -30,7 +30,7 @@ test.each<[string, Admit, string[]?]>([
   )
 })
 
-test('"admit" receives the IP address in the form that net.BlockList takes', async () => {
+test('"admit" receives the IP address in a format that net.BlockList accepts', async () => {
   const blocked = new BlockList()
   blocked.addSubnet('10.1.0.0', 16)
   const seen: string[] = []

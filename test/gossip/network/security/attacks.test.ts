@@ -63,7 +63,7 @@ test.each([
   ['stops nodes without keys: the control', undefined, false],
   ['fails with a key', [generateKey()], true],
 ])(
-  'an attacker who claims a later generation of every peer and refuses the real one %s [slow]',
+  'an attacker who claims a newer generation of every node to force a name conflict %s [slow]',
   (_, keys, isUnharmed) => {
     const scene = new Scene(keys)
     const claimed = names.map((host) => {

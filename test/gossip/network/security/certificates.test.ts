@@ -49,7 +49,7 @@ const node = (
 const reported = (gossip: Gossip, kind: Diagnostic['kind']): Promise<Diagnostic> =>
   next(gossip.diagnostics$, (diagnostic) => diagnostic.kind === kind)
 
-test('nodes with certificates of one authority meet', async () => {
+test('nodes with certificates from the same CA form a cluster', async () => {
   const first = node('a', a)
   await first.start()
   const second = node('b', b, first)
@@ -58,7 +58,7 @@ test('nodes with certificates of one authority meet', async () => {
   expect(await met).toMatchObject({ kind: 'joined', peer: 'b' })
 })
 
-test('a paused process is not unreachable, although its TLS handshake times out', async () => {
+test('a TLS handshake that times out on a paused process is reported as stalled, not unreachable', async () => {
   const paused = createServer({ pauseOnConnect: true }, (socket) => cleanUp(() => void socket.destroy()))
   await once(paused.listen(0, '127.0.0.1'), 'listening')
   const transport = nssocketTransport({ tls: a, connectTimeoutMs: 100 })
@@ -69,7 +69,7 @@ test('a paused process is not unreachable, although its TLS handshake times out'
   expect(await next(transport.problems$)).toMatchObject({ kind: 'stalled' })
 })
 
-test('a failed TLS handshake is reported, but the probe of a node that looks for a free port is not', async () => {
+test("a failed TLS handshake is reported, but a probe from a node looking for a free port isn't", async () => {
   const transport = nssocketTransport({ tls: a })
   cleanUp(() => transport.close())
   const address = await transport.listen(testSessions(), { host: '127.0.0.1', port: 0 })
@@ -81,7 +81,7 @@ test('a failed TLS handshake is reported, but the probe of a node that looks for
   expect(await firstProblem).toMatchObject(expected)
 })
 
-test('a node whose "ca" is only an intermediate certificate says that it needs the root [slow]', async () => {
+test('a node whose "ca" holds only an intermediate certificate reports that the root is missing [slow]', async () => {
   const intermediate = await makeAuthority(authority)
   const first = node('a', await intermediate.issue('a'))
   await first.start()
@@ -93,7 +93,7 @@ test('a node whose "ca" is only an intermediate certificate says that it needs t
   )
 })
 
-describe('is refused, and both sides say why:', () => {
+describe('a joining node is rejected, and both sides report why, if it presents', () => {
   test.each<[string, () => Promise<TlsCredentials>, RegExp]>([
     ['an expired certificate', () => authority.issue('b', -2), /expired at .*, and the local time is 20/],
     ['one that is not valid yet', () => authority.issue('b', 2), /not valid before .*, and the local time is 20/],
@@ -117,7 +117,7 @@ describe('is refused, and both sides say why:', () => {
   })
 })
 
-test('a node with certificates completes a handshake of TLS 1.3, and none of TLS 1.2', async () => {
+test('a node with certificates accepts TLS 1.3 and rejects TLS 1.2', async () => {
   const { address } = await listening({ tls: a } as object)
   const handshake = async (maxVersion: 'TLSv1.2' | 'TLSv1.3'): Promise<string | null> => {
     const socket = connect({
@@ -144,7 +144,7 @@ test('a node without certificates cannot join a node with certificates [slow]', 
   expect(first.peers.size).toBe(0)
 })
 
-test('a seed with an expired certificate is refused, and both sides say why [slow]', async () => {
+test('a seed with an expired certificate is rejected, and both sides report why [slow]', async () => {
   const seed = node('a', await authority.issue('a', -2))
   await seed.start()
   const newcomer = node('b', b, seed)
@@ -158,15 +158,18 @@ test('a seed with an expired certificate is refused, and both sides say why [slo
 test.each([
   ['its own', 0, -2],
   ['that of its seed', -2, 0],
-])('a node bootstraps no cluster while a certificate is refused: %s [slow]', async (_, seedDays, ownDays) => {
-  const seed = node('a', await authority.issue('a', seedDays))
-  await seed.start()
-  const newcomer = node('b', await authority.issue('b', ownDays), seed, { bootstrap: { aloneAfterMs: 0 } })
-  await Promise.all([firstValueFrom(newcomer.rounds$.pipe(skip(3))), newcomer.start()])
-  expect(newcomer.status).toBe('joining')
-  await seed.stop()
-  await newcomer.joined()
-})
+])(
+  "a node doesn't bootstrap a new cluster while %s certificate is being rejected [slow]",
+  async (_, seedDays, ownDays) => {
+    const seed = node('a', await authority.issue('a', seedDays))
+    await seed.start()
+    const newcomer = node('b', await authority.issue('b', ownDays), seed, { bootstrap: { aloneAfterMs: 0 } })
+    await Promise.all([firstValueFrom(newcomer.rounds$.pipe(skip(3))), newcomer.start()])
+    expect(newcomer.status).toBe('joining')
+    await seed.stop()
+    await newcomer.joined()
+  },
+)
 
 test('a message from a client without a certificate is rejected before it is decoded', async () => {
   const codec = jsonCodec()
@@ -187,7 +190,7 @@ test('the warning about an unfinished handshake says that the peer may have stop
   expect((await next(transport.problems$)).detail).toContain('stopped')
 })
 
-test('a certificate also expires on a connection that is open', async () => {
+test("messages on an open connection are rejected once the peer's certificate expires", async () => {
   const client = await listening({ tls: a } as object)
   const server = await listening({ tls: b } as object)
   const send = async () => {
@@ -199,7 +202,7 @@ test('a certificate also expires on a connection that is open', async () => {
   expect(await send()).toMatchObject({ left: { kind: 'not-admitted' } })
 })
 
-test('a certificate is renewed at run time: connections from before end, and new ones use it', async () => {
+test('renewing a certificate at runtime takes effect without any node being declared failed', async () => {
   const credentials = new BehaviorSubject(a!)
   const first = node('a', credentials)
   await first.start()
@@ -216,7 +219,7 @@ test('a certificate is renewed at run time: connections from before end, and new
   const arrived = next(second.updates$)
   first.set('load', 1)
   await arrived
-  // A certificate for another name shows that it is used: the other side refuses it.
+  // To prove that the new certificate is in use, switch to one for another name, which the peer rejects.
   const refused = reported(second, 'not-admitted')
   credentials.next(await authority.issue('somebody-else'))
   expect((await refused).message).toContain('its name is a, but its certificate is for somebody-else')
@@ -232,19 +235,19 @@ test.each<[string, () => object, string]>([
     `"ca" is not a PEM certificate; pass the file's contents`,
   ],
   ['something else than PEM', () => ({ ...a!, cert: 'a.pem' }), '"cert" is not a PEM certificate'],
-])('%s is refused at once', (_, credentials, message) => {
+])('nssocketTransport throws a ConfigError for %s', (_, credentials, message) => {
   expect(() => nssocketTransport({ tls: credentials() as TlsCredentials })).toThrow(ConfigError)
   expect(() => nssocketTransport({ tls: credentials() as TlsCredentials })).toThrow(message)
 })
 
-test('a stream without credentials holds start() back until stop()', async () => {
+test('stop() rejects a start() that is still waiting for the "tls" stream to emit', async () => {
   const waiting = node('a', NEVER)
   const started = waiting.start().catch((cause: unknown) => cause)
   await waiting.stop()
   expect(await started).toBeInstanceOf(Error)
 })
 
-test('names with special characters are read as one name', () => {
+test('readCertificate treats a quoted name that contains a comma as one name', () => {
   const certificate = {
     subjectAltName: 'DNS:a, DNS:"b, DNS:c", IP Address:10.0.0.1',
     validFrom: '2000',

@@ -3,7 +3,7 @@ import type { TlsCredentials } from '../../../../src/gossip/index.js'
 
 const dayMs = 86_400_000
 
-/** An authority that issues certificates for tests. With `root`, it is an intermediate one. */
+/** Creates a certificate authority for tests. Pass `root` to create an intermediate one. */
 export const makeAuthority = async (root?: { readonly key: string; readonly cert: string }) => {
   const common = { keyType: 'ec', algorithm: 'sha256' } as const
   const authority: GenerateResult = await generate(
@@ -20,7 +20,9 @@ export const makeAuthority = async (root?: { readonly key: string; readonly cert
   return {
     key: authority.private,
     cert: authority.cert,
-    /** A certificate for a DNS name, valid for two days around now unless moved. */
+    /**
+     * Issues a certificate for a DNS name, valid from a day ago until a day from now. `movedByDays` shifts that window.
+     */
     issue: async (name: string, movedByDays = 0): Promise<TlsCredentials> => {
       const issued = await generate([{ name: 'commonName', value: 'node' }], {
         ...common,

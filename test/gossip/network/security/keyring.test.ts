@@ -6,14 +6,14 @@ const advice = 'generate a key with "npx grapevine-rx key"'
 const wrongLength = (length: number): string =>
   `a key must be 32 random bytes in base64 (44 characters), not ${length} characters; ${advice}`
 
-test('a list of keys may contain "plain", and a key that ends with the newline of its file', () => {
+test('readKeys accepts "plain" and a key with a trailing newline', () => {
   expect(readKeys([`${key}\n`, 'plain'])).toHaveProperty('right', [readKey(key), 'plain'])
 })
 
 test.each<[string, unknown, string]>([
   ['a key outside a list', key, `must be a list of keys, not string; ${advice}`],
   ['an empty list', [], `is empty; ${advice}, or use ["plain"] to send unencrypted messages`],
-])('%s is refused with advice', (_, keys, message) => {
+])('readKeys rejects %s and suggests a fix', (_, keys, message) => {
   expect(readKeys(keys)).toEqual(left(message))
 })
 
@@ -23,7 +23,7 @@ test.each<[string, unknown, string]>([
   ['a short key', `${key.slice(4)}\n`, wrongLength(40)],
   ['two joined keys', key + key, wrongLength(88)],
   ['a passphrase', 'correct horse battery staple', wrongLength(28)],
-])('a list of keys with %s is refused without quoting the entry', (_, entry, message) => {
+])('readKeys rejects a list containing %s, without quoting the entry', (_, entry, message) => {
   expect(readKeys([key, entry])).toEqual(left(`has an invalid key at index 1: ${message}`))
 })
 
@@ -36,8 +36,8 @@ test('a keyring sends with its first key, and accepts only the listed keys', () 
   expect([idOf(keyring.sending), keyring.find(second.id), keyring.acceptsPlain]).toEqual(['plain', undefined, true])
 })
 
-// All versions must agree on these values. They were computed with Python's hashlib and hmac.
-test('the id and the derived secret of a key match the test vector', () => {
+// These values must stay the same across versions. They were computed with Python's hashlib and hmac.
+test("a key's id and derived secret match the test vector", () => {
   const known = readKey('AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=')!
   expect([known.id, known.idBytes.toString('hex')]).toEqual(['3fe0f00b', '3fe0f00b'])
   expect(known.secretOf('0a'.repeat(16), 'gossip dialler').export().toString('hex')).toBe(

@@ -5,14 +5,14 @@ import { nameOf, names, Scene } from './scene.js'
 const key = generateKey()
 
 describe('an attacker who replays recorded connections', () => {
-  test('does reach the state machine of a node without keys: the control', () => {
+  test('reaches the state machines of nodes without keys (control case)', () => {
     const scene = new Scene(undefined)
     scene.send(scene.recorded[0]!.frames.slice(0, 1))
     scene.cluster.advanceBy(100)
     expect(scene.intrusions).toHaveLength(names.length)
   })
 
-  test('has no effect, and gets no answer but a new salt', () => {
+  test('has no effect, and gets only a new salt in response', () => {
     const scene = new Scene([key])
     const recorded = [...scene.recorded]
     for (const { frames } of recorded) scene.send(frames)
@@ -21,7 +21,7 @@ describe('an attacker who replays recorded connections', () => {
     expect([scene.intrusions, scene.isUnharmed]).toEqual([[], true])
   })
 
-  test('never reaches a state machine, even after restarts with wrong clocks [slow]', () => {
+  test("never reaches a node's state machine, even after restarts with skewed clocks [slow]", () => {
     const clockOffsetMs = fc.constantFrom(-3_600_000, -5000, 0, 3_600_000)
     const restarts = fc.array(fc.tuple(fc.constantFrom(...names), clockOffsetMs), { minLength: 1, maxLength: 3 })
     fc.assert(
@@ -39,7 +39,7 @@ describe('an attacker who replays recorded connections', () => {
     )
   })
 
-  test('brings no old peer back to a restarted node, and makes it contact nobody', () => {
+  test("can't make a restarted node rediscover old peers or contact anyone", () => {
     const scene = new Scene([key])
     const { cluster } = scene
     for (const name of names) cluster.crash(name)
@@ -51,7 +51,7 @@ describe('an attacker who replays recorded connections', () => {
     expect([a.peers.size, sent]).toEqual([0, []])
   })
 
-  test('cannot hide that a peer has failed [slow]', () => {
+  test("can't hide a peer's failure [slow]", () => {
     const scene = new Scene([key])
     const recorded = scene.recorded.filter(({ from }) => from === 'b')
     scene.cluster.crash('b')
@@ -63,7 +63,7 @@ describe('an attacker who replays recorded connections', () => {
   })
 })
 
-test('an attacker who reflects the probes of a second process cannot make it take the name of a live node', () => {
+test("an attacker who reflects a duplicate process's probes can't make it take over a live node's name", () => {
   const scene = new Scene([key])
   const { cluster } = scene
   cluster.network.setLink('copy', 'b', { latencyMs: 100 })
@@ -78,14 +78,14 @@ test('an attacker who reflects the probes of a second process cannot make it tak
 describe.each([
   ['succeeds without keys: the control', undefined, true],
   ['fails with a key', [key], false],
-])('an attacker who leads the connections for a peer to a separate node of that cluster %s', (_, keys, isReached) => {
+])("redirecting a peer's traffic to an isolated node with the same cluster name %s", (_, keys, isReached) => {
   test.each(['runs', 'has crashed', 'has failed'])('while the peer %s [slow]', (state) => {
     const { cluster } = new Scene(keys)
-    // Even without keys, the nodes ignore another name at the address of a crashed peer.
+    // Even without keys, nodes ignore a different name at a crashed peer's address, so reuse the peer's name.
     const name = nameOf(state === 'runs' ? 'z' : 'b')
     const separate = cluster.start('z', { seeds: [], options: { name } })
     if (state === 'runs')
-      cluster.restart('b') // so that the others need new connections
+      cluster.restart('b') // forces the other nodes to reconnect
     else cluster.crash('b')
     if (state === 'has failed') cluster.advanceBy(5000)
     cluster.network.setDns('b', ['z'])
@@ -95,7 +95,7 @@ describe.each([
   })
 })
 
-test('the name of a seed that has failed may lead to a new node with another address [slow]', () => {
+test("nodes reach a replacement seed when a failed seed's host name resolves to a new address [slow]", () => {
   const { cluster } = new Scene([key])
   cluster.crash('a')
   cluster.advanceBy(20_000)

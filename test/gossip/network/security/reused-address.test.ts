@@ -1,4 +1,5 @@
-// In Kubernetes the address of a crashed pod soon goes to a pod of another application. Its former peers keep dialling it.
+// In Kubernetes, a crashed pod's address is soon reassigned to another application's pod, while the crashed pod's peers
+// keep dialing it.
 import { BehaviorSubject } from 'rxjs'
 import { createGossip, type Gossip, type GossipOptions, nssocketTransport } from '../../../../src/gossip/index.js'
 import { generateKey } from '../../../../src/gossip/network/security/keyring.js'
@@ -21,7 +22,7 @@ const errorsOf = (nodes: readonly Pick<Gossip<object>, 'diagnostics$'>[]): strin
   return errors
 }
 
-/** Three nodes whose names are not their addresses. */
+/** Starts the three-node `orders` cluster, with node names that differ from their addresses. */
 const orders = (options: Options) => {
   const cluster = new SimulatedCluster({ encode: true, options: { cluster: 'orders', ...options } })
   const nodes = ['a', 'b', 'c'].map((host) => cluster.start(host, { options: { name: `pod-${host}` } }))
@@ -36,10 +37,10 @@ describe.each<[string, Options, Options, RegExp]>([
   ['no key', { encryptionKeys: [key] }, {}, /the same "encryptionKeys"/],
   ['the only key', {}, { encryptionKeys: [key] }, /the same "encryptionKeys"/],
   ['"admit"', {}, { admit: () => false }, /check the "admit" option/],
-])('a cluster with %s', (_, ours, theirs, advice) => {
+])('a foreign cluster with %s', (_, ours, theirs, advice) => {
   const billing = { seeds: [], options: { cluster: 'billing', encryptionKeys: undefined, ...theirs } }
 
-  test('takes the address of a crashed peer, and no node on either side reports an error [slow]', () => {
+  test("causes no errors on either side when it reuses a crashed peer's address [slow]", () => {
     const { cluster, nodes } = orders(ours)
     cluster.crash('c')
     cluster.advanceBy(3000)
@@ -50,7 +51,7 @@ describe.each<[string, Options, Options, RegExp]>([
     expect(errors).toEqual([])
   })
 
-  test('is a seed by mistake, and the node that has joined its own cluster reports that with advice [slow]', () => {
+  test('is reported with advice by a node that lists it as a seed by mistake [slow]', () => {
     const { cluster } = orders(ours)
     cluster.start('z', billing)
     const misled = cluster.start('d', { seeds: ['a', 'z'] })
@@ -60,7 +61,7 @@ describe.each<[string, Options, Options, RegExp]>([
   })
 })
 
-test('a node whose "admit" refuses the new owner of an address causes no error there', () => {
+test('the new owner of an address reports no errors when the old cluster\'s "admit" rejects it', () => {
   const { cluster } = orders({ admit: ({ name }) => name.startsWith('pod-') })
   cluster.crash('c')
   const errors = errorsOf([cluster.start('c', { seeds: [], options: { cluster: 'billing', admit: undefined } })])
@@ -68,7 +69,7 @@ test('a node whose "admit" refuses the new owner of an address causes no error t
   expect(errors).toEqual([])
 })
 
-test('a node that missed a key rotation during a partition reports it, although all its peers have failed [slow]', () => {
+test('a node that missed a key rotation during a partition reports it, even though all its peers have failed [slow]', () => {
   const keys = new BehaviorSubject([key])
   const cluster = new SimulatedCluster({ options: { encryptionKeys: keys } })
   const behind = cluster.start('a', { options: { encryptionKeys: [key] } })
@@ -83,7 +84,7 @@ test('a node that missed a key rotation during a partition reports it, although 
   expect(errors).toContainEqual(expect.stringContaining("cannot read this node's messages"))
 })
 
-test('a node with a certificate of another authority takes the address of a crashed peer, and is not reported [slow]', async () => {
+test("no diagnostic is reported when a node certified by another CA reuses a crashed peer's address [slow]", async () => {
   const ours = await makeAuthority()
   const theirs = await makeAuthority()
   const port = await reservePorts()

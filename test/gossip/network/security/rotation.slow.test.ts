@@ -2,7 +2,7 @@ import { BehaviorSubject } from 'rxjs'
 import { generateKey } from '../../../../src/gossip/network/security/keyring.js'
 import { SimulatedCluster } from '../../../../src/tools/testing/simulated-cluster.js'
 
-test('100 nodes with 50 writes a second rotate a key: no failure, no refused message, and all agree within a second', () => {
+test('100 nodes rotate a key under 50 writes/s with no failures or diagnostics, and converge within a second', () => {
   const oldKey = generateKey()
   const newKey = generateKey()
   const cluster = new SimulatedCluster({ link: { latencyMs: 1, jitterMs: 2 } })

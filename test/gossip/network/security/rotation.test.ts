@@ -9,7 +9,9 @@ const newKey = generateKey()
 const idOf = (key: string): string => (readKey(key) as ClusterKey).id
 const names = ['a', 'b', 'c', 'd', 'e']
 
-/** A cluster whose nodes have a stream of keys each, and whatever went wrong in it. */
+/**
+ * Starts a cluster in which each node has its own stream of keys, and records its diagnostics and membership events.
+ */
 const start = (keys: readonly string[]) => {
   const cluster = new SimulatedCluster({ seed: 3, link: { latencyMs: 2, jitterMs: 5 } })
   const keysOf = new Map(names.map((name) => [name, new BehaviorSubject(keys)]))
@@ -26,13 +28,13 @@ const start = (keys: readonly string[]) => {
   return { cluster, keysOf, gossips, diagnostics, events }
 }
 
-describe('changing the keys of a running cluster', () => {
+describe('in a running cluster,', () => {
   test.each<[string, ...(readonly string[])[]]>([
     ['enabling encryption', ['plain'], ['plain', oldKey], [oldKey, 'plain'], [oldKey]],
     ['rotating a key', [oldKey], [oldKey, newKey], [newKey, oldKey], [newKey]],
     ['disabling encryption', [oldKey], [oldKey, 'plain'], ['plain', oldKey], ['plain']],
   ])(
-    '%s refuses no message and reports no failure, in whatever order the nodes take each step [slow]',
+    '%s causes no rejected messages or failures when nodes apply each step one at a time [slow]',
     (_, first, ...steps) => {
       const { cluster, keysOf, gossips, diagnostics, events } = start(first)
       let written = 0
@@ -54,7 +56,7 @@ describe('changing the keys of a running cluster', () => {
     },
   )
 
-  test('each node lists the live peers whose keys differ from its own', () => {
+  test("otherKeys$ lists the live peers whose keys differ from the node's own", () => {
     const { cluster, keysOf, gossips } = start([oldKey])
     const told: unknown[] = []
     gossips[0]!.otherKeys$.subscribe((others) => told.push(Object.fromEntries(others)))
@@ -67,7 +69,7 @@ describe('changing the keys of a running cluster', () => {
     expect(told.at(-1)).toEqual({})
   })
 
-  test('a node sends only under its new first key once the list has changed', () => {
+  test('nodes send only encrypted messages once a key moves ahead of "plain" in the list', () => {
     const { cluster, keysOf } = start(['plain', oldKey])
     const sent: (string | undefined)[] = []
     for (const name of names) keysOf.get(name)!.next([oldKey, 'plain'])

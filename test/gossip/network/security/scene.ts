@@ -13,19 +13,19 @@ export const nameOf = (host: string): string => `${host}:7000`
 export const attacker = { host: 'attacker', port: 1 }
 const codec = jsonCodec()
 
-/** Three nodes that know each other, and an attacker on their network. */
+/** A cluster of three nodes, plus an attacker on the same network. */
 export class Scene {
   readonly cluster: SimulatedCluster
   readonly events: MembershipEvent[] = []
-  /** What each node has sent to each other one, as it travelled. Each salt starts a new recording. */
+  /** The raw frames sent between each pair of hosts. Each salt starts a new recording. */
   readonly recorded: { readonly from: string; readonly to: string; readonly frames: Encoded[] }[] = []
   /** The frames that the attacker has received. */
   readonly heard: Encoded[] = []
   /** Whether the attacker has read a value. */
   isRead = false
-  /** The messages of the attacker that have reached the state machine of a node. */
+  /** The attacker's messages that reached a node's state machine. */
   readonly intrusions: Input[] = []
-  /** The frames that the attacker writes in place of a message. */
+  /** Maps a placeholder message to the raw frames that the attacker sends instead. */
   readonly #forgeries = new WeakMap<Message, readonly Encoded[]>()
   #answers: (exchange: number) => readonly Message[] = () => []
   readonly #transport
@@ -64,12 +64,12 @@ export class Scene {
     return { send, receive, end: close, dropWaiting: () => undefined, waitingBytes: 0 }
   }
 
-  /** The attacker answers each digest that it can read. */
+  /** Sets how the attacker replies to each digest that it can read. */
   answerAs(answers: (exchange: number) => readonly Message[]): void {
     this.#answers = answers
   }
 
-  /** The attacker sends frames over a new connection, by default to all nodes. */
+  /** Sends frames from the attacker over a new connection to each host (by default, every node). */
   send(frames: readonly Encoded[], hosts: readonly string[] = names): void {
     const message = { type: 'deltas', cluster: '', sender: this.sender('a'), deltas: [] } as const
     this.#forgeries.set(message, [...frames])
@@ -81,7 +81,7 @@ export class Scene {
     return { name, address, generation }
   }
 
-  /** Sends a forged rumor that looks newer than the real state of a peer. */
+  /** Sends a forged rumor that looks newer than the peer's real state. */
   forge(host: string, changes: Partial<Delta>, sender = this.sender('b')): void {
     const { heartbeat, maxVersion } = this.cluster.node(host).own
     const state = { heartbeat: heartbeat + 5, status: 'alive', ageMs: 0 } as const
@@ -96,14 +96,16 @@ export class Scene {
     this.say({ type: 'rumor', cluster: 'simulation', sender, deltas })
   }
 
-  /** Sends a message as text, and as a plain record after a handshake. */
+  /** Sends a message twice: as bare text, and as a plaintext record after a handshake. */
   say(message: Message): void {
     const text = codec.encode(message)
     this.send([text])
     this.send([Buffer.alloc(1 + 16), Buffer.from(`\x01${text}`)])
   }
 
-  /** Whether node `a` sees the cluster as it is. */
+  /**
+   * Whether the attack had no effect: no value leaked, every node is running, and `a`'s view of the cluster is correct.
+   */
   get isUnharmed(): boolean {
     const a = this.cluster.gossip('a')
     const isWhole = a.peers.size === 2 && [...a.peers.values()].every(({ status }) => status === 'alive')

@@ -1,4 +1,4 @@
-// A node in a process of its own. It answers each IPC message with a `Report`.
+// Runs a node in its own process, and answers every IPC message with a `Report`.
 import { merge } from 'rxjs'
 import { createGossip, type GossipOptions, nssocketTransport, type Transport } from '../../../../src/gossip/index.js'
 
@@ -6,9 +6,9 @@ export interface Report {
   readonly port: number
   /** The live peers that have published a value. */
   readonly peers: readonly string[]
-  /** The kinds of all membership events, updates and diagnostics. */
+  /** The `kind` of every membership event, update and diagnostic so far. */
   readonly events: readonly string[]
-  /** The frames that it has sent on each connection, in base64. */
+  /** The frames that the node has sent on each connection, in base64. */
   readonly sent: readonly (readonly string[])[]
 }
 

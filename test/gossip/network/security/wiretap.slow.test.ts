@@ -30,7 +30,7 @@ describe('an eavesdropper', () => {
   ])('%s', async (_case, keys) => {
     const options = { encryptionKeys: keys }
     const first = await startNode({ ...options, name })
-    first.set(key, value) // before the other node comes: so it travels in the answer to its first question
+    first.set(key, value) // set before the second node joins, so the value is sent in the first reply
     const wire = await tcpProxy(() => first.address)
     const second = await startNode({ ...options, seeds: [wire.address] })
     await next(second.values$(key), ({ size }) => size > 0)
@@ -40,7 +40,7 @@ describe('an eavesdropper', () => {
     expect(found).toEqual(keys === undefined ? secrets : [])
   })
 
-  test('finds the id of a key that the nodes hold while they still send plain text, but never the key', async () => {
+  test("sees a key's id, but not the key itself, while nodes still send plaintext", async () => {
     const newKey = generateKey()
     const options = { encryptionKeys: ['plain', newKey] }
     const first = await startNode(options)
@@ -52,7 +52,7 @@ describe('an eavesdropper', () => {
     expect(forms.map((form) => wire.heard().includes(form))).toEqual([true, false, false])
   })
 
-  test('finds no value on the open connections after the nodes have switched to a key', async () => {
+  test("can't read values on existing connections once the nodes switch to a key", async () => {
     const newKey = generateKey()
     const keys = new BehaviorSubject(['plain'])
     const startTapped = async (seeds: readonly string[]) => {
@@ -81,10 +81,10 @@ describe('an eavesdropper', () => {
   })
 })
 
-describe('a wrong key', () => {
+describe('with mismatched keys,', () => {
   const oneKey = generateKey()
   const otherKey = generateKey()
-  test('each process that a host starts with a wrong key learns the reason', async () => {
+  test('every process that joins from the same host is told why it was rejected', async () => {
     const seed = await startNode({ encryptionKeys: [oneKey] })
     const options = {
       encryptionKeys: [otherKey],
@@ -102,7 +102,7 @@ describe('a wrong key', () => {
     ['other keys', [oneKey], [otherKey]],
     ['a key on one side only', [oneKey], undefined],
     ['a key on the other side only', undefined, [otherKey]],
-  ])('nodes with %s refuse each other, and both say why', async (_case, keys, otherKeys) => {
+  ])('nodes reject each other and both report why (%s)', async (_case, keys, otherKeys) => {
     const seed = await startNode({ encryptionKeys: keys })
     const refused = next(seed.diagnostics$, ({ kind }) => kind === 'other-key')
     const seeds = [`${host}:${seed.address.port}`]
