@@ -17,7 +17,7 @@ afterEach(closeAll)
 const host = '127.0.0.1'
 const push: Message = { type: 'rumor', cluster: 'test', sender: message(0).sender, deltas: [] }
 
-/** A node, and a peer whose connections wait in a queue until the test calls `accept`. */
+/** Creates a node and a busy peer. Connections to the peer wait in a queue until the test calls `accept`. */
 const make = async (security: string, inboundIdleTimeoutMs = 120_000) => {
   const start = async () => {
     const credentials$ = new BehaviorSubject(tls!)
@@ -44,7 +44,10 @@ const make = async (security: string, inboundIdleTimeoutMs = 120_000) => {
     cleanUp(() => inside.destroy())
     socket.pipe(inside).pipe(socket)
   }
-  /** Resolves when the queued messages have timed out. Without TLS, the end of a later connection shows that. */
+  /**
+   * Resolves once the queued messages have timed out. Without TLS, we detect this by waiting for a later connection to
+   * close.
+   */
   const timedOut = async (): Promise<unknown> => {
     if (security === 'TLS') return problem(node, 'stalled')
     const other = await rawServer()
@@ -57,8 +60,8 @@ const make = async (security: string, inboundIdleTimeoutMs = 120_000) => {
   return { node, peer, address, queue, queued, accept, timedOut }
 }
 
-describe.each(['no encryption', 'keys', 'TLS'])('with %s, a connection without a first answer', (security) => {
-  test('outlasts its timeout, and is answered when the peer accepts it', async () => {
+describe.each(['no encryption', 'keys', 'TLS'])('with %s, a connection that has never been answered', (security) => {
+  test('stays open past its timeout, and gets a reply once the peer accepts it', async () => {
     const { node, address, queue, queued, accept, timedOut } = await make(security)
     node.transport.send(address, message(1))
     const socket = await queued(0)
@@ -69,7 +72,7 @@ describe.each(['no encryption', 'keys', 'TLS'])('with %s, a connection without a
     expect(queue).toHaveLength(1)
   })
 
-  test('closes when a later one is answered first', async () => {
+  test('closes when a newer connection is answered first', async () => {
     const { node, address, queued, accept } = await make(security)
     node.transport.send(address, message(1))
     const ended = once((await queued(0)).resume(), 'close')
@@ -92,7 +95,7 @@ describe.each(['no encryption', 'keys', 'TLS'])('with %s, a connection without a
 })
 
 describe.each(['keys', 'TLS'])('with %s, after an overdue handshake', (security) => {
-  test('only the last digest arrives', async () => {
+  test('only the last queued digest is delivered', async () => {
     const { node, peer, address, queued, accept, timedOut } = await make(security)
     for (const waiting of [message(1), push, message(2), push]) node.transport.send(address, waiting)
     const socket = await queued(0)
@@ -102,7 +105,7 @@ describe.each(['keys', 'TLS'])('with %s, after an overdue handshake', (security)
     expect((await arrived).content).toMatchObject({ right: message(2) })
   })
 
-  test('a connection without a digest closes, and the peer receives nothing', async () => {
+  test('a connection with no queued digest closes, and the peer receives nothing', async () => {
     const { node, peer, address, queued, accept, timedOut } = await make(security)
     const told: unknown[] = []
     peer.transport.received$.subscribe((received) => told.push(received))
@@ -116,8 +119,8 @@ describe.each(['keys', 'TLS'])('with %s, after an overdue handshake', (security)
   })
 })
 
-describe('a renewal of the certificate ends a connection whose handshake has begun with the old one', () => {
-  test('at the node that dials', async () => {
+describe('renewing a certificate mid-handshake closes the connection', () => {
+  test('when the dialing node renews', async () => {
     const { node, address, queued, accept } = await make('TLS')
     node.transport.send(address, message(1))
     const socket = await queued(0)
@@ -128,7 +131,7 @@ describe('a renewal of the certificate ends a connection whose handshake has beg
     expect(socket.readableEnded).toBe(true)
   })
 
-  test('at the peer that accepts', async () => {
+  test('when the accepting peer renews', async () => {
     const { node, peer, address, queued } = await make('TLS')
     node.transport.send(address, message(1))
     const socket = await queued(0)

@@ -1,4 +1,5 @@
-// What the TCP transport and the network in memory must both do, so that a simulation says something about real sockets.
+// The TCP transport and the in-memory network must both pass these tests, so that simulation results apply to real
+// sockets.
 import { lastValueFrom, merge, noop, toArray } from 'rxjs'
 import {
   type Address,
@@ -19,7 +20,8 @@ import { cleanUp, closeAll, next, problem, several } from './sockets.js'
 
 afterEach(closeAll)
 
-// Some tests use a port again after closing it. No other test binds this address, which only Linux has.
+// Some tests reuse a port after closing it, so we bind an address that no other test uses. It's only available on
+// Linux.
 const host = process.platform === 'linux' ? '127.0.31.1' : '127.0.0.1'
 const memory = new SimulatedNetwork({ encode: true, link: { latencyMs: 2 } })
 
@@ -46,7 +48,7 @@ describe.each<[string, () => Transport, Keyring | undefined]>([
     ['an IPv4 address', host],
     ['an IPv6 address [needs IPv6]', '::1'],
     ['a host name', 'localhost'],
-  ])('carries a message, its reply and the answer to that at %s', async (_, at) => {
+  ])('delivers a message, a reply and a reply to the reply using %s', async (_, at) => {
     const a = await listening({ host: at, port: 0 })
     const b = await listening({ host: at, port: 0 })
     let sent = 1
@@ -58,7 +60,7 @@ describe.each<[string, () => Transport, Keyring | undefined]>([
     expect(await received).toMatchObject([1, 2, 3].map((i) => ({ from, content: { right: message(i) } })))
   })
 
-  test('tells whether the connection of a message is still open', async () => {
+  test("reports through isOpen whether a message's connection is still open", async () => {
     const a = await listening()
     const b = await listening()
     b.transport.received$.subscribe(({ reply }) => reply(message(2)))
@@ -69,7 +71,7 @@ describe.each<[string, () => Transport, Keyring | undefined]>([
     expect(isOpen?.()).toBe(false)
   })
 
-  test('gives all messages of a connection the same function for replies', async () => {
+  test('gives all messages on one connection the same reply function', async () => {
     const a = await listening()
     const b = await listening()
     for (const route of ['any', 'any', 'new'] as const) a.transport.send(b.address, message(1), route)
@@ -83,7 +85,7 @@ describe.each<[string, () => Transport, Keyring | undefined]>([
     expect((await next(transport.received$)).content).toMatchObject({ right: message(1) })
   })
 
-  test('delivers in order what was sent before close, also on a new connection, and nothing after it', async () => {
+  test('delivers messages sent before close() in order, even while still connecting, and drops later ones', async () => {
     const a = await listening()
     const b = await listening()
     const c = await listening()
@@ -96,7 +98,7 @@ describe.each<[string, () => Transport, Keyring | undefined]>([
     expect(await all).toMatchObject([0, 1, 2, 3].map((i) => ({ content: { right: message(i) } })))
   })
 
-  test('reports a peer that closed and then cannot be reached, and reaches its successor', async () => {
+  test('reports a closed peer as disconnected, then unreachable, and reaches a new listener at its address', async () => {
     const a = await listening()
     const first = await listening()
     a.transport.send(first.address, message(1))
@@ -109,7 +111,7 @@ describe.each<[string, () => Transport, Keyring | undefined]>([
     expect((await next(second.transport.received$)).content).toMatchObject({ right: message(3) })
   })
 
-  test('reports addresses that cannot be dialled', async () => {
+  test('reports invalid addresses as unreachable', async () => {
     const { transport } = await listening()
     const impossible = [{ host: '', port: 9000 }, ...[0, 99_999, -1, 1.5, NaN].map((port) => ({ host, port }))]
     const problems = several(transport.problems$, impossible.length)
@@ -117,7 +119,7 @@ describe.each<[string, () => Transport, Keyring | undefined]>([
     expect(await problems).toMatchObject(impossible.map(() => ({ kind: 'unreachable' })))
   })
 
-  test('rejects a port in use, a second listen and a listen after close', async () => {
+  test("rejects listen() if the port is in use, or if it's already listening or closed", async () => {
     const { transport, address } = await listening()
     await expect(create().listen(sessions, address)).rejects.toThrow(BindError)
     await expect(transport.listen(sessions, { host, port: 0 })).rejects.toThrow(BindError)
@@ -125,7 +127,7 @@ describe.each<[string, () => Transport, Keyring | undefined]>([
     await expect(transport.listen(sessions, { host, port: 0 })).rejects.toThrow(BindError)
   })
 
-  test('completes its streams when it closes, however often that is', async () => {
+  test('completes its streams on close(), which is safe to call repeatedly', async () => {
     const { transport } = await listening()
     const events = lastValueFrom(merge(transport.received$, transport.problems$).pipe(toArray()))
     await Promise.all([transport.close(), transport.close(), create().close()])
@@ -136,12 +138,12 @@ describe.each<[string, () => Transport, Keyring | undefined]>([
 interface SlowLink {
   readonly create: () => Transport
   readonly hostOf: (name: string) => string
-  /** The address at which the link leads to this one. */
+  /** Returns the address to dial in order to reach `address` over the slow link. */
   readonly wayTo: (address: Address) => Promise<Address>
   readonly settle: <T>(work: Promise<T>) => Promise<T>
 }
 
-/** Both the link and the timeouts are five times as fast, to save real time. */
+/** Creates a slow TCP link. To save time, the link is five times faster and the timeouts are five times shorter. */
 const tcpLink = (bytesPerSecond: number): SlowLink => ({
   create: () =>
     nssocketTransport({
@@ -166,7 +168,7 @@ const simulatedLink = (bytesPerSecond: number): SlowLink => {
 describe.each([
   ['TCP [slow]', tcpLink],
   ['the simulator', simulatedLink],
-])('on a slow link of %s', (_, linkOf) => {
+])('over a slow link using %s,', (_, linkOf) => {
   const sessions = testSessions()
   const linked = async (bytesPerSecond: number, sessionsOfA = sessions) => {
     const { create, hostOf, wayTo, settle } = linkOf(bytesPerSecond)
@@ -180,7 +182,7 @@ describe.each([
     return { a, b, toB: await wayTo(b.address), settle }
   }
 
-  test('a second reply arrives if it makes steady progress for longer than each timeout', async () => {
+  test('a large reply that outlasts the timeouts still arrives if it makes steady progress', async () => {
     const { a, b, toB, settle } = await linked(20_000)
     for (const answer of [message(1), message(2, 'x'.repeat(250_000))]) {
       a.transport.send(toB, message(0))
@@ -190,7 +192,7 @@ describe.each([
     }
   })
 
-  test('a frame of 60 kB that needs longer than the stall timeout is reported instead of delivered', async () => {
+  test('a 60 kB frame that takes longer than the stall timeout is reported as stalled, not delivered', async () => {
     const { a, b, toB, settle } = await linked(4000)
     b.transport.received$.subscribe(({ reply }) => reply(message(2)))
     a.transport.send(toB, message(1))

@@ -9,7 +9,7 @@ const make = (maxOutboundConnections = 256) => {
     const connection: Pooled = { address, route, isDrained: () => isDrained, destroy: () => destroyed.push(connection) }
     return { connection, ...pool.add(connection, nowMs) }
   }
-  /** A connection whose messages wait for the first answer. */
+  /** Adds a connection that is established but hasn't been answered yet. */
   const queued = (address: string, route: Route, nowMs = 0, isDrained = false): Pooled => {
     const { connection } = dial(address, route, nowMs, isDrained)
     pool.established(connection, nowMs)
@@ -23,19 +23,19 @@ const make = (maxOutboundConnections = 256) => {
   return { pool, destroyed, dial, queued, answered }
 }
 
-describe('an answered connection', () => {
-  test('stays open while it is idle, unless it is a new route', () => {
+describe('an answered connection in the pool', () => {
+  test('stays open while idle, unless it was opened for the "new" route', () => {
     const { pool, answered } = make()
     expect(pool.isKept(answered('a', 'any'), false, 1_000_000)).toBe(true)
     expect(pool.isKept(answered('a', 'new'), false, 6000)).toBe(false)
   })
 
-  test('closes when a later message has no answer', () => {
+  test('closes when a later message goes unanswered', () => {
     const { pool, answered } = make()
     expect(pool.isKept(answered('a', 'any'), true, 6000)).toBe(false)
   })
 
-  test('is watched for 6 s after its last message, and as long as it is one of the last eight used', () => {
+  test("is watched for 6 s after its last message, or while it's among the eight most recently used", () => {
     const { pool, answered } = make()
     const connections = Array.from({ length: 10 }, (_, i) => answered(`peer-${i}`, 'any'))
     const unwatchedAt = (nowMs: number) =>
@@ -47,14 +47,14 @@ describe('an answered connection', () => {
   })
 })
 
-describe('a connection without a first answer', () => {
-  test.each(['any', 'new'] as const)('keeps its place for 120 s (route %s)', (route) => {
+describe('a pooled connection that has never been answered', () => {
+  test.each(['any', 'new'] as const)('is kept for 120 s (route "%s")', (route) => {
     const { pool, queued } = make()
     const connection = queued('a', route, 1000)
     expect([pool.isKept(connection, true, 120_999), pool.isKept(connection, true, 121_000)]).toEqual([true, false])
   })
 
-  test('loses its place only when a later connection to the same address is answered', () => {
+  test('is dropped early only if a newer connection to the same address is answered', () => {
     const { pool, queued } = make()
     const elsewhere = queued('b', 'any')
     const earlier = queued('a', 'any')
@@ -66,8 +66,8 @@ describe('a connection without a first answer', () => {
   })
 })
 
-describe('new routes to an address that does not answer', () => {
-  test('are opened after 0, 1, 4 and then every 10 s, and meanwhile requests share the oldest', () => {
+describe('"new" routes to an unresponsive address', () => {
+  test('are dialed after delays of 0, 1, 4 and then 10 s, and share the oldest connection in between', () => {
     const { pool, queued } = make()
     queued('a', 'any')
     const oldest = queued('a', 'new')
@@ -80,7 +80,7 @@ describe('new routes to an address that does not answer', () => {
     expect(openedMs).toEqual([0, 1000, 5000, 15_000, 25_000])
   })
 
-  test('delay no new route to another address, and none after an answer', () => {
+  test("don't delay dials to other addresses, or to the same address once it answers", () => {
     const { pool, queued } = make()
     queued('a', 'new')
     const last = queued('a', 'new')
@@ -90,8 +90,8 @@ describe('new routes to an address that does not answer', () => {
   })
 })
 
-describe('a full pool', () => {
-  test('evicts closing connections first, then idle ones, then new routes, and then the last overdue place in a queue', () => {
+describe('a full connection pool', () => {
+  test('evicts closing connections, then idle ones, then "new" routes, then overdue ones (newest first)', () => {
     const { pool, destroyed, dial, queued, answered } = make(5)
     const first = queued('hung-1', 'any')
     const second = queued('hung-2', 'any')
@@ -103,7 +103,7 @@ describe('a full pool', () => {
     expect(destroyed).toEqual([closing, idle, probe, second, first])
   })
 
-  test('keeps a connection whose messages are not overdue yet', () => {
+  test("doesn't evict a connection whose messages aren't overdue yet", () => {
     const { dial, queued } = make(1)
     queued('busy', 'any')
     expect(dial('a', 'any', 5999).refusal).toContain('all 1 connections are in use')

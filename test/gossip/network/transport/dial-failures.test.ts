@@ -6,7 +6,9 @@ import { dial } from '../../../../src/gossip/network/transport/tcp/dial.js'
 
 afterEach(() => jest.restoreAllMocks())
 
-/** Dials a name that has one address for each error code. */
+/**
+ * Dials a host name with one address per error code, and returns the failure. Each connection fails with the next code.
+ */
 const failure = async (codes: readonly string[]): Promise<DialFailure> => {
   const left = [...codes]
   jest.spyOn(net, 'connect').mockImplementation(() => {
@@ -31,20 +33,23 @@ test.each([
   [['EMFILE', 'ECONNREFUSED'], { refused: false, kind: 'unreachable' }],
   [['ENETUNREACH', 'ECONNREFUSED'], { refused: true, kind: 'unreachable' }],
   [['EADDRNOTAVAIL', 'ECONNREFUSED'], { refused: false, kind: 'unreachable' }],
-])('addresses that fail with %j make the dial fail as %j', async (codes, told) => {
+])("when a host's addresses fail with %j, dial returns %j", async (codes, told) => {
   expect(await failure(codes)).toEqual({ ...told, detail: codes.join('; ') })
 })
 
-test('a dial tries at most three addresses of a name', async () => {
+test("dial tries at most three of a host's addresses", async () => {
   const { detail } = await failure(['E1', 'E2', 'E3', 'E4', 'E5'])
   expect(detail).toBe('E1; E2; E3')
 })
 
-test('a name counts as refusing only if all its addresses were tried', async () => {
+test('dial reports a host as refusing connections only if it tried all of its addresses', async () => {
   expect(await failure(Array.from({ length: 3 }, () => 'ECONNREFUSED'))).toMatchObject({ refused: true })
   expect(await failure(Array.from({ length: 4 }, () => 'ECONNREFUSED'))).toMatchObject({ refused: false })
 })
 
-test.each(['EMFILE', 'ENFILE', 'ENOBUFS', 'ENOMEM', 'EADDRNOTAVAIL'])('%s counts as a local failure', async (code) => {
-  expect(await failure([code])).toMatchObject({ kind: 'not-sent' })
-})
+test.each(['EMFILE', 'ENFILE', 'ENOBUFS', 'ENOMEM', 'EADDRNOTAVAIL'])(
+  'dial treats %s as a local failure ("not-sent")',
+  async (code) => {
+    expect(await failure([code])).toMatchObject({ kind: 'not-sent' })
+  },
+)

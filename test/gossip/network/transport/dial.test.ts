@@ -11,7 +11,7 @@ const acceptNothing = `
     process.kill(process.pid, 'SIGSTOP')
   })`
 
-/** A port on which every handshake is swallowed, at any address of loopback. */
+/** Returns a port on which TCP handshakes go unanswered, on every loopback address. */
 const silentPort = async (): Promise<number> => {
   const stopped = startNode(['-e', acceptNothing], { stdio: ['ignore', 'pipe', 'inherit'] })
   cleanUp(() => stopped.kill('SIGKILL'))
@@ -22,7 +22,7 @@ const silentPort = async (): Promise<number> => {
   return address.port
 }
 
-describe('dialling a host', () => {
+describe('when dialing a host, the transport', () => {
   test('resolves its name again for each new connection [needs 127.0.0.2]', async () => {
     const one = await rawServer(await unusedAddress())
     const port = one.address.port
@@ -37,7 +37,7 @@ describe('dialling a host', () => {
     })
     node.transport.send({ host: 'peer.test', port }, message(1))
     await one.connections(1)
-    // The peer comes back somewhere else.
+    // The peer comes back at a different address.
     current = '127.0.0.2'
     one.accepted[0]!.socket.end()
     await one.accepted[0]!.closed
@@ -46,7 +46,7 @@ describe('dialling a host', () => {
     expect(asked).toEqual(['peer.test', 'peer.test'])
   })
 
-  test('makes no lookup for an IP address', async () => {
+  test('skips the lookup for an IP address', async () => {
     const server = await rawServer()
     const node = await listening({ lookup: () => Promise.reject(new Error('not asked')) })
     node.transport.send(server.address, message(1))
@@ -65,7 +65,7 @@ describe('dialling a host', () => {
     await Promise.all([one.connections(1), two.connections(1)])
   })
 
-  test('tries the next address if one refuses [needs 127.0.0.2]', async () => {
+  test('tries the next address if one refuses the connection [needs 127.0.0.2]', async () => {
     const server = await rawServer(await unusedAddress('127.0.0.2'))
     const node = await listening({ lookup: async () => ['127.0.0.3', '127.0.0.2'], random: () => 0 })
     node.transport.send({ host: 'peer.test', port: server.address.port }, message(1))
@@ -74,7 +74,7 @@ describe('dialling a host', () => {
     expect(await server.accepted[0]!.heard).toBe(lineOf(message(1)))
   })
 
-  test('ignores results of the resolver that are not IP addresses', async () => {
+  test("ignores lookup results that aren't IP addresses", async () => {
     const node = await listening({ lookup: async () => ['', '999.1.1.1', '/var/run/socket'] })
     const told = problem(node, 'unreachable')
     node.transport.send({ host: 'peer.test', port: 9000 }, message(1))
@@ -83,7 +83,7 @@ describe('dialling a host', () => {
 })
 
 describe('an unreachable peer', () => {
-  test('is reported as refusing if its port is closed', async () => {
+  test('is reported with refused: true if its port is closed', async () => {
     const unused = await unusedAddress()
     const node = await listening()
     const told = problem(node, 'unreachable')
@@ -100,29 +100,32 @@ describe('an unreachable peer', () => {
   test.each([
     [['127.0.0.1', 'ff0e::1'], true],
     [['ff0e::1'], false],
-  ])('at %j, of which the last has no route, is refusing: %s [needs Linux]', async (addresses, refused) => {
-    const { port } = await unusedAddress()
-    const node = await listening({ lookup: async () => addresses })
-    const told = problem(node, 'unreachable')
-    node.transport.send({ host: 'peer.test', port }, message(1))
-    expect(await told).toMatchObject({ refused })
-  })
+  ])(
+    'at %j, where the last address has no route, is reported with refused: %s [needs Linux]',
+    async (addresses, refused) => {
+      const { port } = await unusedAddress()
+      const node = await listening({ lookup: async () => addresses })
+      const told = problem(node, 'unreachable')
+      node.transport.send({ host: 'peer.test', port }, message(1))
+      expect(await told).toMatchObject({ refused })
+    },
+  )
 
-  test('is reported if its name is unknown', async () => {
+  test("is reported if its name doesn't resolve", async () => {
     const node = await listening({ lookup: () => Promise.reject(new Error('ENOTFOUND')) })
     const told = problem(node, 'unreachable')
     node.transport.send({ host: 'nowhere.test', port: 9000 }, message(1))
     expect(await told).toMatchObject({ address: 'nowhere.test:9000', refused: false, detail: 'ENOTFOUND' })
   })
 
-  test('is reported if the resolver does not answer in time', async () => {
+  test('is reported if the lookup times out', async () => {
     const node = await listening({ connectTimeoutMs: 20, lookup: () => new Promise(() => undefined) })
     const told = problem(node, 'unreachable')
     node.transport.send({ host: 'slow.test', port: 9000 }, message(1))
     expect(await told).toMatchObject({ refused: false, detail: 'slow.test did not resolve within 20 ms' })
   })
 
-  // Linux drops a new handshake if the accept queue of the process is full.
+  // Linux drops new handshakes while the process's accept queue is full.
   test('is reported if the TCP handshake times out [needs Linux]', async () => {
     const node = await listening({ connectTimeoutMs: 50 })
     const told = problem(node, 'unreachable')
@@ -130,7 +133,7 @@ describe('an unreachable peer', () => {
     expect(await told).toMatchObject({ refused: false, detail: 'no answer in 50 ms' })
   })
 
-  test('gets one connect timeout for all its addresses [needs Linux]', async () => {
+  test('has the connect timeout split across its addresses [needs Linux]', async () => {
     const lookup = async (): Promise<string[]> => ['127.0.0.1', '127.0.0.2', '127.0.0.3']
     const node = await listening({ connectTimeoutMs: 60, lookup })
     const told = problem(node, 'unreachable')
@@ -150,7 +153,7 @@ describe('an unreachable peer', () => {
     expect(await told).toMatchObject({ outbound: true, refused: false })
   })
 
-  test('gets the next message once it listens', async () => {
+  test('receives the next message once it starts listening', async () => {
     const unused = await unusedAddress()
     const node = await listening()
     const told = problem(node, 'unreachable')

@@ -16,7 +16,7 @@ describe('the transport', () => {
     ['lookup', { lookup: fail }, jsonCodec()],
     ['random', { lookup, random: fail }, jsonCodec()],
     ['encode', { lookup }, { ...jsonCodec(), encode: fail }],
-  ])('reports a problem if %s throws, and holds nothing that delays its close', async (_name, options, codec) => {
+  ])('reports a problem if %s throws, and still closes promptly', async (_name, options, codec) => {
     const { transport, address } = await listening(options, codec)
     transport.send({ host: 'peer.test', port: address.port }, message(1))
     expect((await next(transport.problems$)).detail).toContain('a bug of the application')
@@ -27,7 +27,7 @@ describe('the transport', () => {
 test.each([
   ['never emits', NEVER],
   ['throws in its teardown', new Observable<TlsCredentials>(() => fail)],
-])('close rejects a listen that waits for a stream of certificates which %s', async (_, tls) => {
+])('close() rejects a pending listen() whose "tls" stream %s', async (_, tls) => {
   const transport = nssocketTransport({ tls })
   const rejected = expect(transport.listen(testSessions(), { host: '127.0.0.1', port: 0 })).rejects.toThrow(BindError)
   await transport.close()

@@ -14,7 +14,7 @@ const exchanges = (received: readonly { content: unknown }[]): unknown[] =>
   received.map(({ content }) => (content as { right: { exchange: number } }).right.exchange)
 
 describe('the TCP transport', () => {
-  test('reads many messages from one segment', async () => {
+  test('reads many messages from a single TCP segment', async () => {
     const node = await listening()
     const told = several(node.transport.received$, 100)
     const raw = await rawClient(node.address)
@@ -22,14 +22,14 @@ describe('the TCP transport', () => {
     expect(exchanges(await told)).toEqual(Array.from({ length: 100 }, (_, i) => i))
   })
 
-  test('joins a message whose segments end within multi-byte characters', async () => {
+  test('reassembles messages that are split in the middle of multi-byte characters', async () => {
     const node = await listening()
     const told = several(node.transport.received$, 2)
     const raw = await rawClient(node.address)
     const padding = 'ünïcødé-日本語-🍇'
     const bytes = Buffer.from(lineOf(message(1, padding)) + lineOf(message(2, padding)))
     for (const byte of bytes) {
-      // One write of the kernel per byte; whether segments merge on the way is up to it.
+      // Write one byte per system call. The kernel may still merge segments.
       await new Promise<void>((resolve) => raw.socket.write(Buffer.of(byte), () => setImmediate(resolve)))
     }
     const received = await told
@@ -49,7 +49,7 @@ describe('the TCP transport', () => {
     expect(await server.accepted[0]!.heard).toBe(lineOf(message(1, 'π')) + lineOf(message(2)))
   })
 
-  test('exchanges messages with an nssocket that has its default encoding', async () => {
+  test('exchanges messages with an nssocket client that uses the default encoding', async () => {
     const node = await listening()
     node.transport.received$.subscribe(({ content, reply }) => 'right' in content && reply(content.right))
     const { socket } = await rawClient(node.address)
@@ -62,11 +62,11 @@ describe('the TCP transport', () => {
   })
 })
 
-test('the tests load nssocket with the patches of the package', () => {
+test("tests load nssocket with this package's patches applied", () => {
   expect(String(Reflect.get(nssocket.NsSocket.prototype, 'send'))).toContain('message = Buffer.from(')
 })
 
-test('the child processes of the tests load nssocket with the same patches [slow]', () => {
+test('child processes started by tests also load the patched nssocket [slow]', () => {
   const script = "import('nssocket').then(({ default: { NsSocket } }) => console.log(String(NsSocket.prototype.send)))"
   const { stdout: printed } = execaSync(process.execPath, [...sourceFlags, '--eval', script])
   expect(printed).toContain('message = Buffer.from(')
@@ -74,13 +74,13 @@ test('the child processes of the tests load nssocket with the same patches [slow
 
 const bytes = fc.uint8Array({ maxLength: 12 }).map((array) => Buffer.from(array))
 
-test('fromLine returns the text or the bytes that toLine has wrapped', () => {
+test('fromLine reverses toLine for both text and bytes', () => {
   const text = fc.json().map((json) => `{"a":${json}}`)
   fc.assert(fc.property(fc.oneof(text, bytes), (encoded) => expect(fromLine(toLine(encoded))).toEqual(right(encoded))))
 })
 
-describe('the frame reader', () => {
-  test('returns lines and binary frames up to the first one above the limit, however the stream is cut', () => {
+describe('FrameReader', () => {
+  test('returns lines and binary frames up to the first oversized one, however the stream is chunked', () => {
     const line = fc.stringMatching(/^[a-c]{0,17}$/).map((text) => Buffer.from(`${text}\n`))
     const frame = fc.oneof(
       line,
@@ -107,18 +107,18 @@ describe('the frame reader', () => {
     )
   })
 
-  test('refuses a binary frame as soon as its header announces too many bytes', () => {
+  test('rejects an oversized binary frame as soon as it reads the header', () => {
     expect(new FrameReader(100).read(binaryFrame([Buffer.alloc(1000)]).subarray(0, 5), () => true)).toBe(false)
   })
 
-  test('stops when the consumer declines further frames', () => {
+  test('stops reading when the callback returns false', () => {
     const lines: string[] = []
     const chunk = Buffer.from('a\nb\nc\nfar too long a line\n')
     expect(new FrameReader(8).read(chunk, (line) => lines.push(String(line)) < 2)).toBe(true)
     expect(lines).toEqual(['a\n', 'b\n'])
   })
 
-  test('does not let a small frame keep the memory of the large one before it', () => {
+  test("doesn't let a small frame retain the buffer of a preceding large frame", () => {
     const reader = new FrameReader(2_000_000)
     const frames: Buffer[] = []
     for (const chunk of ['x'.repeat(1_000_000), '\nsmall\n'])

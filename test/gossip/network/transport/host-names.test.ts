@@ -19,7 +19,7 @@ const make = (lookup: Lookup, options = {}) => {
   return names
 }
 
-/** A resolver that answers when the test says so. */
+/** Creates a fake lookup function whose calls the test resolves or rejects manually. */
 const manual = () => {
   const asked: { host: string; answer: (ips: string[]) => void; fail: () => void }[] = []
   const lookup: Lookup = (host) =>
@@ -29,15 +29,15 @@ const manual = () => {
 
 const turn = () => new Promise((done) => setImmediate(done))
 
-describe('the addresses of a host', () => {
-  it('are the valid ones that the resolver returns, each once', async () => {
+describe('HostNames.resolve', () => {
+  it('returns the valid addresses from the lookup, without duplicates', async () => {
     const names = make(async () => ['::1', '127.0.0.1', 'no address', '::1'])
     expect(await names.resolve('peer.test')).toEqual(['::1', '127.0.0.1'])
     expect(await names.resolve('10.0.0.1')).toEqual(['10.0.0.1'])
     await expect(make(async () => ['no address']).resolve('peer.test')).rejects.toThrow('peer.test has no address')
   })
 
-  it('stay known among 17,000 other names if the host is in use, and are dropped if it is not [slow]', async () => {
+  it('keeps a host in use cached through 17,000 other lookups, but evicts an unused one [slow]', async () => {
     const lookup = jest.fn<Promise<string[]>, []>().mockResolvedValue(['10.0.0.1'])
     const names = make(lookup)
     await names.resolve('gone.test')
@@ -47,7 +47,7 @@ describe('the addresses of a host', () => {
     await expect(names.resolve('gone.test')).rejects.toThrow('EAI_AGAIN')
   })
 
-  it('stay known while lookups fail', async () => {
+  it('returns cached addresses while lookups fail', async () => {
     let isDown = false
     const names = make(async () => {
       if (isDown) throw new Error('EAI_AGAIN')
@@ -59,7 +59,7 @@ describe('the addresses of a host', () => {
     await expect(names.resolve('other.test')).rejects.toThrow('EAI_AGAIN')
   })
 
-  it('stay known while a lookup hangs, and nobody waits for it twice', async () => {
+  it("returns cached addresses while a lookup hangs, and doesn't wait for that lookup a second time", async () => {
     const { asked, lookup } = manual()
     const names = make(lookup)
     const first = names.resolve('peer.test')
@@ -77,15 +77,15 @@ describe('the addresses of a host', () => {
     expect(await again).toEqual(['127.0.0.2'])
   })
 
-  it('are not waited for longer than allowed', async () => {
+  it('rejects after connectTimeoutMs, or when its signal aborts', async () => {
     const names = make(() => new Promise(() => undefined), { connectTimeoutMs: 20 })
     await expect(names.resolve('peer.test')).rejects.toThrow('peer.test did not resolve within 20 ms')
     await expect(names.resolve('peer.test', AbortSignal.timeout(5))).rejects.toThrow('did not resolve')
   })
 })
 
-describe('lookups', () => {
-  it('run one at a time, one for each name, so that they never occupy all threads of the process', async () => {
+describe('host name lookups', () => {
+  it("run one at a time and are shared per name, so they can't exhaust the thread pool", async () => {
     const { asked, lookup } = manual()
     const names = make(lookup)
     const results = ['a', 'b', 'a', 'b', 'a'].map((host) => names.resolve(host))
@@ -117,7 +117,7 @@ describe('lookups', () => {
     expect(cancelled).toBe(true)
   })
 
-  it('start only when a name server responds, since the system cannot cancel them', async () => {
+  it("start only after a name server responds, because system lookups can't be cancelled", async () => {
     const server = createSocket('udp4')
     cleanUp(() => server.close())
     server.bind(0, '127.0.0.1')
@@ -133,7 +133,7 @@ describe('lookups', () => {
     await expect(expectResponse('peer.test', AbortSignal.timeout(20), [], slow)).rejects.toThrow(
       'no name server responded',
     )
-    // the same query, as "no such name"
+    // Echo each query back with the "no such name" (NXDOMAIN) flags set.
     server.on('message', (query, { port }) => {
       query.writeUInt16BE(0x8183, 2)
       server.send(query, port, '127.0.0.1')
@@ -142,19 +142,22 @@ describe('lookups', () => {
   })
 })
 
-test('localhost resolves without a name server, although the hosts file of Windows does not list it', async () => {
+test('localhost resolves without a name server, even if the hosts file omits it (as on Windows)', async () => {
   jest.spyOn(fs, 'readFile').mockResolvedValue('# 127.0.0.1 localhost')
   jest.spyOn(Resolver.prototype, 'resolve4').mockRejectedValue(Object.assign(new Error(), { code: 'ETIMEOUT' }))
   expect(await lookUp('localhost', new AbortController().signal)).toContain('127.0.0.1')
 })
 
-describe('if only the names inside a cluster get a response', () => {
+describe('when the name server only answers for cluster-internal names,', () => {
   const domains = ['other.local', 'shop.local']
   const ipv4 = { type: 1, bytes: 4 }
   const ipv6 = { type: 28, bytes: 16 }
   const never = new AbortController().signal
 
-  /** Asks a name server that knows `peer.shop.local`, and whose upstream is silent. */
+  /**
+   * Returns a resolver whose name server knows `peer.shop.local` and ignores queries outside `.local`, as if its
+   * upstream were down.
+   */
   const resolverOf = async ({ type, bytes }: typeof ipv4, timeout: number): Promise<Resolver> => {
     const server = createSocket('udp4', (query, { port }) => {
       if (!query.includes('local')) return
@@ -174,23 +177,26 @@ describe('if only the names inside a cluster get a response', () => {
   }
 
   test.each([ipv4, ipv6])(
-    'a lookup starts for a name with an address of $bytes bytes in a search domain',
+    'a lookup starts if the name has an address of $bytes bytes in a search domain',
     async (kind) => {
       await expect(expectResponse('peer', never, domains, await resolverOf(kind, 10_000))).resolves.toBeUndefined()
     },
   )
 
-  test.each(['unknown', 'peer.'])('no lookup starts for "%s", because the system would wait [slow]', async (host) => {
-    const response = expectResponse(host, never, domains, await resolverOf(ipv4, 100))
-    await expect(response).rejects.toThrow('no name server responded')
-  })
+  test.each(['unknown', 'peer.'])(
+    'no lookup starts for "%s", because the system resolver would hang [slow]',
+    async (host) => {
+      const response = expectResponse(host, never, domains, await resolverOf(ipv4, 100))
+      await expect(response).rejects.toThrow('no name server responded')
+    },
+  )
 })
 
 test.each([
   ['search a.local\tb.local\noptions ndots:5', ['peer', 'peer.a.local', 'peer.b.local']],
   ['search a.local\ndomain b.local\n# search c.local', ['peer', 'peer.b.local']],
   ['nameserver 127.0.0.1', ['peer']],
-])('with %j in resolv.conf, a lookup asks for %j', async (text, names) => {
+])('with %j in resolv.conf, lookUp queries %j', async (text, names) => {
   jest.spyOn(fs, 'readFile').mockResolvedValue(text)
   const timeout = Object.assign(new Error(), { code: 'ETIMEOUT' })
   const query = jest.spyOn(Resolver.prototype, 'resolve4').mockRejectedValue(timeout)

@@ -11,7 +11,7 @@ setFlagsFromString('--expose-gc')
 const collectGarbage = runInNewContext('gc') as () => void
 const bytesInUse = (): number => {
   collectGarbage()
-  collectGarbage() // buffers are freed in the background, and the second run waits for that
+  collectGarbage() // buffers are freed in the background, and a second collection waits for that to finish
   return process.memoryUsage().arrayBuffers
 }
 
@@ -35,8 +35,8 @@ const hostileLines: readonly (readonly [what: string, line: string, kind: string
   ['deep nesting', `${'['.repeat(50_000)}${']'.repeat(50_000)}`, 'wrong-shape|not-json'],
 ]
 
-describe('a line that is not a message', () => {
-  test.each(hostileLines)('%s is refused, and others are served', async (_what, line, kind) => {
+describe('an invalid line', () => {
+  test.each(hostileLines)('(%s) is rejected, and other clients are still served', async (_what, line, kind) => {
     const node = await listening()
     const refused = next(node.transport.received$)
     const hostile = await rawClient(node.address)
@@ -54,7 +54,7 @@ describe('a line that is not a message', () => {
     expect(isRight((await received).content)).toBe(true)
   })
 
-  test('bytes that are not UTF-8 are refused', async () => {
+  test("that isn't UTF-8 is rejected", async () => {
     const node = await listening()
     const refused = next(node.transport.received$)
     const hostile = await rawClient(node.address)
@@ -63,7 +63,7 @@ describe('a line that is not a message', () => {
     await hostile.closed
   })
 
-  test('can be answered at once, and closes the connection', async () => {
+  test('can be replied to synchronously, and closes the connection', async () => {
     const node = await listening()
     const hostile = await rawClient(node.address)
     const told: unknown[] = []
@@ -71,7 +71,7 @@ describe('a line that is not a message', () => {
       told.push(content)
       reply(message(7))
     })
-    // The node ignores all later lines, in the same segment and in the next.
+    // The node should ignore all later lines, both in this segment and in the next.
     hostile.socket.write(`nonsense\n${lineOf(message(1))}${lineOf(message(2))}`)
     hostile.socket.write(lineOf(message(3)))
 
@@ -79,7 +79,7 @@ describe('a line that is not a message', () => {
     expect(told).toHaveLength(1)
   })
 
-  test('is not parsed, and neither are thousands more in its chunk', async () => {
+  test("isn't parsed as JSON, and neither are thousands more in the same chunk", async () => {
     const node = await listening()
     const refused = next(node.transport.received$)
     const hostile = await rawClient(node.address)
@@ -97,14 +97,14 @@ describe('a line that is not a message', () => {
     }
   })
 
-  test('can be answered although the sender never stops sending', async () => {
+  test('can be replied to even if the sender never stops sending', async () => {
     const node = await listening({ lingerMs: 200 })
     const hostile = await rawClient(node.address)
     node.transport.received$.subscribe(({ reply }) => reply(message(7)))
     const heard = new Promise<string>((resolve) => {
       hostile.socket.once('data', (chunk: Buffer) => resolve(chunk.toString()))
     })
-    // Without a newline, a node that still read would buffer all this.
+    // The flood has no newlines, so a node that kept reading would buffer all of it.
     const flood = (): void => {
       while (hostile.socket.writable && hostile.socket.write(Buffer.alloc(65_536, 'x')));
     }
@@ -115,7 +115,7 @@ describe('a line that is not a message', () => {
     await hostile.closed
   })
 
-  test('can be answered at length although the sender reads late [slow]', async () => {
+  test('can get a large reply even if the sender is slow to read it [slow]', async () => {
     const codec = jsonCodec(30_000_000)
     const node = await listening({ lingerMs: 10_000, maxQueuedBytes: 100_000_000 }, codec)
     const answer = message(7, 'x'.repeat(20_000_000))
@@ -129,7 +129,7 @@ describe('a line that is not a message', () => {
     expect((await hostile.heard) === lineOf(answer)).toBe(true)
   })
 
-  test('makes the node discard all further bytes of the connection [slow]', async () => {
+  test('makes the node discard all further data on the connection [slow]', async () => {
     const node = await listening({ lingerMs: 60_000, stallTimeoutMs: 60_000 })
     const hostile = await rawClient(node.address, { allowHalfOpen: true })
     const chunk = Buffer.alloc(1_048_576, 'x')
@@ -142,19 +142,19 @@ describe('a line that is not a message', () => {
     expect(bytesInUse() - before).toBeLessThan(30_000_000)
   })
 
-  test('does not hold the socket of a sender that never closes', async () => {
+  test('gets the socket destroyed even if the sender never closes it', async () => {
     const node = await listening({ lingerMs: 20, stallTimeoutMs: 1_000_000 })
     const refused = next(node.transport.received$)
     const hostile = await rawClient(node.address, { allowHalfOpen: true })
     hostile.socket.write('nonsense\n')
     await refused
-    // Only a write shows the client that the node has destroyed its socket.
+    // The client only notices that the node has destroyed the socket when it writes.
     const writing = setInterval(() => hostile.socket.write('x'), 5)
     await hostile.closed
     clearInterval(writing)
   })
 
-  test('also closes a connection that the node dialled', async () => {
+  test('also closes an outbound connection', async () => {
     const server = await rawServer()
     const node = await listening()
     const refused = next(node.transport.received$)
@@ -170,7 +170,7 @@ describe('a line that is not a message', () => {
 })
 
 describe('an unterminated last line', () => {
-  test('is dropped even if it would parse, and is not reported as invalid', async () => {
+  test('is dropped even if it would parse, and is reported as stalled rather than invalid', async () => {
     const node = await listening()
     const told: unknown[] = []
     node.transport.received$.subscribe(({ content }) => told.push(content))
@@ -182,7 +182,7 @@ describe('an unterminated last line', () => {
     expect(told).toMatchObject([{ right: message(1) }])
   })
 
-  test('is not reported if the connection ends between two lines', async () => {
+  test("isn't reported when the connection closes right after a complete line", async () => {
     const node = await listening()
     const told: unknown[] = []
     node.transport.received$.subscribe((received) => told.push(received))
@@ -194,7 +194,7 @@ describe('an unterminated last line', () => {
 })
 
 describe('a codec that throws', () => {
-  test('closes the connection with a report, and does not end the process', async () => {
+  test('closes the connection and reports a problem, without crashing the process', async () => {
     const codec = {
       ...jsonCodec(),
       decode: () => {
@@ -210,8 +210,8 @@ describe('a codec that throws', () => {
   })
 })
 
-describe('the size limit', () => {
-  test('closes an inbound connection with an endless line', async () => {
+describe('the message size limit', () => {
+  test('closes an inbound connection that sends an endless line', async () => {
     const codec = jsonCodec(100_000)
     const node = await listening({}, codec)
     const told = problem(node, 'oversized')
@@ -226,7 +226,7 @@ describe('the size limit', () => {
     await hostile.closed
   })
 
-  test('closes an outbound connection with an endless line', async () => {
+  test('closes an outbound connection that receives an endless line', async () => {
     const server = await rawServer()
     const node = await listening({}, jsonCodec(1_000))
     const told = problem(node, 'oversized')
@@ -237,7 +237,7 @@ describe('the size limit', () => {
     await server.accepted[0]!.closed
   })
 
-  test('passes the largest message', async () => {
+  test('allows a message of exactly the maximum size', async () => {
     const exact = Buffer.byteLength(JSON.stringify(message(1, 'é'.repeat(500))))
     const node = await listening({}, jsonCodec(exact))
     const received = next(node.transport.received$)
@@ -246,7 +246,7 @@ describe('the size limit', () => {
     expect(isRight((await received).content)).toBe(true)
   })
 
-  test('stops an oversized message at the sender, and keeps the connection', async () => {
+  test('drops an oversized message at the sender, and still delivers the next one', async () => {
     const node = await listening({}, jsonCodec(1_000))
     const other = await listening()
     const received = next(other.transport.received$)

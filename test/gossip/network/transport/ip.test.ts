@@ -7,6 +7,6 @@ test.each([
   ['::FFFF:7f00:1', '127.0.0.1'],
   ['::ffff:127.0.0.1', '127.0.0.1'],
   ['127.0.0.1', '127.0.0.1'],
-])('the canonical form of %s is %s', (ip, canonical) => {
+])('canonicalIp converts %s to %s', (ip, canonical) => {
   expect(canonicalIp(ip)).toBe(canonical)
 })

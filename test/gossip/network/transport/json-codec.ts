@@ -4,7 +4,10 @@ import type { Message } from '../../../../src/gossip/core/state/messages/message
 import { generateKey, Keyring, readKey } from '../../../../src/gossip/network/security/keyring.js'
 import { type Sessions, sessionsOf } from '../../../../src/gossip/network/security/session.js'
 
-/** A codec that knows only that messages are objects: the transport's tests are not about what is in them. */
+/**
+ * Creates a minimal codec that accepts any object with a `type`, since transport tests don't depend on message
+ * contents.
+ */
 export const jsonCodec = (maxMessageBytes = 262_144): Codec => ({
   maxMessageBytes,
   encode: (message) => JSON.stringify(message),
@@ -22,6 +25,6 @@ export const jsonCodec = (maxMessageBytes = 262_144): Codec => ({
 
 export const keyring = new Keyring([readKey(generateKey())!])
 
-/** The sessions of a transport that belongs to no node. */
+/** Creates sessions for a standalone transport that isn't attached to a node. */
 export const testSessions = (codec: Codec = jsonCodec(), keys?: Keyring): Sessions =>
   sessionsOf({ codec, keyring: keys, isPeerAt: () => false, isOwnAddress: () => false, count: () => undefined })

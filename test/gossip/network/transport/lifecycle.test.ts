@@ -7,7 +7,7 @@ import { closeAll, listening, next, problem, rawClient, rawServer, unusedAddress
 
 afterEach(closeAll)
 
-describe('listening on TCP', () => {
+describe('listen() on the TCP transport', () => {
   test('rejects with advice if the port is in use', async () => {
     const { address } = await listening()
     const second = nssocketTransport().listen(testSessions(), address)
@@ -15,7 +15,7 @@ describe('listening on TCP', () => {
     await expect(second).rejects.toThrow(`cannot listen on 127.0.0.1:${address.port}: the port is in use; stop`)
   })
 
-  test('rejects for an address of another machine', async () => {
+  test('rejects for an address that belongs to another machine', async () => {
     const elsewhere = nssocketTransport().listen(testSessions(), { host: '192.0.2.1', port: 0 })
     await expect(elsewhere).rejects.toThrow(BindError)
     await expect(elsewhere).rejects.toThrow('address does not belong to this machine')
@@ -41,7 +41,7 @@ describe('listening on TCP', () => {
     expect(error.cause).toMatchObject({ code: 'EACCES' })
   })
 
-  test('can be tried again after a BindError', async () => {
+  test('can be retried after a BindError', async () => {
     const { address } = await listening()
     const transport = nssocketTransport()
     await expect(transport.listen(testSessions(), address)).rejects.toThrow(BindError)
@@ -50,19 +50,19 @@ describe('listening on TCP', () => {
   })
 })
 
-describe('options', () => {
+describe('nssocketTransport', () => {
   test.each([
     ['connectTimeoutMs', 0],
     ['maxQueuedBytes', Number.NaN],
     ['idleTimeoutMs', 2 ** 31],
     ['maxInboundConnections', 1.5],
-  ])('%s of %d is refused at once', (name, value) => {
+  ])('throws a ConfigError if %s is %d', (name, value) => {
     expect(() => nssocketTransport({ [name]: value })).toThrow(ConfigError)
   })
 })
 
 describe('closing the TCP transport', () => {
-  test('delivers the queued messages, also over a connection that is still being made', async () => {
+  test('delivers queued messages, even if the connection is still being established', async () => {
     const server = await rawServer()
     const node = await listening()
     node.transport.send(server.address, message(1, 'x'.repeat(200_000)))
@@ -85,7 +85,7 @@ describe('closing the TCP transport', () => {
     await node.transport.close(20)
   })
 
-  test('frees the port and cuts inbound connections', async () => {
+  test('frees the port and closes inbound connections', async () => {
     const node = await listening({}, jsonCodec(), await unusedAddress())
     const raw = await rawClient(node.address)
     await node.transport.close()
@@ -93,7 +93,7 @@ describe('closing the TCP transport', () => {
     await listening({}, jsonCodec(), node.address)
   })
 
-  test('while binding: rejects the bind, and leaves nothing listening', async () => {
+  test('rejects a pending listen(), and leaves the port free', async () => {
     const transport = nssocketTransport()
     const address = await unusedAddress()
     const bound = transport.listen(testSessions(), address)
@@ -107,7 +107,7 @@ describe('closing the TCP transport', () => {
     await listening({}, jsonCodec(), address)
   })
 
-  test('works inside a subscriber of received$', async () => {
+  test('works from inside a received$ subscriber', async () => {
     const node = await listening()
     const closed = new Promise<void>((done) => {
       node.transport.received$.subscribe({ next: () => void node.transport.close(), complete: done })
@@ -117,7 +117,7 @@ describe('closing the TCP transport', () => {
     await closed
   })
 
-  test('pending problems are emitted before completion', async () => {
+  test('emits pending problems before problems$ completes', async () => {
     const node = await listening()
     const told = problem(node, 'unreachable')
     node.transport.send({ host: '127.0.0.1', port: 0 }, message(1))
@@ -125,7 +125,7 @@ describe('closing the TCP transport', () => {
     await told
   })
 
-  test('sending before listening is a problem, not an error', async () => {
+  test("isn't needed to see a send() before listen() reported", async () => {
     const transport = nssocketTransport()
     const told = next(transport.problems$)
     transport.send({ host: '127.0.0.1', port: 9000 }, message(1))

@@ -7,7 +7,7 @@ import { message } from './messages.js'
 
 const bind = { host: '10.0.0.1', port: 9000 }
 
-test('messages arrive after the handshake and the latency, in virtual time', async () => {
+test('SimulatedNetwork delivers messages in virtual time, after the handshake and the link latency', async () => {
   const scheduler = new VirtualTimeScheduler()
   const network = new SimulatedNetwork({ scheduler, link: { latencyMs: 5 } })
   const a = network.transport()
@@ -25,7 +25,7 @@ test('messages arrive after the handshake and the latency, in virtual time', asy
   expect(arrivals).toEqual([15, 20])
 })
 
-test('the memory network delivers the same object, unless it encodes messages', async () => {
+test('SimulatedNetwork delivers the same object that was sent, unless "encode" is set', async () => {
   for (const encode of [false, true]) {
     const scheduler = new VirtualTimeScheduler()
     const network = new SimulatedNetwork({ scheduler, encode })
@@ -42,7 +42,7 @@ test('the memory network delivers the same object, unless it encodes messages', 
   }
 })
 
-test('two memory networks are separate, and a wildcard listener is reached at any host', async () => {
+test('SimulatedNetworks are isolated from each other, and a wildcard listener is reachable at any host', async () => {
   const scheduler = new VirtualTimeScheduler()
   const one = new SimulatedNetwork({ scheduler })
   const a = one.transport()

@@ -1,6 +1,6 @@
 import type { Message } from '../../../../src/gossip/core/state/messages/message.js'
 
-/** A valid message; `padding` makes it larger. */
+/** Returns a valid message. Use `padding` to make it larger. */
 export const message = (exchange: number, padding = ''): Message => ({
   type: 'digest',
   cluster: 'test',
@@ -11,5 +11,5 @@ export const message = (exchange: number, padding = ''): Message => ({
   rows: [],
 })
 
-/** The line in which a message travels. */
+/** Returns a message as the line that is sent on the wire. */
 export const lineOf = (content: Message): string => `["grapevine",${JSON.stringify(content)}]\n`

@@ -4,16 +4,16 @@ import { nssocketTransport } from '../../../../src/gossip/network/transport/tcp/
 
 const absent = (defaults: object): object => Object.fromEntries(Object.keys(defaults).map((name) => [name, undefined]))
 
-test('a transport option that is undefined gets its default', () => {
+test('a transport option set to undefined falls back to its default', () => {
   expect(completeNssocketOptions(absent(nssocketDefaults))).toEqual(nssocketDefaults)
 })
 
-test('a given transport option replaces its default', () => {
+test('an explicit transport option overrides its default', () => {
   const random = () => 0
   expect(completeNssocketOptions({ lingerMs: 1, random })).toEqual({ ...nssocketDefaults, lingerMs: 1, random })
 })
 
-describe('nssocketTransport refuses', () => {
+describe('nssocketTransport rejects', () => {
   const name = 'nssocketTransport'
   test.each<[string, unknown, string]>([
     ['an unknown option', { longerMs: 5 }, `${name} has no option "longerMs"; did you mean "lingerMs"?`],
@@ -35,6 +35,6 @@ describe('nssocketTransport refuses', () => {
   })
 })
 
-test('nssocketTransport suggests the option "tls", although it has no default', () => {
+test('nssocketTransport suggests "tls" for a typo, even though that option has no default', () => {
   expect(() => nssocketTransport({ tlss: {} } as never)).toThrow('did you mean "tls"?')
 })

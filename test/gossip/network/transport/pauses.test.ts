@@ -3,18 +3,18 @@ import { closeAll, listening, rawServer } from './sockets.js'
 
 afterEach(closeAll)
 
-/** The process does nothing: no timer runs, nothing is read. */
+/** Blocks the process, so no timers fire and no data is read. */
 const standStill = (ms: number): void => {
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)
 }
 
-/** Lets pending work reach the system, without a turn of the event loop. */
+/** Lets pending work reach the OS without advancing the event loop. */
 const handedOver = async (): Promise<void> => {
   for (let i = 0; i < 32; i++) await new Promise<void>((resolve) => process.nextTick(resolve))
 }
 
-describe('a pause of the process that exceeds a timeout', () => {
-  test('does not fail an established connection', async () => {
+describe('a process pause longer than a timeout', () => {
+  test("doesn't fail a connection that the OS has already established", async () => {
     const server = await rawServer()
     const node = await listening({ connectTimeoutMs: 20 })
     const problems: unknown[] = []
@@ -27,7 +27,7 @@ describe('a pause of the process that exceeds a timeout', () => {
     expect(await server.accepted[0]?.heard).toBe(lineOf(message(1)))
   })
 
-  test('does not lose a goodbye', async () => {
+  test("doesn't lose a message sent just before close()", async () => {
     const server = await rawServer()
     const node = await listening()
     node.transport.send(server.address, message(1))

@@ -1,4 +1,4 @@
-// Real sockets. The rounds and the timeout for an answer take a tenth of their defaults.
+// These tests use real sockets, with the round interval and the idle timeout at a tenth of their defaults.
 import { connect, type Socket } from 'node:net'
 import { filter, firstValueFrom } from 'rxjs'
 import { createGossip, type Gossip, nssocketTransport } from '../../../../src/gossip/index.js'
@@ -17,7 +17,7 @@ const forward = (outside: Socket, to: Address): Socket => {
   return inside
 }
 
-/** A node behind a proxy, which forwards a new connection if `forwards` says so. */
+/** Starts a node behind a proxy. The proxy forwards a new connection only if `forwards` returns true. */
 const proxied = async (seeds: string[], forwards: () => boolean = () => true) => {
   const bind = await unusedAddress()
   const proxy = await rawServer()
@@ -31,19 +31,19 @@ const proxied = async (seeds: string[], forwards: () => boolean = () => true) =>
   cleanUp(() => node.stop())
   await node.start()
   await node.joined()
-  /** The proxy keeps its connections open, and discards what arrives on them. */
+  /** Makes the proxy discard all data on its existing connections, while keeping them open. */
   const forget = (): void => flows.splice(0).forEach((socket) => socket.unpipe().resume())
   return { node, advertise, proxy, forget }
 }
 
-/** Resolves when each node has a new value of the other. */
+/** Writes `key` on both nodes, and resolves once each has received the other's write. */
 const exchangeWrites = (key: string, ...nodes: [Gossip, Gossip]): Promise<unknown> => {
   const arrivals = nodes.map(({ updates$ }) => firstValueFrom(updates$.pipe(filter((update) => update.key === key))))
   for (const node of nodes) node.set(key, 1)
   return Promise.all(arrivals)
 }
 
-test('connections that proxies have silently forgotten are replaced', async () => {
+test('nodes replace connections that a proxy has silently stopped forwarding', async () => {
   const ada = await proxied([])
   const bob = await proxied([ada.advertise])
   await exchangeWrites('before', ada.node, bob.node)
@@ -54,7 +54,7 @@ test('connections that proxies have silently forgotten are replaced', async () =
   await Promise.all(forgotten)
 }, 20_000)
 
-test('connections that proxies have swallowed during an outage are replaced', async () => {
+test('nodes replace connections that a proxy accepted but never forwarded during an outage', async () => {
   let isDown = false
   const ada = await proxied([], () => !isDown)
   const bob = await proxied([ada.advertise], () => !isDown)
@@ -67,7 +67,7 @@ test('connections that proxies have swallowed during an outage are replaced', as
   expect(await exchangeWrites('after', ada.node, bob.node)).toHaveLength(2)
 }, 30_000)
 
-test('a node joins through a load balancer whose first two connections lead to a hung process', async () => {
+test('a node joins through a load balancer that sends its first two connections to a hung process', async () => {
   const member = await proxied([])
   const balancer = await rawServer()
   balancer.server.on('connection', (outside) => balancer.accepted.length > 2 && forward(outside, member.proxy.address))

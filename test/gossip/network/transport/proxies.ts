@@ -8,7 +8,10 @@ import { cleanUp } from './sockets.js'
 
 const host = '127.0.0.1'
 
-/** Forwards each flow to the address that `backend` returns for it, and records both directions: a load balancer, or a wiretap. */
+/**
+ * Forwards each connection to the address returned by `backend`, and records traffic in both directions. Serves as a
+ * load balancer or a wiretap.
+ */
 type Proxy = (backend: () => Address) => Promise<{ readonly address: string; readonly heard: () => string }>
 
 export const tcpProxy: Proxy = async (backend) => {
@@ -29,7 +32,7 @@ export const tcpProxy: Proxy = async (backend) => {
   return { address: `${host}:${(server.address() as AddressInfo).port}`, heard: () => withoutBase64(heard) }
 }
 
-/** Forwards each flow to `backend` at no more than this rate in each direction. */
+/** Starts a proxy to `backend` that limits each connection to `bytesPerSecond` in each direction. */
 export const slowProxy = async (backend: Address, bytesPerSecond: number): Promise<Address> => {
   const partBytes = bytesPerSecond / 10
   async function* throttled(chunks: AsyncIterable<Buffer>): AsyncIterable<Buffer> {
@@ -51,6 +54,6 @@ export const slowProxy = async (backend: Address, bytesPerSecond: number): Promi
   return { host, port: (server.address() as AddressInfo).port }
 }
 
-/** Base64 alone would hide a text from the tests, but not from an eavesdropper. */
+/** Decodes base64 payloads, which would otherwise hide text from the tests but not from an eavesdropper. */
 const withoutBase64 = (lines: string): string =>
   lines.replace(/(?<=\["grapevine",")[^"]+/g, (text) => Buffer.from(text, 'base64').toString('latin1'))

@@ -7,7 +7,7 @@ afterEach(async () => {
   await closeAll()
 })
 
-/** Makes the dialled port the source port. The system may choose it if nobody listens there. */
+/** Forces the source port to equal the dialed port, which the OS can do by chance if nothing is listening there. */
 const takeTheDialledPort = (): void => {
   const connect = net.connect
   jest
@@ -16,12 +16,12 @@ const takeTheDialledPort = (): void => {
       connect({ ...options, localAddress: options.host!, localPort: options.port })) as typeof net.connect)
 }
 
-// Other systems may refuse such a connection themselves, with other errors.
+// Other operating systems may reject a self-connection themselves, with different errors.
 describe.each([
   ['IPv4', '127.0.0.1'],
   ['IPv6 [needs IPv6]', '::1'],
-])('a connection of a socket to itself over %s', (_, host) => {
-  test('counts as a refusal, and leaves the port free [needs Linux]', async () => {
+])('a socket that connects to itself over %s', (_, host) => {
+  test('is treated as a refused connection, and leaves the port free [needs Linux]', async () => {
     const unused = await unusedAddress(host)
     const node = await listening({}, undefined, { host, port: 0 })
     takeTheDialledPort()

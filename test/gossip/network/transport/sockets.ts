@@ -10,15 +10,15 @@ import type { Transport, TransportProblem } from '../../../../src/gossip/network
 import { reservePorts } from '../../../support/ports.js'
 import { jsonCodec, testSessions } from './json-codec.js'
 
-// Only a failing test waits this long.
+// How long to wait for a stream's values. Only a failing test should wait this long.
 const maxWaitMs = 10_000
 
 const cleanups: (() => unknown)[] = []
 
-/** Closes something when the test is over. */
+/** Registers a cleanup function for `closeAll` to run after the test. */
 export const cleanUp = (close: () => unknown): void => void cleanups.push(close)
 
-/** Closes what a test opened, the last first. */
+/** Runs the registered cleanup functions in reverse order. */
 export const closeAll = async (): Promise<void> => {
   for (const cleanup of cleanups.splice(0).reverse()) await cleanup()
 }
@@ -28,10 +28,10 @@ export interface Node {
   readonly address: Address
 }
 
-/** An address at which nobody listens, and which no other test will take. */
+/** Returns an address that nothing is listening on, and that no other test will use. */
 export const unusedAddress = async (host = '127.0.0.1'): Promise<Address> => ({ host, port: await reservePorts() })
 
-/** A transport that listens on loopback. */
+/** Starts a transport, listening on loopback by default. */
 export const listening = async (
   options: Partial<NssocketTransportOptions> = {},
   codec: Codec = jsonCodec(),
@@ -43,28 +43,28 @@ export const listening = async (
   return { transport, address: await transport.listen(testSessions(codec, keyring), bind) }
 }
 
-/** The next `count` values; rejects when they do not come. */
+/** Resolves to the next `count` values, or rejects if they don't arrive in time. */
 export const several = <T>(stream$: Observable<T>, count: number): Promise<T[]> =>
   new Promise((resolve, reject) => {
     stream$.pipe(take(count), toArray(), timeout(maxWaitMs)).subscribe({ next: resolve, error: reject })
   })
 
-/** The next value that fits; rejects when none comes. */
+/** Resolves to the next value that matches `fits`, or rejects if none arrives in time. */
 export const next = async <T>(stream$: Observable<T>, fits: (value: T) => boolean = () => true): Promise<T> => {
   const [value] = await several(stream$.pipe(filter(fits)), 1)
   if (value === undefined) throw new Error('the stream ended')
   return value
 }
 
-/** The next problem of a kind. */
+/** Resolves to the transport's next problem of the given kind. */
 export const problem = ({ transport }: Node, kind: TransportProblem['kind']): Promise<TransportProblem> =>
   next(transport.problems$, (told) => told.kind === kind)
 
 export interface RawSocket {
   readonly socket: Socket
-  /** Everything it was sent, once the other side has closed. */
+  /** Resolves to everything the socket received, once it has closed. */
   readonly heard: Promise<string>
-  /** Settles when it is closed, however. */
+  /** Resolves when the socket closes, for any reason. */
   readonly closed: Promise<void>
 }
 
@@ -78,7 +78,7 @@ const watch = (socket: Socket): RawSocket => {
   return { socket, closed, heard: closed.then(() => Buffer.concat(chunks).toString()) }
 }
 
-/** A bare TCP connection: the other end may do what no honest peer does. */
+/** Opens a raw TCP connection, so that a test can send what a well-behaved peer wouldn't. */
 export const rawClient = async (
   { host, port }: Address,
   options: { readonly allowHalfOpen?: boolean; readonly localAddress?: string } = {},
@@ -93,11 +93,11 @@ export interface RawServer {
   readonly address: Address
   /** The connections accepted so far. */
   readonly accepted: readonly RawSocket[]
-  /** Settles when there are that many. */
+  /** Resolves once the server has accepted at least `count` connections. */
   readonly connections: (count: number) => Promise<void>
 }
 
-/** A bare TCP server. */
+/** Starts a raw TCP server. */
 export const rawServer = async (bind: Address = { host: '127.0.0.1', port: 0 }): Promise<RawServer> => {
   const accepted: RawSocket[] = []
   const server = createServer((socket) => accepted.push(watch(socket)))

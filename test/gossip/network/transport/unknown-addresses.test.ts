@@ -9,7 +9,7 @@ afterEach(closeAll)
 
 const dialling = (address: string): Pooled => ({ address, route: 'any', isDrained: () => false, destroy: jest.fn() })
 
-test('a node does not flood a host at which somebody invents peers', async () => {
+test("the transport rate-limits dials to unknown addresses, so fake peers can't make it flood a host", async () => {
   const node = await listening()
   const peer = await listening()
   const known = next(peer.transport.received$)
@@ -21,7 +21,7 @@ test('a node does not flood a host at which somebody invents peers', async () =>
     const lost$ = node.transport.problems$.pipe(filter(({ detail }) => detail.includes('unknown addresses')))
     lost$.pipe(take(1000 - 128), toArray()).subscribe(resolve)
   })
-  const clock = jest.spyOn(performance, 'now').mockReturnValue(performance.now()) // no refill during the burst
+  const clock = jest.spyOn(performance, 'now').mockReturnValue(performance.now()) // freeze time so the rate limit doesn't refill
   for (let port = 10_000; port < 11_000; port++) node.transport.send({ host: '127.0.0.9', port }, message(1))
   clock.mockRestore()
   expect(await notSent).toHaveLength(1000 - 128)
@@ -31,7 +31,7 @@ test('a node does not flood a host at which somebody invents peers', async () =>
   await again
 })
 
-test('a burst of dials that never connect leaves the connections to peers open', () => {
+test("a burst of dials that never connect doesn't evict connections to real peers", () => {
   const pool = new ConnectionPool(nssocketDefaults)
   const connected = { ...dialling('connected:1'), isDrained: () => true }
   pool.add(connected, 0)
@@ -42,7 +42,7 @@ test('a burst of dials that never connect leaves the connections to peers open',
   expect(pool.add(dialling('known:1'), 60_000)).toEqual({})
 })
 
-test('only the first reply from an unknown address lets a node dial another one', () => {
+test('only the first reply from an unknown address earns the pool another dial to an unknown address', () => {
   const pool = new ConnectionPool(nssocketDefaults)
   const dials = (port: number) => pool.add(dialling(`host:${port}`), 0).refusal === undefined
   for (let port = 1; port <= 128; port++) dials(port)
@@ -57,7 +57,7 @@ test('only the first reply from an unknown address lets a node dial another one'
   expect([dials(129), dials(130)]).toEqual([true, false])
 })
 
-test('a node still dials a peer after it has reached 5,000 other addresses', () => {
+test('the pool can still dial a peer after reaching 5,000 other addresses', () => {
   const pool = new ConnectionPool(nssocketDefaults)
   const refusals = [...Array(5001).keys(), 0].flatMap((port, second) => {
     const connection = dialling(`10.0.0.1:${port}`)
