@@ -10,7 +10,7 @@ import { jsonSizes } from '../../../src/gossip/network/wire/peer-state.js'
 import { senderOf } from '../core/support/scene.js'
 import { at, testSettings } from '../core/support/settings.js'
 
-/** The real module, whose functions record their calls. */
+/** Returns the real module with each function wrapped in a spy. */
 function watched(path: string): object {
   const functions = Object.entries(jest.requireActual<Record<string, () => unknown>>(path))
   return Object.fromEntries(functions.map(([name, real]) => [name, jest.fn(real)]))
@@ -29,7 +29,7 @@ jest.mock('../../../src/gossip/core/failure-detection/phi-evaluations.js', () =>
   watched('../../../src/gossip/core/failure-detection/phi-evaluations.js'),
 )
 
-test('`grapevine-rx/protocol` returns the streams of the very functions that a node runs', () => {
+test('`grapevine-rx/protocol` delegates to the same functions that a node runs', () => {
   const environment = { settings: testSettings, sizes: jsonSizes, random: seededRandom(1) }
   const { own } = new GossipNode(environment, { ...senderOf('me'), seeds: [] }, at(0))
   const state = exported.createNodeState({ cluster: 'test', port: 9000 }, asyncScheduler)

@@ -11,7 +11,7 @@ const abandon = (server: Server, method: string, url: string): void => {
   request.socket.emit('close')
 }
 
-test('a server keeps only the latest 1,000 responses whose clients have gone', () => {
+test('HttpConnections tracks only the latest 1,000 responses whose clients have disconnected', () => {
   jest.useFakeTimers()
   const server = createServer().removeAllListeners('connection')
   const connections = HttpConnections.of(server)!
@@ -25,7 +25,7 @@ test('a server keeps only the latest 1,000 responses whose clients have gone', (
 test.each([
   ['GET', 2000],
   ['POST', 10_100],
-])('a shutdown waits for an abandoned %s for almost %i ms', async (method, limitMs) => {
+])('shutdown waits for an abandoned %s request for just under %i ms', async (method, limitMs) => {
   jest.useFakeTimers()
   const server = createServer().removeAllListeners('connection')
   const connections = HttpConnections.of(server)!

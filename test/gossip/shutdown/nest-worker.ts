@@ -1,4 +1,5 @@
-// A NestJS application that never becomes ready, and has a timer that would keep it alive. Its arguments are a scenario and its seeds.
+// A NestJS application that never becomes ready, with a timer that would keep the process alive. Its arguments are a
+// scenario name followed by seeds.
 import { setTimeout as delay } from 'node:timers/promises'
 import { NestFactory } from '@nestjs/core'
 import { GossipModule, GossipService } from '../../../src/integrations/nestjs/index.js'
@@ -20,7 +21,7 @@ class AppModule {
 setInterval(() => undefined, 1000)
 const app = await NestFactory.create({ module: AppModule, imports: [GossipModule.forRoot({ cluster: 'test', seeds })] })
 app.enableShutdownHooks([], { useProcessExit: true })
-await app.init() // the node waits for `listen`
+await app.init() // the node doesn't become ready until `listen` is called
 if (scenario === 'endless work') app.get(GossipService).delayLeave('export', endless)
 await app.get(GossipService).joined()
 console.log(`process ${process.pid} has joined`)

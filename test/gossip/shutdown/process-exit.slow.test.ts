@@ -26,17 +26,20 @@ test.each([
   ['long output', 0, 'last words'],
   ['no exit', 0, cleanedUp],
   ['second node', 0, cleanedUp],
-])('%s: a lone process on loopback ends without the delay, with the exit code %i', async (scenario, exitCode, text) => {
-  const { output, ...end } = await terminate(scenario)
-  expect(output).toContain(text)
-  expect(end).toEqual({ exitCode, isDelayed: false })
-})
+])(
+  '%s: a lone process on loopback skips the shutdown delay and exits with code %i',
+  async (scenario, exitCode, text) => {
+    const { output, ...end } = await terminate(scenario)
+    expect(output).toContain(text)
+    expect(end).toEqual({ exitCode, isDelayed: false })
+  },
+)
 
-test('a lone process on loopback keeps an explicit delay', async () => {
+test('a lone process on loopback still waits for an explicit delayMs', async () => {
   expect(await terminate('explicit delay')).toMatchObject({ exitCode: 0, isDelayed: true })
 })
 
-test('a process with a peer that gets SIGTERM before ready() keeps the delay, leaves and cleans up', async () => {
+test('on SIGTERM before ready(), a process with a peer waits for the delay, leaves and cleans up', async () => {
   const peer = createGossip({ cluster: 'test' })
   cleanUp(() => peer.stop())
   await peer.start()
@@ -50,7 +53,7 @@ test.each([
   ['worker', 'endless cleanup', 'the cleanup failed'],
   ['nest-worker', 'endless work', 'work still running: export'],
   ['nest-worker', 'endless hook', 'raise --kill-timeout'],
-])('under PM2, the %s with an %s says goodbye before it is killed', async (program, scenario, report) => {
+])("under PM2, the %s with %s leaves the cluster before it's killed", async (program, scenario, report) => {
   const peer = createGossip({ cluster: 'test' })
   cleanUp(() => peer.stop())
   await peer.start()
@@ -72,20 +75,20 @@ test.each(['SIGUSR2', 'SIGHUP'] as const)('%s shuts down a process with two node
   expect(worker.output).toContain(cleanedUp)
 })
 
-test('SIGHUP begins no shutdown if the application has added a listener for it', async () => {
+test("SIGHUP doesn't trigger a shutdown if the application has its own listener for it", async () => {
   const worker = startNode([...workerArgs, 'own listener'])
   await worker.prints('has joined')
   worker.kill('SIGHUP')
   expect(await worker.prints('reloaded')).toContain('reloaded when ready')
 })
 
-test('SIGUSR2 still ends a process in which another library acts only as the sole listener', async () => {
+test("SIGUSR2 still kills a process that uses signal-exit, which only acts if it's the sole listener", async () => {
   const worker = startNode([...workerArgs, 'signal-exit'])
   await worker.prints('has joined')
   expect(await worker.end('SIGUSR2')).toEqual({ signal: 'SIGUSR2' })
 })
 
-test('SIGINT without a terminal keeps the delay', async () => {
+test('SIGINT without a terminal still waits for the shutdown delay', async () => {
   const worker = startNode([...workerArgs, 'in a network'])
   await worker.prints('has joined')
   const startMs = performance.now()
@@ -93,7 +96,7 @@ test('SIGINT without a terminal keeps the delay', async () => {
   expect(performance.now() - startMs).toBeGreaterThan(2990)
 })
 
-test('Ctrl-C in a terminal skips the delay [needs Linux]', async () => {
+test('Ctrl-C in a terminal skips the shutdown delay [needs Linux]', async () => {
   const command = [process.execPath, ...workerArgs, 'in a network'].map((word) => `'${word}'`).join(' ')
   const terminal = startProcess('script', ['--quiet', '--command', `exec ${command}`, '/dev/null'])
   await terminal.prints('has joined')

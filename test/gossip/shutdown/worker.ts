@@ -1,4 +1,4 @@
-// A process without a server, and with a timer that would keep it alive. Its arguments are a scenario and its seeds.
+// A process with no server, and a timer that would keep it alive. Its arguments are a scenario name followed by seeds.
 import { setTimeout as delay } from 'node:timers/promises'
 import { NEVER } from 'rxjs'
 import { createGossip, type ShutdownOptions, shutDownOnSignal } from '../../../src/gossip/index.js'
@@ -38,7 +38,7 @@ if (scenario === 'endless start') gossip.delayReady('migration', NEVER)
 shutDownOnSignal(gossip, options[scenario] ?? { cleanup })
 if (scenario === 'own listener')
   process.once('SIGHUP', () => setImmediate(() => console.log(`reloaded when ${gossip.status}`)))
-// execa uses signal-exit while it has a subprocess.
+// execa installs signal-exit's listeners while a subprocess is running.
 if (scenario === 'signal-exit') void (await import('execa')).execa('sleep', ['60'])
 
 await gossip.start()

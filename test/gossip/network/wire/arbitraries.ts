@@ -15,7 +15,9 @@ import { jsonSizes } from '../../../../src/gossip/network/wire/peer-state.js'
 
 const awkward = ['__proto__', 'constructor', 'toString', '"\\', 'é', '漢字', '👩‍🚀', '-0', ' ']
 
-/** Any string of UTF-16 code units: control characters, lone surrogates, what must be escaped. */
+/**
+ * Generates arbitrary UTF-16 strings, including control characters, lone surrogates and characters that JSON escapes.
+ */
 export const anyText = (maxLength: number): fc.Arbitrary<string> =>
   fc.oneof(
     fc.string({ maxLength, unit: 'binary' }),
@@ -29,7 +31,7 @@ const unprintable = /[\u0000-\u001f\u007f-\u009f\u2028\u2029]/g
 
 const starts = ['10.0.0.1:', 'web-7d4b9c-', 'x'.repeat(70), '\u{1f600}', '\ud83d']
 
-/** Often alike at the start, sometimes up to the middle of a surrogate pair. */
+/** Generates names that often share a prefix, which sometimes ends in the middle of a surrogate pair. */
 export const name: fc.Arbitrary<string> = fc
   .tuple(fc.constantFrom('', ...starts), fc.oneof(anyText(80), fc.constantFrom('', '1', '12', '\ude00', '\ude01')))
   .map(([start, text]) => (start + text).replace(unprintable, '') || 'n')
@@ -41,7 +43,9 @@ export const count: fc.Arbitrary<number> = fc.oneof(
 )
 const positive = count.map((n) => Math.max(1, n))
 
-/** Far apart, or of nodes that were started together. */
+/**
+ * Generates generation numbers that are either far apart, or close together as if the nodes started at the same time.
+ */
 const generation = fc.oneof(
   positive,
   fc.nat(60_000 * 1024).map((n) => 1_791_504_000_000_123 + n),
@@ -74,7 +78,7 @@ export const row: fc.Arbitrary<DigestRow> = fc.oneof(
   })),
 )
 
-// `-0` is left out: JSON writes it as 0.
+// Excludes `-0`, which JSON writes as 0.
 const number = fc.oneof(
   fc.double({ noNaN: true, noDefaultInfinity: true }).map((n) => (n === 0 ? 0 : n)),
   fc.integer(),
@@ -89,7 +93,7 @@ export const value: fc.Arbitrary<Json> = fc.letrec<{ any: Json; leaf: Json }>((t
     fc.array(tie('any'), { maxLength: 4 }),
     fc
       .array(fc.tuple(anyText(10), tie('any')), { maxLength: 4 })
-      // As JSON.parse does: an own property, whatever its name.
+      // Build the object with JSON.parse, so that even `__proto__` becomes an own property.
       .map(
         (pairs) => JSON.parse(`{${pairs.map(([k, v]) => `${JSON.stringify(k)}:${JSON.stringify(v)}`).join()}}`) as Json,
       ),
@@ -164,7 +168,7 @@ const envelope = { cluster: name, sender }
 const declined = fc.array(name, { maxLength: 4 })
 const addressText = fc.constantFrom('a:1', '10.0.0.1:9000', '[::1]:65535', 'seed.example.org:7')
 
-/** Any message an honest node could send. */
+/** Generates messages that a well-behaved node could send. */
 export const message: fc.Arbitrary<Message> = fc.oneof(
   fc.record(
     {

@@ -23,7 +23,7 @@ const probeBytes = (message: Message): number =>
   message.type === 'rumor' ? sum((message.probes ?? []).map(jsonSizes.indirectProbe)) : 0
 const sum = (numbers: readonly number[]): number => numbers.reduce((a, b) => a + b, 0)
 
-describe('jsonBytes counts the encoded bytes', () => {
+describe('jsonBytes returns the encoded size', () => {
   it.each([
     ['quotes and backslashes', '"\\'],
     ['control characters', '\u0000\u001f\b\t\n\f\r'],
@@ -58,7 +58,7 @@ describe('jsonSizes', () => {
     return { type: 'digest', cluster: 'c', sender: by, exchange: 1, to: 'a:1', complete: true, rows }
   }
 
-  it('counts a row and its comma exactly if it shares no prefix and the base is 1', () => {
+  it('counts a row and its comma exactly when it shares no prefix and the base generation is 1', () => {
     const first: DigestRow = {
       ...{ name: '\u0080', generation: 1, heartbeat: 0, maxVersion: 0, gcVersion: 0 },
       ...{ status: 'alive', ageMs: 0 },
@@ -70,7 +70,7 @@ describe('jsonSizes', () => {
     )
   })
 
-  it('bounds any list of rows, with its base', () => {
+  it('gives an upper bound for any list of rows, including the base generation', () => {
     const rows = fc.array(row, { minLength: 1, maxLength: 20 })
     fc.assert(
       fc.property(rows, message, (some, { sender: by }) => {
@@ -82,7 +82,7 @@ describe('jsonSizes', () => {
     )
   })
 
-  it('bounds any message by the sum of its parts, with little to spare', () => {
+  it('gives a tight upper bound for a message when its parts are summed', () => {
     fc.assert(
       fc.property(message, (m) => {
         if (m.type === 'refusal') return
@@ -99,7 +99,8 @@ describe('jsonSizes', () => {
           sum(entries.map((entry) => jsonSizes.entry(entry.key, entry.value)))
         const spare = reserved - wireBytes(m)
         const inCommon = rowBytes - encodedBytes((JSON.parse(codec.encode(m)) as { rows?: unknown }).rows ?? [])
-        // What is reserved for numbers, for properties only other types have, for commas behind the last, for null and a comma in each tombstone.
+        // The estimate also reserves space for the longest numbers, properties of other message types, trailing commas,
+        // and a null and a comma per tombstone.
         const slack = 164 + inCommon + 7 * 16 * deltas.length + 2 * deltas.length + 45 * entries.length + probeBytes(m)
         expect(spare).toBeGreaterThanOrEqual(0)
         expect(spare).toBeLessThanOrEqual(slack)
@@ -107,7 +108,7 @@ describe('jsonSizes', () => {
     )
   })
 
-  it('counts a suspicion and its comma exactly, however many report it', () => {
+  it('counts a suspicion and its comma exactly, for any number of reporters', () => {
     const rumor = (...suspicions: SuspicionReport[]): Message => {
       return { type: 'rumor', cluster: 'c', sender, deltas: [], suspicions }
     }
@@ -121,7 +122,7 @@ describe('jsonSizes', () => {
     expect(jsonSizes.suspicions).toBe(wireBytes(rumor()) - wireBytes(none))
   })
 
-  it('bounds a delta and its entries with the longest numbers', () => {
+  it('gives an upper bound for a delta and its entries with the largest possible numbers', () => {
     const most = Number.MAX_SAFE_INTEGER
     const entry = { key: 'k', version: most, kind: 'set' as const, value: 1, remainingMs: most, bytes: 0 }
     const delta = {
@@ -133,7 +134,8 @@ describe('jsonSizes', () => {
     const reply: Message = { type: 'reply', cluster: 'c', sender, exchange: most, rows: [], deltas: [delta] }
     const reserved = jsonSizes.envelope('c', sender, 'h:65535') + jsonSizes.deltaHeader(delta) + jsonSizes.entry('k', 1)
     expect(reserved).toBeGreaterThanOrEqual(wireBytes(reply))
-    // Everything at its longest leaves only two commas, what a base of rows adds, and what a digest has and a reply has not.
+    // With every number at its maximum, the only slack is two commas, the rows' base generation, and the fields that a
+    // digest has but a reply doesn't.
     expect(reserved - wireBytes(reply)).toBeLessThanOrEqual(36)
   })
 })

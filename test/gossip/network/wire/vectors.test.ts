@@ -16,7 +16,7 @@ interface Vectors {
 interface Accepted {
   readonly name: string
   readonly text: string
-  /** As the core has it, but `remainingMs` is null for Infinity and entries have no `bytes`. */
+  /** The decoded message, except that `remainingMs` uses null for Infinity and entries omit `bytes`. */
   readonly message: Message
 }
 
@@ -37,7 +37,7 @@ const completed = (message: Message): Message => {
   return { ...message, deltas }
 }
 
-describe('the vectors of version 1', () => {
+describe('wire format v1 test vectors', () => {
   it.each(vectors.accepted.map((vector) => [vector.name, vector] as const))('accepted: %s', (_, { text, message }) => {
     expect(codec.decode(text)).toEqual(E.right(completed(message)))
     expect(codec.encode(completed(message))).toBe(text)
