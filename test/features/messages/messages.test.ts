@@ -98,7 +98,7 @@ describe('requests', () => {
     expect(await lastValueFrom(a.request('a', 'double', 4))).toBe('a: 8')
   })
 
-  test('a request fails with UNAVAILABLE if its peer stops before it answers', async () => {
+  test('a request fails with UNAVAILABLE if the peer stops before answering', async () => {
     const [a, b] = (await joinAll('a', 'b')) as [Messages, Messages]
     const asked = new Promise<void>((resolve) => {
       b.answer('never', () => {
@@ -113,7 +113,7 @@ describe('requests', () => {
   })
 })
 
-test('a message to a peer that closes its messages appears on lost$', async () => {
+test('a message to a peer that has called close() is reported on lost$', async () => {
   const [a, b] = (await joinAll('a', 'b')) as [Messages, Messages]
   const lost = firstValueFrom(a.lost$)
   void b.close()
@@ -121,7 +121,7 @@ test('a message to a peer that closes its messages appears on lost$', async () =
   expect(await lost).toMatchObject({ peer: 'b', topic: 'chat' })
 })
 
-test('broadcast throws a ValueError for a value that would arrive changed, or is above the limit', async () => {
+test("broadcast throws a ValueError for a value that's too large or wouldn't survive serialization", async () => {
   const { messages } = await join('a', { maxPayloadBytes: 5000 })
   const loop: Record<string, unknown> = {}
   loop['self'] = loop
@@ -139,7 +139,7 @@ test('broadcast throws a ValueError for a value that would arrive changed, or is
   }
 })
 
-test('messages that cannot open say why, also at a second attempt', async () => {
+test("ready() explains why messaging can't start, even on a second attempt", async () => {
   const gossip = createGossip({ cluster: 'messages' }, { transport: { ...nssocketTransport(), isProtected: true } })
   await gossip.start()
   try {
@@ -150,7 +150,7 @@ test('messages that cannot open say why, also at a second attempt', async () => 
   }
 })
 
-test('the streams of messages complete when the node stops', async () => {
+test('message streams complete when the node stops', async () => {
   const { gossip, messages } = await join('a')
   const ended = lastValueFrom(messages.of$('chat'), { defaultValue: 'end' })
   await gossip.leave()

@@ -4,7 +4,7 @@ import { ignored } from '../../../src/gossip/network/channels/channel.js'
 import { multiplexerService } from '../../../src/gossip/network/channels/multiplexer.js'
 import { attach, silenceDials } from './simulated.js'
 
-/** Two namespaces, in each of which `a` has sent the value 0 to `b`. `dials` lists the connections of `a`. */
+/** Opens two namespaces and sends 0 from `a` to `b` in each. `dials` lists the connections that `a` opens. */
 const startTwoNamespaces = () => {
   const cluster = new SimulatedCluster({ link: { latencyMs: 1, bytesPerSecond: 1e6 } })
   cluster.startMany(['a', 'b'])
@@ -25,7 +25,7 @@ const startTwoNamespaces = () => {
   return { cluster, dials, one: open('one'), other: open('other') }
 }
 
-test('namespaces share one connection, which outlasts the end of one of them', () => {
+test('namespaces share one connection, which stays open when one of them closes', () => {
   const { cluster, dials, one, other } = startTwoNamespaces()
   void one.close()
   cluster.advanceBy(500)
@@ -35,7 +35,7 @@ test('namespaces share one connection, which outlasts the end of one of them', (
   expect(dials).toHaveLength(1)
 })
 
-test('a large message takes a connection of its own, keeps its order, and does not delay another namespace', () => {
+test("a large message gets its own connection, stays in order, and doesn't delay other namespaces", () => {
   const { cluster, dials, one, other } = startTwoNamespaces()
   const large = 'x'.repeat(200_000)
   for (const value of [1, large, 2]) one.send(value)
@@ -51,7 +51,7 @@ test('a large message takes a connection of its own, keeps its order, and does n
   expect(dials).toHaveLength(2)
 })
 
-test('namespaces replace a stalled connection with one new connection, and lose nothing', () => {
+test('namespaces replace a stalled connection with a single new one, without losing messages', () => {
   const { cluster, dials, one, other } = startTwoNamespaces()
   dials[0]!.isSilent = true
   for (const { send, received } of [one, other]) {
@@ -62,7 +62,7 @@ test('namespaces replace a stalled connection with one new connection, and lose 
   expect(dials).toHaveLength(2)
 })
 
-test('an idle namespace returns to the same connection, which closes when all are idle', () => {
+test('an idle namespace reuses the shared connection, which closes once all namespaces are idle', () => {
   const { cluster, dials, one, other } = startTwoNamespaces()
   for (const { send } of [other, one]) {
     cluster.advanceBy(6000)
@@ -82,7 +82,7 @@ test.each([
   ['refuses a second channel of a service', ['\0\0\0\0\x01messages:one', '\0\0\0\0\x02messages:one'], ['closed']],
   ['refuses a frame without a header', ['\x01'], ['closed']],
   ['refuses a frame of an unknown kind', ['\x03\0\0\0\x01'], ['closed']],
-])('the acceptor of a shared connection %s', (_, frames, expected) => {
+])('the accepting side of a shared connection %s', (_, frames, expected) => {
   const cluster = new SimulatedCluster()
   const dialler = cluster.start('a')
   const { name, address } = cluster.start('b')

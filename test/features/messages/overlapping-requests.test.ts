@@ -2,7 +2,9 @@ import { catchError, EMPTY, interval, mergeMap, switchMap, tap, timer } from 'rx
 import { createAdapterMessages } from '../../../src/features/messages/for-features.js'
 import { advanceAsync, outcomeOf, startThree } from './simulated.js'
 
-/** Each 50 ms, a sends b a request that takes over 200 ms and ends with a request to `nestedHost`. */
+/**
+ * Sends a request from `a` to `b` every 50 ms. The handler waits 200 ms, then makes its own request to `nestedHost`.
+ */
 const busy = (nestedHost: 'b' | 'c' = 'c') => {
   const { cluster, ...members } = startThree()
   const { a, b } = members
@@ -26,7 +28,7 @@ const busy = (nestedHost: 'b' | 'c' = 'c') => {
       seen.responses += 1
     })
   cluster.advanceBy(1000)
-  /** Returns how long it takes. */
+  /** Makes the hosts leave, and returns how long that took. */
   const leave = (...hosts: string[]) => {
     for (const host of hosts) cluster.leave(host)
     return cluster.runUntil(() => hosts.every((host) => !cluster.names.includes(host)), 30_000, 10)
@@ -34,13 +36,13 @@ const busy = (nestedHost: 'b' | 'c' = 'c') => {
   return { cluster, ...members, seen, after$, leave }
 }
 
-describe('while requests always overlap', () => {
+describe('under a constant flow of overlapping requests,', () => {
   test.each([
     ['the caller', ['a'], 'c'],
     ['the server', ['b'], 'c'],
     ['a server that asks itself', ['b'], 'b'],
     ['both sides', ['a', 'b'], 'c'],
-  ] as const)('%s can leave within a second, and each accepted request gets its response', (_, hosts, nestedHost) => {
+  ] as const)('%s can leave within a second, and every accepted request is answered', (_, hosts, nestedHost) => {
     const { cluster, seen, leave } = busy(nestedHost)
     expect(leave(...hosts)).toBeLessThan(1000)
     expect(seen.errors[0]).toMatchObject({ code: 'UNAVAILABLE', isRetrySafe: true })
@@ -52,7 +54,7 @@ describe('while requests always overlap', () => {
     ['other work', 'a', false],
     ['other work', 'b', false],
     ['a handover', 'a', true],
-  ])('%s of %s delays the refusals', (_, host, isHandover) => {
+  ])("none are rejected while %s is delaying node %s's leave", (_, host, isHandover) => {
     const { cluster, seen, after$ } = busy()
     cluster.gossip(host).delayLeave('upload', after$(2000), { isHandover })
     cluster.leave(host)
@@ -60,7 +62,7 @@ describe('while requests always overlap', () => {
     expect(seen.errors).toEqual([])
   })
 
-  test('a handover begins after the last handler has ended', () => {
+  test('a handover only starts after the last handler has finished', () => {
     const { cluster, seen, after$, leave } = busy()
     const responses: number[] = []
     const handover$ = after$(10).pipe(tap(() => responses.push(seen.responses)))
@@ -69,13 +71,13 @@ describe('while requests always overlap', () => {
     expect(responses).toEqual([seen.accepted])
   })
 
-  test('a caller leaves when its server, which hangs, has been reported as failed', () => {
+  test('a caller can leave once its hung server is declared failed', () => {
     const { cluster, leave } = busy()
     cluster.pause('b')
     expect(leave('a')).toBeLessThan(12_000)
   })
 
-  test('drain({ timeoutMs }) waits only for the running requests, and refuses none', async () => {
+  test("drain({ timeoutMs }) waits only for in-flight requests, and doesn't reject new ones", async () => {
     const { cluster, seen } = busy()
     const drained = jest.fn()
     for (const host of ['a', 'b']) void cluster.gossip(host).drain({ timeoutMs: 5000 }).then(drained)
@@ -84,8 +86,8 @@ describe('while requests always overlap', () => {
   })
 })
 
-describe('a request that begins while the node waits for an earlier one', () => {
-  test('ends before the handovers, because its response may change the state', () => {
+describe('a request made while a leaving node waits for an earlier one', () => {
+  test('finishes before the handovers start, because its response may change the state', () => {
     const { cluster, a, b } = startThree()
     const events: string[] = []
     b.answer('price', () => timer(1000, cluster.scheduler))
@@ -100,7 +102,7 @@ describe('a request that begins while the node waits for an earlier one', () => 
     expect(events).toEqual(['response', 'response', 'handover'])
   })
 
-  test.each(['a', 'b'])('gets its response in an adapter, too, when %s leaves', (host) => {
+  test.each(['a', 'b'])('is also answered when sent through an adapter (node %s leaves)', (host) => {
     const { cluster, b } = startThree()
     const caller = createAdapterMessages(cluster.gossip('a'), { namespace: 'adapter' })
     const server = createAdapterMessages(cluster.gossip('b'), { namespace: 'adapter' })
@@ -116,7 +118,7 @@ describe('a request that begins while the node waits for an earlier one', () => 
   })
 })
 
-test('a leaving node delivers the message that it sends for its last response', () => {
+test('a leaving node delivers a message that it sends in reaction to its last response', () => {
   const { cluster, a, b, c } = startThree({}, { link: { latencyMs: 300 } })
   b.answer('price', () => timer(1000, cluster.scheduler))
   const forward = () => a.request(b.name, 'price').subscribe((price) => a.send(c.name, 'x', price))
@@ -126,7 +128,7 @@ test('a leaving node delivers the message that it sends for its last response', 
   expect([c.received, a.lost]).toEqual([[0], []])
 })
 
-test('ordinary work of a leaving node can let a peer fetch its state', () => {
+test('a leaving node still answers a peer that fetches its state during delayLeave work', () => {
   const { cluster, a, b } = startThree()
   const fetched: unknown[] = []
   a.answer('state', () => 7)

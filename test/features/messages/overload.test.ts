@@ -1,9 +1,9 @@
-// When work is late, the messages do less, and never more.
+// Under overload, messaging should do less work rather than more.
 import { SimulatedCluster } from 'grapevine-rx/testing'
 import { NEVER } from 'rxjs'
 import { attach, numbers, outcomeOf, startThree } from './simulated.js'
 
-/** Returns a function that counts the connections for messages and relays that all nodes have dialled since. */
+/** Returns a function that counts the message and relay connections dialed by any node from now on. */
 const watchDials = (cluster: SimulatedCluster): (() => number) => {
   const spies = cluster.names.map((name) =>
     jest.spyOn(cluster.network.transportAt(cluster.gossip(name).address)!.connections!, 'dial$'),
@@ -11,7 +11,7 @@ const watchDials = (cluster: SimulatedCluster): (() => number) => {
   return () => spies.flatMap(({ mock }) => mock.calls).length
 }
 
-/** Nodes that have messages, and no connections for them. */
+/** Starts nodes with messaging enabled, but with no message connections open yet. */
 const startQuiet = (size: number) => {
   const cluster = new SimulatedCluster({ seed: 7, link: { latencyMs: 1 }, inputCostMs: 0.001 })
   const names = numbers(size).map((i) => `n${i}`)
@@ -21,7 +21,7 @@ const startQuiet = (size: number) => {
   return { cluster, members, first: members[0]!, second: members[1]! }
 }
 
-/** How many more messages and timers the nodes handle in this time because of the action. */
+/** Returns how many extra network messages and timers the nodes handle because of `act` and the `ms` that follow it. */
 const costOf = (size: number, ms: number, act: (nodes: ReturnType<typeof startQuiet>) => void): number => {
   const inputsOf = (action: typeof act): number => {
     const nodes = startQuiet(size)
@@ -37,7 +37,7 @@ const costOf = (size: number, ms: number, act: (nodes: ReturnType<typeof startQu
 describe('a slow link', () => {
   const text = 'x'.repeat(600_000)
 
-  test('carries a message that takes a minute, on one connection', () => {
+  test('delivers a message that takes a minute to send, without reconnecting', () => {
     const { cluster, a, b } = startThree()
     cluster.network.setLink('a', 'b', { bytesPerSecond: 10_000 })
     const dials = watchDials(cluster)
@@ -46,7 +46,7 @@ describe('a slow link', () => {
     expect([b.received.length, a.lost, a.diagnostics, dials()]).toEqual([1, [], [], 0])
   })
 
-  test('to a relay carries a long message, too [slow]', () => {
+  test('to a relay also delivers a large message [slow]', () => {
     const { cluster, a, b } = startThree()
     cluster.network.cut('a', 'b')
     a.send(b.name, 'x', 'first')
@@ -57,7 +57,7 @@ describe('a slow link', () => {
     expect([b.received.length, a.lost]).toEqual([2, []])
   })
 
-  test('that is cut within a message is replaced by a relay', () => {
+  test("is replaced by a relay if it's cut in the middle of a message", () => {
     const { cluster, a, b } = startThree()
     cluster.network.setLink('a', 'b', { bytesPerSecond: 10_000 })
     a.send(b.name, 'x', text)
@@ -69,7 +69,7 @@ describe('a slow link', () => {
 })
 
 describe('a slow dial', () => {
-  test('to a busy peer starts no search for a relay, and causes one probe', () => {
+  test('to a busy peer triggers one probe, but no search for a relay', () => {
     const { cluster, first, second } = startQuiet(3)
     const dials = watchDials(cluster)
     const suspect = jest.spyOn(cluster.gossip('n0'), 'suspect')
@@ -81,7 +81,7 @@ describe('a slow dial', () => {
     expect([second.received, dials(), suspect.mock.calls.length]).toEqual([[1], 1, 1])
   })
 
-  test('on a busy machine is not repeated', () => {
+  test("isn't retried when the whole machine is busy", () => {
     const { cluster, first, second } = startQuiet(3)
     const dials = watchDials(cluster)
     first.send(second.name, 'x', 1)
@@ -93,7 +93,7 @@ describe('a slow dial', () => {
   })
 })
 
-test('a throttled sender keeps its connection to a busy peer', () => {
+test('a CPU-throttled sender keeps its connection to a busy peer', () => {
   const { cluster, first, second } = startQuiet(2)
   first.send(second.name, 'x', 1)
   cluster.advanceBy(100)
@@ -111,7 +111,7 @@ test('a throttled sender keeps its connection to a busy peer', () => {
   expect([second.received, dials()]).toEqual([[1, 2], 0])
 })
 
-test('long round trips postpone the replacement of a connection, and the warning, but not the loss', () => {
+test('high latency postpones reconnecting and the delay warning, but not the loss report', () => {
   const { cluster, first, second } = startQuiet(2)
   cluster.network.setLink('n0', 'n1', { latencyMs: 750, mtuBytes: 5000 })
   cluster.advanceBy(20_000)
@@ -125,8 +125,8 @@ test('long round trips postpone the replacement of a connection, and the warning
   expect(first.diagnostics).toMatchObject([{ kind: 'messages-delayed' }, { kind: 'messages-lost' }])
 })
 
-describe('messages and timers', () => {
-  test('a request on open connections costs two messages, two acknowledgements and their timers', () => {
+describe('overhead:', () => {
+  test('a request over open connections costs two messages, two acknowledgements and their timers', () => {
     const requests = (count: number): number =>
       costOf(2, 0, ({ cluster, first, second }) => {
         second.answer('echo', (value) => value)
@@ -138,7 +138,7 @@ describe('messages and timers', () => {
     expect(requests(20) - requests(10)).toBe(10 * 6)
   })
 
-  test('a further connection costs its handshake and its end, and no timer while it is idle [slow]', () => {
+  test('an extra connection only costs its handshake and close, with no timers while idle [slow]', () => {
     const sends = (peers: number): number =>
       costOf(5, 12_000, ({ first, members }) =>
         first.send(
@@ -146,16 +146,16 @@ describe('messages and timers', () => {
           'x',
         ),
       )
-    // One of the inputs for each connection is the turn in which the peer accepts it.
+    // One of the 12 inputs per connection is the turn in which the peer accepts it.
     expect(sends(4) - sends(1)).toBeLessThanOrEqual(3 * 12)
   })
 
-  test('requests that wait for a node share a timer', () => {
+  test('requests waiting for a handler share one timer', () => {
     const cost = costOf(2, 1000, ({ first }) => numbers(100).forEach(() => outcomeOf(first.requestAny('nobody'))))
     expect(cost).toBeLessThanOrEqual(10)
   })
 
-  test('a stream adds one check to the queue for a peer that is out of reach', () => {
+  test('a stream queues only one liveness check for an unreachable peer', () => {
     const { cluster, a, b } = startThree()
     b.answerStream('never', () => NEVER)
     outcomeOf(a.stream(b.name, 'never'))
@@ -170,7 +170,7 @@ describe('messages and timers', () => {
   })
 })
 
-test('a peer that hangs for 40 s finds only one connection for messages in its queue', () => {
+test('a sender dials only one connection to a peer that hangs for 40 s', () => {
   const { cluster, first, second } = startQuiet(2)
   const dials = watchDials(cluster)
   cluster.pause('n1')

@@ -1,11 +1,11 @@
-// A member writes frames by hand, as a later or a faulty version would.
+// These tests write frames by hand, to mimic a newer or buggy version.
 import { timer } from 'rxjs'
 import { hostFor } from '../../../src/gossip/node/contract/host.js'
 import { outcomeOf, startThree } from './simulated.js'
 
 const ignored = { opened: () => {}, received: () => {}, drained: () => {}, closed: () => {} }
 
-/** Three nodes, and a fourth that opens raw channels to `a`. */
+/** Starts three nodes, plus a fourth that opens raw channels to `a`. */
 const startRawPeer = () => {
   const three = startThree()
   const { cluster, a } = three
@@ -15,7 +15,7 @@ const startRawPeer = () => {
   const { address } = cluster.gossip('a')
   const { endpointId } = cluster.gossip('a').namespace('messages').get('endpoint') as { endpointId: string }
   const hello = ['hello', 'raw', endpointId, 1, 'd', address.port]
-  /** Writes the frames on a new channel. Returns the replies, which continue to arrive. */
+  /** Writes the frames to a new channel. Returns an array that keeps collecting the replies. */
   const connect = (...frames: readonly unknown[]): string[] => {
     const replies: string[] = []
     const channel = channels.connect(a.name, address, {
@@ -30,7 +30,7 @@ const startRawPeer = () => {
   return { ...three, hello, connect }
 }
 
-test('a receiver skips and acknowledges unknown kinds, and ignores unknown fields', async () => {
+test('a receiver acknowledges but skips unknown envelope kinds, and ignores unknown fields', async () => {
   const { a, hello, connect } = startRawPeer()
   const replies = connect(
     [[...hello, 'new']],
@@ -40,13 +40,13 @@ test('a receiver skips and acknowledges unknown kinds, and ignores unknown field
   expect(replies).toEqual(['["ack",0]', '["ack",3]'])
 })
 
-test('a second connection of a sender ends the first, and resumes after its messages', async () => {
+test("a sender's second connection closes its first, and resumes where the first left off", async () => {
   const { hello, connect } = startRawPeer()
   const first = connect([hello], [['message', 'x', { value: 1 }]])
   expect([connect([hello]), first.at(-1)]).toEqual([['["ack",1]'], 'closed'])
 })
 
-test('a receiver refuses a hello for another endpoint, or from an earlier queue', async () => {
+test('a receiver rejects a hello meant for another endpoint, or sent from an earlier queue', async () => {
   const { a, hello, connect } = startRawPeer()
   connect([hello])
   for (const stale of [hello.with(2, 'predecessor'), hello.with(3, 0)]) {
@@ -55,7 +55,7 @@ test('a receiver refuses a hello for another endpoint, or from an earlier queue'
   expect(a.received).toEqual([])
 })
 
-test('a receiver closes a connection without a hello after 10 s', async () => {
+test('a receiver closes a connection that sends no hello within 10 s', async () => {
   const { cluster, connect } = startRawPeer()
   const replies = connect()
   cluster.advanceBy(10_000)
@@ -63,7 +63,7 @@ test('a receiver closes a connection without a hello after 10 s', async () => {
 })
 
 test.each([[['message', 7]], [['skip', 0, 0, 0]], [['ack', 1]]])(
-  'the invalid envelope %j closes its connection, is reported, and loses nothing else',
+  "the invalid envelope %j closes its connection and is reported, but other messages aren't lost",
   async (invalid) => {
     const { cluster, a, hello, connect } = startRawPeer()
     const diagnostics = outcomeOf(cluster.gossip('a').diagnostics$)
@@ -73,7 +73,7 @@ test.each([[['message', 7]], [['skip', 0, 0, 0]], [['ack', 1]]])(
   },
 )
 
-test('a request ignores the answer, the error and the reset of a third node [slow]', async () => {
+test('a request ignores a response, error or reset forged by a third node [slow]', async () => {
   const { cluster, a, b, hello, connect } = startRawPeer()
   b.answer('slow', () => timer(1000, cluster.scheduler))
   const outcome = outcomeOf(a.request(b.name, 'slow'))

@@ -1,4 +1,4 @@
-// Ten seconds after a link is cut, no request, stream or broadcast fails because of it.
+// From ten seconds after a link is cut, the cut should no longer make any request, stream or broadcast fail.
 import { SimulatedCluster } from 'grapevine-rx/testing'
 import { interval } from 'rxjs'
 import { attach, numbers, outcomeOf } from './simulated.js'
@@ -7,10 +7,10 @@ type Fault = (cluster: SimulatedCluster) => void
 const cut: Fault = ({ network }) => network.cut('a', 'b')
 const nothing: Fault = () => undefined
 
-/** The relay that `a` has reported. */
+/** The relay that `a` most recently reported using. */
 let relay = ''
 
-describe.each([1, 80])('over links of %i ms, all requests, values of a stream and broadcasts arrive', (latencyMs) => {
+describe.each([1, 80])('at %i ms latency, requests, stream values and broadcasts all arrive', (latencyMs) => {
   test.each<[string, Fault, Fault]>([
     [
       'a one-way cut that heals',
@@ -26,7 +26,7 @@ describe.each([1, 80])('over links of %i ms, all requests, values of a stream an
     ['two blocked ports', ({ network }) => ['a', 'b'].forEach((host) => network.blockInbound(host)), nothing],
     ['a cut, and a crash of the relay', cut, (cluster) => cluster.crash(relay)],
     ['a cut, and a relay that vanishes', cut, ({ network }) => network.partition([relay])],
-  ])('through %s', (_, first, second) => {
+  ])('despite %s', (_, first, second) => {
     const cluster = new SimulatedCluster({ link: { latencyMs } })
     cluster.startMany(['c', 'd', 'a', 'b'])
     const a = attach(cluster, 'a')
@@ -54,7 +54,7 @@ describe.each([1, 80])('over links of %i ms, all requests, values of a stream an
   })
 })
 
-/** Three nodes, of which `a` has called `b` a moment ago. */
+/** Starts three nodes, and has `a` send a request to `b` so that their connections are open. */
 const startCalling = (latencyMs: number) => {
   const cluster = new SimulatedCluster({ link: { latencyMs } })
   const relayed: string[] = []
@@ -70,7 +70,7 @@ const startCalling = (latencyMs: number) => {
   return { cluster, ask, relayed }
 }
 
-test('the response takes the relay of its request, so a request that follows the cut at once does not time out', () => {
+test("a response reuses its request's relay, so a request sent right after a cut doesn't time out", () => {
   const { cluster, ask } = startCalling(80)
   cut(cluster)
   const outcome = ask()
@@ -78,7 +78,7 @@ test('the response takes the relay of its request, so a request that follows the
   expect(outcome).toEqual(['hello'])
 })
 
-test('over links of 300 ms, no node searches for a relay without need, and each finds one after a cut', () => {
+test('at 300 ms latency, nodes only look for a relay once a link is cut, and then find one', () => {
   const { cluster, ask, relayed } = startCalling(300)
   expect(relayed).toEqual([])
   cut(cluster)
@@ -88,7 +88,7 @@ test('over links of 300 ms, no node searches for a relay without need, and each 
 })
 
 test.each([1, 2, 3])(
-  'twelve namespaces all work again 10 s after a port is blocked, over links of 80 ms (seed %i)',
+  'twelve namespaces all recover within 10 s of a port being blocked, at 80 ms latency (seed %i)',
   (seed) => {
     const cluster = new SimulatedCluster({ seed, link: { latencyMs: 80 } })
     cluster.startMany(['c', 'a', 'b'])

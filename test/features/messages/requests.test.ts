@@ -17,11 +17,11 @@ import { advanceAsync, type Member, numbers, outcomeOf, startThree } from './sim
 
 type Three = ReturnType<typeof startThree>
 
-/** Collects the values of a call, and its whole error. */
+/** Collects a call's values, followed by its full error object if it fails. */
 const endOf = (call$: Observable<unknown>): unknown[] =>
   outcomeOf(call$.pipe(catchError((error: unknown) => of(error))))
 
-/** Adds a handler for `wait` that never answers. Returns the signals of its calls. */
+/** Registers a `wait` handler that never answers. Returns an array that collects each call's abort signal. */
 const neverAnswer = (member: Member): AbortSignal[] => {
   const signals: AbortSignal[] = []
   member.answer('wait', (_, { signal }) => {
@@ -31,7 +31,7 @@ const neverAnswer = (member: Member): AbortSignal[] => {
   return signals
 }
 
-test('requests and responses arrive whole, whether the handler returns a value or a promise', async () => {
+test('requests and responses arrive intact, whether the handler returns a value or a promise', async () => {
   const { cluster, a, b } = startThree()
   const values = ['hello', ['ann', 'bob'], [], Buffer.from('abc'), 0, { price: 3 }, null, undefined]
   b.answer('value', (value) => value)
@@ -60,7 +60,7 @@ test.each<[string, () => unknown, string]>([
   expect(await error).toMatchObject({ code: 'HANDLER_FAILED', message: expect.stringContaining(reason) as string })
 })
 
-test('a topic has one handler; after its removal running calls finish, and new ones fail with NO_HANDLER', async () => {
+test('a topic allows one handler, and removing it lets running calls finish but fails new ones with NO_HANDLER', async () => {
   const { cluster, a, b } = startThree()
   const handler = b.answer('x', () => timer(500, cluster.scheduler))
   expect(() => b.answer('x', () => 1)).toThrow(LifecycleError)
@@ -92,7 +92,7 @@ test.each<[string, (three: Three, call: Subscription) => unknown, number]>([
   expect(signals[0]!.aborted).toBe(true)
 })
 
-test('a request runs once and gets its answer although its connections are reset', async () => {
+test('a request runs once and is answered even if its connections are reset', async () => {
   const { cluster, a, b } = startThree()
   const handler = jest.fn(() => 'done')
   b.answer('x', handler)
@@ -106,20 +106,23 @@ test('a request runs once and gets its answer although its connections are reset
 test.each([
   ['TIMEOUT', 1000],
   ['UNAVAILABLE', 60_000],
-])('a request that has failed with %s in a partition is not delivered afterwards [slow]', async (code, timeoutMs) => {
-  const { cluster, a, b } = startThree()
-  const signals = neverAnswer(b)
-  cluster.network.partition(['b'])
-  const outcome = outcomeOf(a.request(b.name, 'wait', null, { timeoutMs }))
-  a.send(b.name, 'x', 'a message')
-  cluster.advanceBy(10_000)
-  expect(outcome).toEqual([code])
-  cluster.network.heal()
-  cluster.advanceBy(10_000)
-  expect([signals, b.received]).toEqual([[], ['a message']])
-})
+])(
+  "a request that failed with %s during a partition isn't delivered after it heals [slow]",
+  async (code, timeoutMs) => {
+    const { cluster, a, b } = startThree()
+    const signals = neverAnswer(b)
+    cluster.network.partition(['b'])
+    const outcome = outcomeOf(a.request(b.name, 'wait', null, { timeoutMs }))
+    a.send(b.name, 'x', 'a message')
+    cluster.advanceBy(10_000)
+    expect(outcome).toEqual([code])
+    cluster.network.heal()
+    cluster.advanceBy(10_000)
+    expect([signals, b.received]).toEqual([[], ['a message']])
+  },
+)
 
-test('a caller gets OVERLOADED at once if its request or its response finds a full queue', async () => {
+test('a request fails immediately with OVERLOADED if it or its response hits a full queue', async () => {
   const { cluster, a, b, c } = startThree({ maxUnackedBytes: 4096 })
   const long = 'x'.repeat(5000)
   for (const member of [b, c]) member.answer('x', () => long)
@@ -138,7 +141,7 @@ test('a caller gets OVERLOADED at once if its request or its response finds a fu
   ])
 })
 
-describe('the error of a call', () => {
+describe("a failed request's error", () => {
   const errorFor = (thrown: unknown, options?: MessagesOptions): unknown => {
     const { cluster, a, b } = startThree(options)
     b.answer('open', () => throwError(() => thrown as Error))
@@ -149,7 +152,7 @@ describe('the error of a call', () => {
   }
   const notFound = (data: unknown) => Object.assign(new RangeError('no such document'), { code: 404, data })
 
-  test("has the name, message, code and data of the handler's error as its cause", () => {
+  test("has the name, message, code and data of the handler's error in its cause", () => {
     const data = { id: 7, hash: Buffer.of(1) }
     expect(errorFor(notFound(data))).toHaveProperty('cause', {
       name: 'RangeError',
@@ -159,17 +162,20 @@ describe('the error of a call', () => {
     })
   })
 
-  test('has a thrown value that is no Error as its data', () => {
+  test('exposes a thrown non-Error value as cause.data', () => {
     expect(errorFor({ status: 'error' })).toMatchObject({ cause: { data: { status: 'error' } } })
   })
 
-  test.each([new Map(), 'x'.repeat(5000)])('keeps the code, and says so, if the data cannot travel (%#)', (data) => {
-    const error = errorFor(notFound(data), { maxPayloadBytes: 4096 })
-    expect(error).toHaveProperty('cause', { name: 'RangeError', message: 'no such document', code: 404 })
-    expect(String(error)).toContain('could not send the full error')
-  })
+  test.each([new Map(), 'x'.repeat(5000)])(
+    "keeps the code and notes the omission if the data can't be sent (%#)",
+    (data) => {
+      const error = errorFor(notFound(data), { maxPayloadBytes: 4096 })
+      expect(error).toHaveProperty('cause', { name: 'RangeError', message: 'no such document', code: 404 })
+      expect(String(error)).toContain('could not send the full error')
+    },
+  )
 
-  test('says whether the handler has run', () => {
+  test("sets isRetrySafe only if the handler can't have run", () => {
     const { cluster, a, b, c } = startThree()
     b.answer('map', () => new Map())
     neverAnswer(b)
@@ -192,7 +198,7 @@ describe('the error of a call', () => {
   })
 })
 
-test('headers reach the handlers of requests and streams, and the subscribers of messages', () => {
+test('headers reach request handlers, stream handlers and message subscribers', () => {
   const { cluster, a, b } = startThree()
   const headers = { tenant: 'acme' }
   b.answer('request', (_, caller) => caller.headers)
@@ -212,7 +218,7 @@ test('headers reach the handlers of requests and streams, and the subscribers of
   expect(() => a.send(b.name, 'note', 1, { includeSelf: true } as never)).toThrow(ValueError)
 })
 
-test('handlers and subscribers run in an empty context, and the observer of a call in its own', () => {
+test("handlers and subscribers run in an empty async context, while a request's observer keeps the caller's", () => {
   const { cluster, a } = startThree()
   const tenant = new AsyncLocalStorage<string>()
   const seen: unknown[] = []
@@ -235,7 +241,7 @@ test('handlers and subscribers run in an empty context, and the observer of a ca
   ])
 })
 
-test('the subscribers of peers$ do not run in the context that closes the messages', () => {
+test("peers$ subscribers don't run in the async context that calls close()", () => {
   const { a } = startThree()
   const tenant = new AsyncLocalStorage<string>()
   const seen: unknown[] = []
@@ -259,14 +265,14 @@ describe('requestAny', () => {
     return { ...three, handlers, askInTurn }
   }
 
-  test('takes turns among the nodes that answer the topic, including the caller', async () => {
+  test('round-robins among the nodes that handle the topic, including the caller', async () => {
     const { a, askInTurn } = startService()
     expect(askInTurn(4).sort().join('')).toBe('bbcc')
     a.answer('who', () => 'a')
     expect(askInTurn(6).sort().join('')).toBe('aabbcc')
   })
 
-  test('goes on taking turns after calls about 1,100 other topics [slow]', () => {
+  test('still round-robins after calls to 1,100 other topics [slow]', () => {
     const { cluster, a, askInTurn } = startService()
     askInTurn(1)
     const outcomes = numbers(1100).map((i) => outcomeOf(a.requestAny(`unknown-${i}`, 1, { timeoutMs: 10 })))
@@ -274,14 +280,14 @@ describe('requestAny', () => {
     expect([new Set(outcomes.flat()), askInTurn(4).sort().join('')]).toEqual([new Set(['NO_HANDLER']), 'bbcc'])
   })
 
-  test('avoids a node that has not answered an earlier request yet', async () => {
+  test("avoids a node that hasn't answered an earlier request yet", async () => {
     const { cluster, askInTurn } = startService()
     cluster.pause('b')
     expect(askInTurn(6).join('')).toBe('ccccc')
   })
 
   test.each([2, 3000])(
-    'gives a node whose handler throws at once less than its share of calls that come every %i ms [slow]',
+    'sends fewer calls to a node whose handler fails fast (one call every %i ms) [slow]',
     (pauseMs) => {
       const { cluster, a, b, c } = startThree()
       for (const member of [a, b]) member.answer('price', () => timer(25 * pauseMs, cluster.scheduler))
@@ -295,7 +301,7 @@ describe('requestAny', () => {
     },
   )
 
-  test('gives a node its share again once a call to it has succeeded', () => {
+  test('gives a node its full share of calls again once one of them succeeds', () => {
     const { b, handlers, askInTurn } = startService()
     handlers[0].unsubscribe()
     const broken = b.answer('who', () => BigInt('no database'))
@@ -312,14 +318,14 @@ describe('requestAny', () => {
     expect(askInTurn(4).join('')).toBe('cccc')
   })
 
-  test('tries another node if it cannot connect to the first', async () => {
+  test("tries another node if it can't connect to the first", async () => {
     const { cluster, askInTurn } = startService()
     cluster.crash('b')
     cluster.advanceBy(30)
     expect(askInTurn(4).join('')).toBe('cccc')
   })
 
-  test('does not try another node if the first may have started', async () => {
+  test("doesn't try another node if the first may have started the handler", async () => {
     const { cluster, a, b, c } = startThree()
     const atB = neverAnswer(b)
     const atC = neverAnswer(c)
@@ -331,7 +337,7 @@ describe('requestAny', () => {
     expect([outcome, atB.length + atC.length]).toEqual([['UNAVAILABLE'], 1])
   })
 
-  test('waits for a node that answers the topic, and fails with NO_HANDLER at its timeout', async () => {
+  test('waits for a node to handle the topic, and fails with NO_HANDLER on timeout', async () => {
     const { cluster, a, b } = startThree()
     const outcomes = [a.requestAny('soon'), a.requestAny('never')].map(outcomeOf)
     cluster.advanceBy(5000)
@@ -341,14 +347,14 @@ describe('requestAny', () => {
   })
 })
 
-test('a request to the owner of a key fails with UNAVAILABLE while there is no owner', async () => {
+test("a request to a key's owner fails with UNAVAILABLE if there is no owner", async () => {
   const { cluster, a } = startThree()
   const outcome = outcomeOf(a.request(cluster.gossip('a').owner('order', { role: 'worker' }), 'order'))
   cluster.advanceBy(10)
   expect(outcome).toEqual(['UNAVAILABLE'])
 })
 
-test('a peer that has left and is forgotten still fails a request and a message within seconds', () => {
+test('a request and a message to a peer that has left and been forgotten fail within seconds', () => {
   const { cluster, a, b } = startThree({}, { options: { tuning: { failedGraceMs: 4000 } } })
   cluster.leave('b')
   cluster.advanceBy(10_000)
@@ -359,14 +365,14 @@ test('a peer that has left and is forgotten still fails a request and a message 
   expect([outcome, a.lost]).toMatchObject([['UNAVAILABLE'], [{ peer: b.name, reason: 'gone' }]])
 })
 
-test.each(['2000', null, true, NaN, -1, 2 ** 31])('a request refuses the timeout %p', (timeoutMs) => {
+test.each(['2000', null, true, NaN, -1, 2 ** 31])('request and requestAny reject timeoutMs: %p', (timeoutMs) => {
   const { a, b } = startThree()
   const options = { timeoutMs: timeoutMs as number }
   expect(() => a.request(b.name, 'ping', 0, options)).toThrow(ValueError)
   expect(() => a.requestAny('ping', 0, options)).toThrow('"timeoutMs" must be a number')
 })
 
-test('the error of a request without a peer says when a key has an owner', async () => {
+test('a request to an undefined peer fails with an error that explains when a key has an owner', async () => {
   const { cluster, a } = startThree()
   await expect(cluster.settle(a.request(undefined, 'order'))).rejects.toThrow(/owner .* role/)
 })

@@ -14,10 +14,10 @@ const start = async (name: string): Promise<Gossip> => {
   return gossip
 }
 
-test('a schema types the messages, and both sides check them', async () => {
+test('a schema gives messages static types, and is validated on both send and receive', async () => {
   const price = { request: t.string, response: t.number }
   const a = createMessages(await start('a'), { schema: { chat: t.string, price } })
-  const b = createMessages(await start('b')) // without a schema it sends anything
+  const b = createMessages(await start('b')) // has no schema, so it can send anything
   await firstValueFrom(b.peers$.pipe(filter(({ size }) => size === 1)))
 
   // @ts-expect-error -- not a string
@@ -53,7 +53,7 @@ test('a schema types the messages, and both sides check them', async () => {
   })
 })
 
-test('a request succeeds if its schema has no answer and its handler returns nothing', async () => {
+test('a request succeeds if its response type is void and its handler returns nothing', async () => {
   const schema = { charge: { request: t.number, response: t.void } }
   const a = createMessages(await start('a'), { schema })
   const b = createMessages(await start('b'), { schema })

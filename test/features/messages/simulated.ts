@@ -3,7 +3,10 @@ import { createMessages, type LostMessage, type MessagesOptions } from 'grapevin
 import { SimulatedCluster, type SimulatedClusterOptions } from 'grapevine-rx/testing'
 import { type Observable, tap } from 'rxjs'
 
-/** Adds messages to a simulated node. Records its messages about the topic `x` together with its gaps, its losses and their diagnostics. */
+/**
+ * Enables messaging on a simulated node. Records messages on topic `x` and gaps in `received`, lost messages in `lost`,
+ * and messaging diagnostics in `diagnostics`.
+ */
 export const attach = (cluster: SimulatedCluster, host: string, options: MessagesOptions = {}) => {
   const gossip = cluster.gossip(host)
   const messages = createMessages(gossip, options)
@@ -19,7 +22,7 @@ export const attach = (cluster: SimulatedCluster, host: string, options: Message
 
 export type Member = ReturnType<typeof attach>
 
-/** Three nodes with open connections between all of them. */
+/** Starts three nodes, with open connections between all of them. */
 export const startThree = (options: MessagesOptions = {}, clusterOptions: SimulatedClusterOptions = {}) => {
   const cluster = new SimulatedCluster({ seed: 7, link: { latencyMs: 1 }, ...clusterOptions })
   cluster.startMany(['a', 'b', 'c'])
@@ -33,7 +36,7 @@ export const startThree = (options: MessagesOptions = {}, clusterOptions: Simula
   return { cluster, a, b, c }
 }
 
-/** Collects the values of a stream, and the code of its error. */
+/** Collects a stream's values, followed by its error code if it fails. */
 export const outcomeOf = (stream$: Observable<unknown>): unknown[] => {
   const outcome: unknown[] = []
   stream$.subscribe({
@@ -54,8 +57,9 @@ export const advanceAsync = async (cluster: SimulatedCluster, ms: number): Promi
 export const numbers = (length: number): number[] => Array.from({ length }, (_, i) => i)
 
 /**
- * Drops the frames of the connections that a node dials from now on. `dialled` runs for each, and tells when it is silent.
- * The salt still passes, so the node looks for no relay.
+ * Silently drops frames on the connections that `host` dials from now on. `dialled` is called once per connection, and
+ * returns a function that says whether to drop that connection's frames. The handshake's salt still gets through, so
+ * the node doesn't look for a relay.
  */
 export const silenceDials = (cluster: SimulatedCluster, host: string, dialled: () => () => boolean): void => {
   const connections = cluster.network.transportAt(cluster.gossip(host).address)!.connections!

@@ -23,7 +23,7 @@ interface Stage extends RunHelpers, Three {
   readonly remote: (source: Observable<unknown>) => Observable<unknown>
 }
 
-/** One frame is a millisecond of the cluster, and the time that the network takes in each direction. */
+/** Wraps a marble test. Each frame is one millisecond of cluster time, which is also the network's one-way latency. */
 const marbles = (draw: (stage: Stage) => void) => (): void => {
   const three = startThree()
   const { cluster, a, b } = three
@@ -42,7 +42,7 @@ const marbles = (draw: (stage: Stage) => void) => (): void => {
 
 // prettier-ignore
 describe('a remote Observable', () => {
-  test('passes on values and completion', marbles(({ cold, remote, expectObservable, expectSubscriptions }) => {
+  test("forwards values and completion", marbles(({ cold, remote, expectObservable, expectSubscriptions }) => {
     const source = cold(' --a-b--c-|')
     const subscribed = ' -^--------!'
     const expected = '   ----a-b--c-|'
@@ -50,19 +50,19 @@ describe('a remote Observable', () => {
     expectSubscriptions(source.subscriptions).toBe(subscribed)
   }))
 
-  test('passes on an error after the values before it', marbles(({ cold, remote, expectObservable }) => {
+  test("forwards an error after the values that preceded it", marbles(({ cold, remote, expectObservable }) => {
     const source = cold(' --a-b-#')
     const expected = '   ----a-b-#'
     expectObservable(remote(source)).toBe(expected, undefined, new Error('HANDLER_FAILED'))
   }))
 
-  test('subscribes to the source once for each subscriber', marbles(({ cold, remote, expectObservable }) => {
+  test("subscribes to the source once per subscriber", marbles(({ cold, remote, expectObservable }) => {
     const values = remote(cold('-a-b|'))
     expectObservable(values, '^   ').toBe('---a-b|')
     expectObservable(values, '---^').toBe('------a-b|')
   }))
 
-  test('unsubscribes from the source at takeUntil', marbles(({ cold, hot, remote, expectObservable, expectSubscriptions }) => {
+  test("unsubscribes from the source when takeUntil fires", marbles(({ cold, hot, remote, expectObservable, expectSubscriptions }) => {
     const source = cold(' --a--b--c--d')
     const stop = hot('   --------x')
     const subscribed = ' -^-------!'
@@ -71,7 +71,7 @@ describe('a remote Observable', () => {
     expectSubscriptions(source.subscriptions).toBe(subscribed)
   }))
 
-  test('drops the values in flight at switchMap', marbles(({ cold, hot, remote, expectObservable, expectSubscriptions }) => {
+  test("drops in-flight values when switchMap switches", marbles(({ cold, hot, remote, expectObservable, expectSubscriptions }) => {
     const source = cold(' --a--b--c|')
     const trigger = hot('x-----y|')
     const first = '      -^-----!'
@@ -82,13 +82,13 @@ describe('a remote Observable', () => {
     expectSubscriptions(source.subscriptions).toBe([first, second])
   }))
 
-  test('subscribes again at retry', marbles(({ cold, remote, expectObservable }) => {
+  test("resubscribes to the source on retry", marbles(({ cold, remote, expectObservable }) => {
     const source = cold(' -a-#')
     const expected = '   ---a----a-#'
     expectObservable(remote(source).pipe(retry(1))).toBe(expected, undefined, new Error('HANDLER_FAILED'))
   }))
 
-  test('delivers the values of a pause late and in order', marbles(({ cold, hot, remote, cluster, expectObservable }) => {
+  test("delivers values emitted during a receiver's pause afterwards, in order", marbles(({ cold, hot, remote, cluster, expectObservable }) => {
     const source = cold(' -a--b-c-------d|')
     const pause = hot('  ----p-----r')
     const expected = '   ---a------(bc)--d|'
@@ -105,7 +105,7 @@ describe('a remote Observable', () => {
   }))
 })
 
-test('an endless synchronous Observable ends with OVERLOADED after the values that fit the queue', () => {
+test('an infinite synchronous Observable delivers what fits in the queue, then errors with OVERLOADED', () => {
   const { cluster, a, b } = startThree({ maxUnackedBytes: 4096 })
   b.answerStream('count', () => range(0, Infinity))
   const outcome = outcomeOf(a.stream(b.name, 'count'))
@@ -113,7 +113,7 @@ test('an endless synchronous Observable ends with OVERLOADED after the values th
   expect(outcome).toEqual([...numbers(34), 'OVERLOADED'])
 })
 
-test('an async iterable waits for a paused receiver, omits nothing, and ends at unsubscription', async () => {
+test('an async iterable waits for a paused receiver, drops nothing, and stops on unsubscribe', async () => {
   const { cluster, a, b } = startThree({ maxUnackedBytes: 8 * 4096 })
   const source = { produced: 0, hasEnded: false }
   b.answerStream('count', async function* () {
@@ -135,7 +135,7 @@ test('an async iterable waits for a paused receiver, omits nothing, and ends at 
   expect([outcome.slice(0, 200), source.hasEnded]).toEqual([numbers(200), true])
 })
 
-/** The nodes stay alive for each other, but the connections of their messages carry nothing. */
+/** Starts `host` and returns a switch that silences its message connections. Its peers still see it as alive. */
 const silenceConnectionsOf = (cluster: Three['cluster'], host: string) => {
   cluster.start(host)
   const link = { isSilent: false }
@@ -143,7 +143,7 @@ const silenceConnectionsOf = (cluster: Three['cluster'], host: string) => {
   return link
 }
 
-test('a quiet stream lasts while its source runs, and errors with UNAVAILABLE when no reply of its live source arrives [slow]', () => {
+test("an idle stream stays open, but errors with UNAVAILABLE if its live source's replies stop arriving [slow]", () => {
   const { cluster, a } = startThree()
   const link = silenceConnectionsOf(cluster, 'd')
   const d = attach(cluster, 'd')
@@ -156,7 +156,7 @@ test('a quiet stream lasts while its source runs, and errors with UNAVAILABLE wh
   expect([outcome, cluster.gossip('a').peers.get(d.name)?.status]).toEqual([['UNAVAILABLE'], 'alive'])
 })
 
-test('an Observable of 20,000 rows of 500 bytes arrives whole [slow]', () => {
+test('a stream of 20,000 500-byte rows arrives in full [slow]', () => {
   const { cluster, a, b } = startThree()
   b.answerStream('rows', () => range(0, 20_000).pipe(map(() => 'x'.repeat(500))))
   const outcome = outcomeOf(a.stream(b.name, 'rows'))
@@ -164,7 +164,7 @@ test('an Observable of 20,000 rows of 500 bytes arrives whole [slow]', () => {
   expect([outcome.length, new Set(outcome).size]).toEqual([20_000, 1])
 })
 
-test('a teardown that throws in a handler becomes a diagnostic', async () => {
+test("an error thrown by a stream handler's teardown is reported as handler-failed", async () => {
   const { cluster, a, b } = startThree()
   b.answerStream('values', () => NEVER.pipe(finalize(() => BigInt('many'))))
   a.stream(b.name, 'values').subscribe().unsubscribe()
@@ -181,7 +181,7 @@ test('a stream fails if its topic has a request handler, or its handler returns 
   expect(outcomes).toEqual([['NO_HANDLER'], ['HANDLER_FAILED']])
 })
 
-test('streamAny spreads streams over the nodes that answer, and fails after 10 s without one', async () => {
+test('streamAny spreads streams across the nodes with a handler, and fails after 10 s if there are none', async () => {
   const { cluster, a, b, c } = startThree()
   for (const member of [b, c]) member.answerStream('name', () => range(0, 2).pipe(map(() => member.name)))
   const outcomes = ['name', 'unknown'].map((topic) => outcomeOf(a.streamAny(topic)))
@@ -193,7 +193,7 @@ test('streamAny spreads streams over the nodes that answer, and fails after 10 s
   expect(outcomes.sort()).toEqual([['NO_HANDLER'], [b.name, b.name], [c.name, c.name]])
 })
 
-test('a stream whose subscriber has already ended does not start', () => {
+test("a stream doesn't start if its subscriber is already closed", () => {
   const { cluster, a, b } = startThree()
   const handler = jest.fn(() => NEVER)
   b.answerStream('never', handler)
@@ -202,13 +202,13 @@ test('a stream whose subscriber has already ended does not start', () => {
   expect(handler).not.toHaveBeenCalled()
 })
 
-test('streamAny ends like requestAny if all nodes refuse the call', () => {
+test('streamAny fails with NO_HANDLER, like requestAny, if the queue to every candidate is full', () => {
   const { cluster, a, b } = startThree({ maxUnackedBytes: 4096 })
   b.answerStream('stream', () => NEVER)
   b.answer('request', () => NEVER)
   cluster.advanceBy(3000)
   silenceDials(cluster, 'a', () => () => true)
-  cluster.advanceBy(15_000) // the idle connection closes
+  cluster.advanceBy(15_000) // lets the idle connection close
   a.send(b.name, 'x', 'x'.repeat(5000))
   const outcomes = [a.stream(b.name, 'stream'), a.streamAny('stream'), a.requestAny('request')].map(outcomeOf)
   cluster.advanceBy(10_200)

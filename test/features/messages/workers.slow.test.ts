@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { sourceFlags } from '../../support/node-flags.js'
 import { runNode } from '../../support/processes.js'
 
-test('workers of node:cluster find each other in a port range, also after one was killed', async () => {
+test('node:cluster workers find each other in a port range, even after one is killed and replaced', async () => {
   const script = join(__dirname, 'fixtures/workers.ts')
   const { stdout } = await runNode([...sourceFlags, script], { timeout: 100_000 })
   expect(stdout.trim().split('\n').sort()).toEqual([

@@ -5,7 +5,7 @@ import { idsOf, record } from './support.js'
 
 const graceMs = 5000
 
-/** Makes the host `busy` rewrite 150 other values, at 150 kB a second. */
+/** Makes the `busy` host continually rewrite 150 unrelated values, at 150 kB/s. */
 const startLoad = (cluster: SimulatedCluster) => {
   const busy = cluster.gossip('busy')
   return timer(0, 100, cluster.time('busy')).subscribe((turn) => {
@@ -22,7 +22,7 @@ const idsThat = (kind: 'joined' | 'left', presence: Presence): string[] =>
   )
 
 describe.each([1, 2, 3])(
-  'a peer that recovers within graceMs, and writes faster than its links carry (seed %i)',
+  'a peer that recovers within graceMs while its writes saturate its links (seed %i)',
   (seed) => {
     const start = () => {
       const cluster = new SimulatedCluster({ seed, link: { bytesPerSecond: 100_000, latencyMs: 2 } })
@@ -48,7 +48,7 @@ describe.each([1, 2, 3])(
       return { cluster, bob, load, left, runUntilStatus }
     }
 
-    test('keeps its users, until it removes one itself', () => {
+    test('keeps its users listed until it removes one itself', () => {
       const { cluster, bob, load, left } = start()
       cluster.advanceBy(graceMs + 2000)
       expect(left).toEqual([])
@@ -58,7 +58,7 @@ describe.each([1, 2, 3])(
       expect(left).toEqual(['bob'])
     })
 
-    test('gives its users a whole new grace period if it fails again', () => {
+    test('gives its users a fresh grace period if it fails again', () => {
       const { cluster, left, runUntilStatus } = start()
       cluster.crash('busy')
       runUntilStatus('failed')
@@ -70,14 +70,14 @@ describe.each([1, 2, 3])(
   },
 )
 
-// A short `tombstoneGraceMs` stands for an absence of ten minutes.
-describe('a node that stops waiting for its resync of a busy peer', () => {
+// A short `tombstoneGraceMs` simulates a ten-minute absence.
+describe('a node that stops waiting to resync with a busy peer', () => {
   const isolateReader = (cluster: SimulatedCluster): void => {
     cluster.network.partition(['reader'])
     cluster.resetConnections('reader')
   }
 
-  test('does not list the users again who left during its absence', () => {
+  test("doesn't bring back users who left while it was away", () => {
     const cluster = new SimulatedCluster({ seed: 3, options: { tuning: { tombstoneGraceMs: 5000 } } })
     const [, busy, reader] = cluster.startMany(['seed', 'busy', 'reader'])
     const atBusy = createPresence(busy, { graceMs })
@@ -98,7 +98,7 @@ describe('a node that stops waiting for its resync of a busy peer', () => {
     expect([joined, idsOf(atReader.list('room'))]).toEqual([['ada'], ['ada']])
   })
 
-  test.each([2, 4, 5])('lists the users that a second resync has not reached by then (seed %i)', (seed) => {
+  test.each([2, 4, 5])("eventually lists users that a second resync hadn't reached yet (seed %i)", (seed) => {
     const cluster = new SimulatedCluster({ seed, options: { tuning: { tombstoneGraceMs: 8000 } } })
     const [busy, reader] = cluster.startMany(['busy', 'reader'])
     const atBusy = createPresence(busy, { graceMs })

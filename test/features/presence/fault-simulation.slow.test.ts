@@ -1,4 +1,4 @@
-// Presence under random faults, compared with a model: the entries that each running process has tracked.
+// Runs presence under random faults, and compares it with a model of the entries that each running process has tracked.
 import { type Gossip, ValueError } from 'grapevine-rx'
 import { createPresence, type Presence, type PresenceChange, type Tracked } from 'grapevine-rx/presence'
 import { SimulatedCluster } from 'grapevine-rx/testing'
@@ -11,7 +11,7 @@ import { timeToConverge } from '../../system/fault-simulation/simulation/run.js'
 const topics = ['red', 'green', 'blue']
 
 interface Meta {
-  /** The number of the call of `track`, unique in a simulation. */
+  /** Identifies the `track` call. Unique within a simulation. */
   readonly entry: number
   readonly revision: number
 }
@@ -25,12 +25,12 @@ interface ModelEntry {
 
 const lineOf = (topic: string, id: string, { entry, revision }: Meta): string => `${topic} ${id} ${entry}.${revision}`
 
-/** A process with its presence. It checks each change against the earlier ones. */
+/** A process with a presence instance. Checks that each change is consistent with the earlier ones. */
 class Process {
   readonly presence: Presence<Meta>
   readonly own: ModelEntry[] = []
   readonly problems: string[] = []
-  /** The result of applying all changes, by ref. */
+  /** The result of applying every change so far, keyed by ref. */
   readonly #applied = new Map<string, PresenceChange<Meta>>()
 
   constructor(readonly gossip: Gossip) {
@@ -48,7 +48,7 @@ class Process {
     return this.own.map(({ topic, id, meta }) => lineOf(topic, id, meta))
   }
 
-  /** The rules that hold at any time. */
+  /** Asserts the invariants that must hold at all times. */
   check(): void {
     const applied = [...this.#applied.values()]
     const linesOf = (changes: typeof applied) => changes.map(({ topic, id, meta }) => lineOf(topic, id, meta)).sort()
@@ -135,6 +135,6 @@ const runPresenceSimulation = (seed: number): void => {
 const seeds = Array.from({ length: 32 }, (_, i) => i + 1).filter(hasDefaultOptions)
 
 test.each(seeds)(
-  'in fault simulation %i, changes match the lists, and afterwards all nodes list the tracked entries',
+  'changes$ agrees with list(), and all nodes converge on the tracked entries (fault simulation %i)',
   runPresenceSimulation,
 )

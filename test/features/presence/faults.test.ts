@@ -17,7 +17,7 @@ const startThree = (options: PresenceOptions = {}, seed = 1) => {
 const trackMany = (presence: Presence, count: number) =>
   Array.from({ length: count }, (_, i) => presence.track('room', `user-${i}`, {}))
 
-/** Who comes online and who goes offline from now on. */
+/** Records who comes online and who goes offline from now on. */
 const announcements = (presence: Presence): string[] => {
   const told = record(
     presence.changes$('room').pipe(
@@ -29,8 +29,8 @@ const announcements = (presence: Presence): string[] => {
   return told
 }
 
-describe.each([1, 2, 3])('nobody is announced who has gone (seed %i)', (seed) => {
-  test('after a partition [slow]', () => {
+describe.each([1, 2, 3])("users who have already left aren't announced (seed %i)", (seed) => {
+  test('after a partition heals [slow]', () => {
     const { cluster, a, c } = startThree({}, seed)
     const gone = trackMany(c, 300)
     c.track('room', 'ada', {})
@@ -45,7 +45,7 @@ describe.each([1, 2, 3])('nobody is announced who has gone (seed %i)', (seed) =>
     expect(told).toEqual(['joined ada'])
   })
 
-  test('by the messages that have waited for a paused node, and those who stayed do not leave', () => {
+  test('when a paused node resumes, and users who stayed remain listed', () => {
     const { cluster, a, c } = startThree({}, seed)
     c.track('room', 'ada', {})
     cluster.advanceBy(1000)
@@ -61,7 +61,7 @@ describe.each([1, 2, 3])('nobody is announced who has gone (seed %i)', (seed) =>
     expect(told).toEqual(['joined cem'])
   })
 
-  test('on a node that joins through a member with an old copy', () => {
+  test('on a node that joins through a member with a stale copy', () => {
     const { cluster, c } = startThree({}, seed)
     const bob = c.track('room', 'bob', {})
     c.track('room', 'ada', {})
@@ -74,7 +74,7 @@ describe.each([1, 2, 3])('nobody is announced who has gone (seed %i)', (seed) =>
   })
 })
 
-test('a new node lists the entries of a peer that it reaches through others only', () => {
+test('a new node lists the entries of a peer that it can only reach indirectly', () => {
   const { cluster, c } = startThree()
   c.track('room', 'ada', {})
   cluster.advanceBy(1000)
@@ -84,7 +84,7 @@ test('a new node lists the entries of a peer that it reaches through others only
   expect(lists.map(idsOf)).toEqual([['ada']])
 })
 
-test('the first list of a new node has the first entry of a peer, although the seed has not got it', () => {
+test("a new node's first list includes a peer's first entry, even if the seed hasn't received it", () => {
   const { cluster, c } = startThree()
   for (const name of ['a', 'b']) cluster.network.cut(name, 'c')
   c.track('room', 'ada', {})
@@ -93,7 +93,7 @@ test('the first list of a new node has the first entry of a peer, although the s
   expect(lists.map(idsOf)).toEqual([['ada']])
 })
 
-test('ready waits for a silent peer until it has failed, and rejects after close [slow]', async () => {
+test("ready() waits for a silent peer until it's declared failed, and rejects after close() [slow]", async () => {
   const { cluster, b, c } = startThree()
   b.track('room', 'ada', {})
   c.track('room', 'bob', {})
@@ -110,7 +110,7 @@ test('ready waits for a silent peer until it has failed, and rejects after close
   await expect(early.ready()).rejects.toThrow(LifecycleError)
 })
 
-test('a peer whose entries do not fit holds back the lists only until its lag is reported [slow]', () => {
+test('a peer with too many entries only delays list$ until its lag is reported [slow]', () => {
   const { cluster, b, c } = startThree()
   b.track('room', 'ada', {})
   trackMany(c, 50)
@@ -138,12 +138,12 @@ describe('a new node lists the entries of a peer whose port is blocked', () => {
     expect(listsOfNewNode(3, 'reject')).toEqual([['bob']])
   })
 
-  test('in a cluster in which that peer gossips only with a few partners [slow]', () => {
+  test('in a cluster so large that the peer only gossips with a few partners [slow]', () => {
     expect(listsOfNewNode(30, 'drop')).toEqual([['bob']])
   })
 })
 
-test('a peer that neither accepts a connection nor can call back holds back the lists only until it is reported [slow]', () => {
+test("a peer that's unreachable in both directions only delays list$ until its lag is reported [slow]", () => {
   const { cluster, b, c } = startThree()
   b.track('room', 'ada', {})
   c.track('room', 'bob', {})
@@ -158,7 +158,7 @@ test('a peer that neither accepts a connection nor can call back holds back the 
   expect(diagnostics).toContainEqual(expect.objectContaining({ kind: 'replication-lag', peer: 'c:7000' }))
 })
 
-test('an observer lists the entries of the members', () => {
+test("an observer lists the members' entries", () => {
   const { cluster, c } = startThree()
   c.track('room', 'ada', {})
   const observer = createPresence(cluster.start('d', { seeds: ['a'], options: { observer: true } }), { graceMs: 1000 })
@@ -169,7 +169,7 @@ test('an observer lists the entries of the members', () => {
   expect(observer.list('room').size).toBe(0)
 })
 
-test('the entries of a large peer leave and return a thousand in each turn, and list$ emits only the result [slow]', () => {
+test("a large peer's entries leave and rejoin 1,000 per turn, and list$ only emits the result [slow]", () => {
   const { cluster, a, c } = startThree()
   trackMany(c, 2500)
   cluster.advanceBy(3000)
@@ -183,7 +183,7 @@ test('the entries of a large peer leave and return a thousand in each turn, and 
   expect(sizes.filter((size, i) => size !== sizes[i - 1])).toEqual([2500, 1500, 500, 0, 1000, 2000, 2500])
 })
 
-test('a late subscriber gets a thousand current entries in each turn, and then the changes of that time [slow]', async () => {
+test('a late subscriber gets the current entries 1,000 per turn, then any changes made meanwhile [slow]', async () => {
   const { cluster, c } = startThree()
   trackMany(c, 2500)
   const turns = countPerTurn(c.changes$('room'))
@@ -195,11 +195,11 @@ test('a late subscriber gets a thousand current entries in each turn, and then t
   expect([turns, changes.at(-1)]).toEqual([[1000, 1000, 501], later[0]])
 })
 
-describe('with graceMs', () => {
+describe('with graceMs,', () => {
   const grace = { graceMs: 5000 }
 
   test.each(['leave', 'crash'] as const)(
-    'the entries of a peer stay for the whole time after its %s, although gossip forgets it earlier',
+    "entries get the full grace period after a peer's %s, even if gossip forgets the peer sooner",
     (end) => {
       const cluster = new SimulatedCluster({ options: { tuning: { failedGraceMs: 10_000 } } })
       const [a, b] = cluster.startMany(['a', 'b']).map((node) => createPresence(node, { graceMs: 60_000 }))
@@ -214,7 +214,7 @@ describe('with graceMs', () => {
     },
   )
 
-  test('the entries of a peer that returns in time stay listed, although gossip has forgotten it meanwhile [slow]', () => {
+  test("a peer's entries stay listed if it returns in time, even if gossip has forgotten it [slow]", () => {
     const cluster = new SimulatedCluster({ options: { tuning: { failedGraceMs: 10_000 } } })
     const [a, b] = cluster.startMany(['a', 'b']).map((node) => createPresence(node, { graceMs: 60_000 }))
     b!.track('room', 'ada', {})
@@ -228,7 +228,7 @@ describe('with graceMs', () => {
     expect(kinds).toEqual(['joined'])
   })
 
-  test('a step of the clock on its node does not shorten the grace of an entry', () => {
+  test("a clock jump doesn't shorten an entry's grace period", () => {
     const { cluster, a, c } = startThree(grace)
     a.track('lobby', 'eve', {}).unsubscribe()
     cluster.advanceBy(1000)
@@ -239,7 +239,7 @@ describe('with graceMs', () => {
     expect(c.list('lobby').has('eve')).toBe(false)
   })
 
-  test('an unsubscribed entry leaves all nodes after that time, also one that starts meanwhile', () => {
+  test('an unsubscribed entry leaves after the grace period, even on a node that starts during it', () => {
     const { cluster, a, c } = startThree(grace)
     c.track('room', 'ada', {}).unsubscribe()
     cluster.advanceBy(2000)
@@ -250,7 +250,7 @@ describe('with graceMs', () => {
     expect([a, c, d].map((presence) => presence.list('room').size)).toEqual([0, 0, 0])
   })
 
-  test('the entries of a peer that recovers in time do not leave', () => {
+  test("a failed peer's entries stay listed if it recovers in time", () => {
     const { cluster, a, c } = startThree(grace)
     c.track('room', 'ada', {})
     cluster.advanceBy(1000)
@@ -279,8 +279,8 @@ describe('with graceMs', () => {
       },
     ],
     ['restarts under its name', (cluster: SimulatedCluster) => cluster.restart('c')],
-  ])('when a server %s', (_, replace) => {
-    test('a user who reconnects leaves no list: not on a peer, not on the new server, and not in a browser', () => {
+  ])('when a server %s,', (_, replace) => {
+    test('a user who reconnects stays listed on peers, on the new server and in browsers', () => {
       const { cluster, a, b, c } = startThree(grace)
       c.track('room', 'ada', {})
       c.track('room', 'bob', {})
@@ -314,7 +314,7 @@ describe('with graceMs', () => {
     })
   })
 
-  test('a starting server does not announce a user as offline whose new entry is on a slower peer', () => {
+  test("a starting server doesn't announce a user as offline if their new entry is on a slower peer", () => {
     const { cluster, b, c } = startThree(grace)
     c.track('room', 'ada', {}).unsubscribe()
     b.track('room', 'ada', {})
@@ -325,7 +325,7 @@ describe('with graceMs', () => {
     expect(told).toEqual(['joined ada'])
   })
 
-  test('a new server is ready at once if no server has gone', () => {
+  test('a new server emits its first list promptly if no other server has recently gone away', () => {
     const { cluster, c } = startThree(grace)
     c.track('room', 'ada', {})
     cluster.advanceBy(1000)
@@ -339,7 +339,7 @@ test.each([
   { graceMs: 3000, latencyMs: 1 },
   { graceMs: 200, latencyMs: 300 },
 ])(
-  'a grace period of $graceMs ms that ends during a pause of the node does not remove a user who has moved meanwhile',
+  'a user who has switched servers stays listed if the $graceMs ms grace period ends while the node is paused',
   ({ graceMs, latencyMs }) => {
     const { cluster, a, b, c } = startThree({ graceMs })
     c.track('room', 'ada', {})
