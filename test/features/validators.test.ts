@@ -13,7 +13,7 @@ test.each<[string, (validator: never, gossip: Gossip) => unknown]>([
   ['a whole map', (schema, gossip) => createSharedMap(gossip, 'loads', { schema })],
   ['presence', (schema, gossip) => createPresence(gossip, { schema })],
   ['a request', (one, gossip) => createMessages(gossip, { schema: { sum: { request: one, response: one } } })],
-])('the error for an experimental codec of io-ts as the schema of %s names the right import', (_, create) => {
+])('using an experimental io-ts codec as the schema for %s throws an error with the correct import', (_, create) => {
   const gossip = new SimulatedCluster().prepare('a')
   for (const validator of [Codec.number, Decoder.number])
     expect(() => create(validator as never, gossip)).toThrow(`import * as t from 'io-ts'`)

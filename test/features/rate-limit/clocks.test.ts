@@ -6,7 +6,7 @@ const keys = Array.from({ length: 10 }, (_, i) => `client-${i}`)
 
 afterEach(() => jest.restoreAllMocks())
 
-test('resetTime is on the clock of the process that asks, and never beyond the window', async () => {
+test("resetTime uses the calling process's clock, and is never more than a window away", async () => {
   const cluster = new SimulatedCluster()
   const nodes = cluster.startMany(['a', 'b', 'c'])
   cluster.time('b').step(-90_000)
@@ -25,7 +25,7 @@ test('resetTime is on the clock of the process that asks, and never beyond the w
   for (const resetMs of await resetTimes()) expect(resetMs).toBeCloseTo(1_000_500, -2)
 })
 
-test.each(kinds)('the %s store locks no client out after the clocks were set back by an hour', async (kind) => {
+test.each(kinds)("the %s store doesn't lock a client out after the clocks are set back an hour", async (kind) => {
   const limited = new LimitedCluster(kind, { limit: 1, windowMs: 1000 })
   await limited.send('a', 'ada', 200)
   for (const name of 'abc') limited.cluster.time(name).step(-3_600_000)

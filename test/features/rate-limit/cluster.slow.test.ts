@@ -7,7 +7,7 @@ import { runNode } from '../../support/processes.js'
 
 type IsAllowed = (client: string) => Promise<boolean>
 
-/** Each makes a limit of 10. */
+/** One factory per library. Each creates a limiter that allows 10 requests per window. */
 const limiters: Record<string, (gossip: Gossip, windowMs: number, options: RateLimitOptions) => IsAllowed> = {
   'express-rate-limit': (gossip, windowMs, options) => {
     const store = createRateLimitStore(gossip, 'api', options)
@@ -22,7 +22,7 @@ const limiters: Record<string, (gossip: Gossip, windowMs: number, options: RateL
 
 const clients = Array.from({ length: 30 }, (_, i) => `client-${i}`)
 
-describe.each(Object.entries(limiters))('the store of %s', (_, limiterOn) => {
+describe.each(Object.entries(limiters))('the %s store', (_, limiterOn) => {
   const startThree = (options: RateLimitOptions = {}, windowMs = 3_600_000) => {
     const cluster = new SimulatedCluster({ link: { latencyMs: 1 } })
     const nodes = new Map<string, IsAllowed>()
@@ -34,7 +34,7 @@ describe.each(Object.entries(limiters))('the store of %s', (_, limiterOn) => {
       gossip.diagnostics$.subscribe((report) => report.kind === 'rate-limit-local' && reports.push(report))
       nodes.set(host, limiterOn(gossip, windowMs, options))
     }
-    /** Each client sends one request to each host, and then some time passes. */
+    /** Sends one request from each client to each host, then advances time by `forMs`. */
     const ask = async (hosts: Iterable<string>, forMs: number, from = clients): Promise<void> => {
       const startMs = cluster.scheduler.now()
       for (const host of hosts) {
@@ -52,7 +52,7 @@ describe.each(Object.entries(limiters))('the store of %s', (_, limiterOn) => {
     return { cluster, start, ask, reports, allowed, waitsMs, counts: () => [...new Set(allowed.values())].sort() }
   }
 
-  test('allows exactly 10 requests while all processes are replaced', async () => {
+  test('allows exactly 10 requests during a rolling deploy', async () => {
     const { cluster, start, ask, reports, counts } = startThree()
     for (const [old, next, other] of ['adb', 'bec', 'cfd']) {
       start(next!)
@@ -65,7 +65,7 @@ describe.each(Object.entries(limiters))('the store of %s', (_, limiterOn) => {
     expect([cluster.names, counts(), reports]).toEqual([['d', 'e', 'f'], [10], []])
   })
 
-  test('allows exactly 10 requests while a new process is too busy to answer for half a second', async () => {
+  test('allows exactly 10 requests while a new process is unresponsive for half a second', async () => {
     const { cluster, start, ask, reports, counts } = startThree()
     await ask('abcabcab', 100)
     start('d')
@@ -78,7 +78,7 @@ describe.each(Object.entries(limiters))('the store of %s', (_, limiterOn) => {
     expect([counts(), reports]).toEqual([[10], []])
   })
 
-  test('counts locally and reports it while a machine vanishes during a deploy, and is exact again afterwards', async () => {
+  test('counts locally and warns if a machine disappears during a deploy, then becomes exact again', async () => {
     const { cluster, start, ask, reports, allowed, waitsMs, counts } = startThree({ timeoutMs: 250 })
     await ask('aaaaaaaa', 100)
     start('d')
@@ -86,10 +86,10 @@ describe.each(Object.entries(limiters))('the store of %s', (_, limiterOn) => {
     cluster.leave('b')
     cluster.network.partition(['c'], ['a', 'b', 'd'])
     for (let i = 0; i < 5; i++) await ask('a', 400)
-    // The node goes on from the counts that it has seen.
+    // The node continues from the last counts it saw.
     expect([counts(), waitsMs.length]).toEqual([[10], 13 * clients.length])
     expect(Math.max(...waitsMs)).toBeLessThanOrEqual(300)
-    // The requests of a wait for c, and so does d when it claims the counters of b.
+    // Two warnings: a's requests time out waiting for c, and so does d when it claims b's counters.
     expect(reports).toMatchObject(Array(2).fill({ key: 'api', severity: 'warning' }))
     for (const { message } of reports) expect(message).toMatch(/too many: .* did not (respond|hand over)/)
 
@@ -105,7 +105,7 @@ describe.each(Object.entries(limiters))('the store of %s', (_, limiterOn) => {
     expect([counts(), reports]).toEqual([[10], []])
   })
 
-  test('refuses no client below the limit after the pause of an owner', async () => {
+  test("doesn't block clients that are under the limit after an owner pauses", async () => {
     const { cluster, ask, counts } = startThree({ timeoutMs: 250 }, 1000)
     const askSteadily = async (times: number): Promise<void> => {
       for (let i = 0; i < times; i++) await ask('a', 125, clients.slice(0, 10))
@@ -119,7 +119,7 @@ describe.each(Object.entries(limiters))('the store of %s', (_, limiterOn) => {
   })
 })
 
-test('a missing name, a second store of one name and an invalid option are refused', () => {
+test('creating a store throws for a missing name, a duplicate name or an invalid option', () => {
   const gossip = new SimulatedCluster().start('a')
   createRateLimitStore(gossip, 'api')
   expect(() => createRateLimitStore(gossip, 'api')).toThrow(LifecycleError)
@@ -128,9 +128,9 @@ test('a missing name, a second store of one name and an invalid option are refus
   expect(() => createThrottlerStorage(gossip, 'api', { timeoutMs: 0 })).toThrow(ConfigError)
 })
 
-test('real Express servers with two limiters allow exactly 10 requests while one of them replaces another', async () => {
+test('real Express servers with two limiters allow exactly 10 requests while one server replaces another', async () => {
   const program = join(__dirname, 'express-servers.ts')
   const { stdout, stderr } = await runNode([...sourceFlags, program])
-  // The library logs what it finds wrong with a store.
+  // express-rate-limit logs any problems that it finds with a store, so stderr must be empty.
   expect([JSON.parse(stdout), stderr]).toEqual([{ allowed: 10, refused: 14, retryAfterMinutes: 10 }, ''])
 })

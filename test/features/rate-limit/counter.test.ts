@@ -1,4 +1,4 @@
-// Counters and algorithms without a cluster.
+// Tests the counters and algorithms in isolation, without a cluster.
 import fc from 'fast-check'
 import {
   type Command,
@@ -27,8 +27,8 @@ const after = (before: Counter, writer: Writer, kind: Command['kind'], nowMs = 0
   return counter
 }
 
-describe('a merge', () => {
-  test('counts each hit once, in any order and with any repetition', () => {
+describe('merging counters', () => {
+  test('counts each hit once, regardless of merge order or repetition', () => {
     const steps = fc.array(fc.record({ at: fc.nat(2), mergesFrom: fc.nat(2) }), { maxLength: 20 })
     const property = fc.property(steps, (steps) => {
       const writers = [0, 1, 2].map(writerOf)
@@ -43,7 +43,7 @@ describe('a merge', () => {
     fc.assert(property)
   })
 
-  test('undoes no reset with an old copy, even if that copy has changed since', () => {
+  test("doesn't let a stale copy undo a reset, even if that copy has since changed", () => {
     const first = writerOf(1)
     const old = after([], first, 'increment')
     const reset = after(after(old, writerOf(2), 'reset'), writerOf(3), 'reset')
@@ -51,12 +51,12 @@ describe('a merge', () => {
     expect(countAt(merge(after(old, first, 'increment'), reset))).toBe(0)
   })
 
-  test('keeps the hits of a later window, whose owner has forgotten the reset', () => {
+  test('keeps hits from a later window whose owner has forgotten the reset', () => {
     const reset = after([], writerOf(1), 'reset')
     expect(countAt(mergeAt(reset, after([], writerOf(2), 'increment', 1000), 1000), 1000)).toBe(1)
   })
 
-  test('lets the shares of a fixed window end together, although their copies were delayed', () => {
+  test("expires all writers' hits in a fixed window together, even if their copies were delayed", () => {
     const old = after([], writerOf(1), 'increment')
     const continued = after(sent(old, 30), writerOf(2), 'increment', 500)
     const merged = merge(merge(old, continued), sent(old, 70))
@@ -83,7 +83,7 @@ test.each([
   ['combine with an earlier neighbor, at the later time', 100, 26, { atMs: 26, hits: 3 }],
   ['combine with a later neighbor, at the later time', 100, 24, { atMs: 25, hits: 3 }],
   ['combine only within a hundredth of the window', 100, 30, { atMs: 30, hits: 2 }],
-])('groups of hits %s', (_, length, atMs, expected) => {
+])('hit groups %s', (_, length, atMs, expected) => {
   const groups = Array.from({ length }, (_, i) => ({ atMs: 5 + 20 * i, hits: 1 }))
   expect(withGroup(groups, { atMs, hits: 2 }, windowMs)).toContainEqual(expected)
 })

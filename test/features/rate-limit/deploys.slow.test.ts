@@ -5,7 +5,7 @@ import { SimulatedDeployment } from '../../support/simulated-deployment.js'
 import { LimitedCluster, limiters } from './limited-cluster.js'
 import { slotOf } from './scripted-peers.js'
 
-describe('between regions', () => {
+describe('with cross-region latency,', () => {
   const latencyMs = 300
   const roundTripMs = 2 * latencyMs
   const keys = Array.from({ length: 40 }, (_, i) => `client-${i}`)
@@ -23,13 +23,13 @@ describe('between regions', () => {
       }
     }
     for (const host of hosts) deployment.start(host)
-    // By now the processes are ready, and the idle connections are still open.
+    // After 15 s, the processes are ready and their idle connections are still open.
     await deployment.cluster.advanceByAsync(15_000)
     return { deployment, sendFor }
   }
 
-  test('requests do not wait for the handshakes of a new process', async () => {
-    // The timeout is enough for a claim and a retry. The handshakes would take five more round trips.
+  test("requests don't wait for a new process's handshakes", async () => {
+    // The timeout allows for a claim and a retry, but not for the handshakes, which would take five more round trips.
     const { deployment, sendFor } = await setUp('abc', 8 * roundTripMs)
     deployment.start('d')
     await sendFor(15_000)
@@ -37,8 +37,8 @@ describe('between regions', () => {
     expect(deployment.messagesOf('rate-limit-local')).toEqual([])
   })
 
-  test('requests do not wait for new connections while two processes leave', async () => {
-    // The timeout is enough for two claims, but only if their RPCs fit into the multiplexed connections.
+  test("requests don't wait for new connections while two processes leave", async () => {
+    // The timeout allows for two claims, but only if their RPCs fit on the multiplexed connections.
     const { deployment, sendFor } = await setUp('abcd', 9 * roundTripMs)
     await sendFor(1000)
     deployment.cluster.leave('d')
@@ -49,7 +49,7 @@ describe('between regions', () => {
     expect(deployment.cluster.names).toEqual(['a', 'b'])
   })
 
-  test('an owner reports nothing if a process leaves while the idle connection to the backup reopens', async () => {
+  test("an owner doesn't warn if a process leaves while the idle connection to the backup is reopening", async () => {
     const limited = new LimitedCluster('express', { ...ten, timeoutMs: 12_000 }, latencyMs)
     await limited.cluster.advanceByAsync(90_000)
     for (const key of keys) await limited.send('a', key)
@@ -62,11 +62,11 @@ describe('between regions', () => {
   })
 })
 
-describe('while nine processes start at once', () => {
+describe('when nine processes start simultaneously,', () => {
   const seeds = Array.from({ length: 20 }, (_, i) => i + 1)
   const clients = Array.from({ length: 30 }, (_, i) => `client-${i}`)
 
-  /** Each new process counts one hit for each client as soon as it is ready. */
+  /** Scales from three processes to twelve. Each new process counts one hit per client as soon as it's ready. */
   const scaleUp = async (seed: number, timeout: { timeoutMs?: number }) => {
     const deployment = new SimulatedDeployment(
       ({ gossip }) => limiters.express(gossip, { limit: 10, windowMs: 600_000, ...timeout }),
@@ -87,8 +87,9 @@ describe('while nine processes start at once', () => {
     }
   }
 
-  // A new process may learn only in its next round that another one is ready. This shows that the seeds reach that case.
-  test('the default timeout sometimes ends before a counter has moved', async () => {
+  // A new process may not learn that another one is ready until its next gossip round. This test shows that the random
+  // seeds cover that case.
+  test('the default timeout sometimes expires before a counter has moved', async () => {
     let warnings: readonly string[] = []
     for (const seed of seeds) {
       warnings = (await scaleUp(seed, {})).warnings
@@ -97,7 +98,7 @@ describe('while nine processes start at once', () => {
     expect(warnings).not.toEqual([])
   }, 120_000)
 
-  test.each(seeds)('a timeout of 3 s keeps the counts exact (seed %d)', async (seed) => {
+  test.each(seeds)('a 3 s timeout keeps the counts exact (seed %d)', async (seed) => {
     expect(await scaleUp(seed, { timeoutMs: 3000 })).toEqual({
       warnings: [],
       counts: clients.map(() => new Set([1, 2, 3, 4, 5, 6, 7, 8, 9])),
@@ -105,7 +106,7 @@ describe('while nine processes start at once', () => {
   })
 })
 
-test('a store that closes before the start does not keep its node unready', async () => {
+test("a store closed before start() doesn't block its node's readiness", async () => {
   const cluster = new SimulatedCluster()
   const gossip = cluster.prepare('a')
   await cluster.settle(createRateLimitStore(gossip, 'api').close())
@@ -114,7 +115,7 @@ test('a store that closes before the start does not keep its node unready', asyn
   expect(gossip.status).toBe('ready')
 })
 
-test('a store does not keep its node unready if the node cannot catch up with a live peer', async () => {
+test("a store doesn't block readiness if its node can't catch up with a live peer", async () => {
   const options = { limit: 10, windowMs: 600_000 }
   const deployment = new SimulatedDeployment(({ gossip }) => limiters.express(gossip, options), {
     createsAppFirst: true,
@@ -130,7 +131,7 @@ test('a store does not keep its node unready if the node cannot catch up with a 
   expect(await cluster.settle(limiter('client'))).toMatchObject({ isAllowed: true })
 })
 
-test('a store that is created after the start keeps the counts if the only old process leaves as soon as the store is ready', async () => {
+test('a store created after start() keeps the counts if the only old process leaves right after ready()', async () => {
   const cluster = new SimulatedCluster({ link: { latencyMs: 25 } })
   const oldStore = createRateLimitStore(cluster.start('a'), 'api')
   await cluster.settle(oldStore.ready())
@@ -142,14 +143,14 @@ test('a store that is created after the start keeps the counts if the only old p
   expect(await cluster.settle(newStore.increment('client'))).toMatchObject({ totalHits: 2 })
 })
 
-describe('the placement of counters', () => {
+describe('counter placement', () => {
   const clients = Array.from({ length: 30 }, (_, i) => `client-${i}`)
   const setUp = () => {
     const deployment = new SimulatedDeployment(
       ({ gossip }) => limiters.express(gossip, { limit: 10, windowMs: 600_000 }),
       { createsAppFirst: true, link: { latencyMs: 1 } },
     )
-    /** The different counts that the clients get from a host. */
+    /** Sends one hit per client to `host`, and returns the distinct counts. */
     const hitAll = async (host: string): Promise<number[]> => {
       const answers = await deployment.cluster.settle(Promise.all(clients.map(deployment.on(host))))
       return [...new Set(answers.map(({ hits }) => hits))]
@@ -168,7 +169,7 @@ describe('the placement of counters', () => {
     expect(await hitAll('a')).toEqual([2])
   })
 
-  test('uses a process that is not ready if the last ready one leaves, and a draining one if it is alone', async () => {
+  test("falls back to an unready process if the last ready one leaves, and to a draining one if it's alone", async () => {
     const { deployment, cluster, hitAll } = setUp()
     deployment.start('a')
     cluster.prepare('b').delayReady('the application', NEVER)
@@ -178,7 +179,7 @@ describe('the placement of counters', () => {
     await hitAll('a')
     await cluster.settle(cluster.gossip('a').drain())
     await hitAll('b')
-    // Only a process that owns no counter can be paused without a warning.
+    // Pausing `a` would cause a warning if it still owned any counters.
     cluster.pause('a')
     expect(await hitAll('b')).toEqual([3])
     cluster.resume('a')
@@ -187,7 +188,7 @@ describe('the placement of counters', () => {
     expect([await hitAll('b'), deployment.messagesOf('rate-limit-local')]).toEqual([[4], []])
   })
 
-  test('gives a new process its counters before it is ready, if their transfer takes longer than timeoutMs', async () => {
+  test("moves counters to a new process before it's ready, even if the transfer outlasts timeoutMs", async () => {
     const { deployment, cluster, hitAll } = setUp()
     deployment.startAll('a', 5000)
     await deployment.ready('a')
@@ -199,7 +200,7 @@ describe('the placement of counters', () => {
     expect([await hitAll('b'), deployment.messagesOf('rate-limit-local')]).toEqual([[2], []])
   })
 
-  test('stays exact if a flood of keys makes a handover take longer than timeoutMs', async () => {
+  test('keeps counts exact if a flood of keys makes a handover outlast timeoutMs', async () => {
     const { deployment, cluster, hitAll } = setUp()
     deployment.startAll('a', 5000)
     await deployment.ready('a')
@@ -215,7 +216,7 @@ describe('the placement of counters', () => {
     expect([await hitAll('b'), deployment.messagesOf('rate-limit-local')]).toEqual([[3], []])
   })
 
-  test('stops warning about crashed processes once another one has joined', async () => {
+  test('stops warning about crashed processes once a new one has joined', async () => {
     const { deployment, cluster, hitAll } = setUp()
     deployment.startAll('abc', 5000)
     for (const host of 'bc') deployment.crash(host)
@@ -225,7 +226,7 @@ describe('the placement of counters', () => {
     expect([await hitAll('a'), deployment.messagesOf('rate-limit-local')]).toEqual([[1], []])
   })
 
-  test('lets a new process count only after it has the registrations of its peers', async () => {
+  test("doesn't let a new process count until it has its peers' registrations", async () => {
     const { deployment, cluster, hitAll } = setUp()
     const gossip = cluster.start('a')
     for (let i = 0; i < 400; i++) gossip.set(`key-${i}`, 'x'.repeat(1000))
@@ -240,7 +241,7 @@ describe('the placement of counters', () => {
   })
 })
 
-test('a flood of keys in the slot of a client does not lift its limit, even if all counters then move', async () => {
+test("flooding a client's slot with keys doesn't lift its limit, even if every counter then moves", async () => {
   const limited = new LimitedCluster('express', { limit: 5, windowMs: 3_600_000 }, 1)
   const neighbors = Array.from({ length: 20_000 }, (_, i) => `u${i}`).filter((key) => slotOf(key) === slotOf('ben'))
   for (const key of neighbors) await limited.send('a', key)

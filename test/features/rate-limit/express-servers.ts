@@ -1,4 +1,5 @@
-// Sends requests to Express servers while one replaces another, and prints the outcome. Jest's injected globals break Express.
+// Sends requests to Express servers while one replaces another, and prints the outcome. This runs in its own process
+// because Jest's injected globals break Express.
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import express from 'express'
@@ -8,8 +9,8 @@ import { createRateLimitStore } from 'grapevine-rx/rate-limit'
 
 const serve = async (name: string, seed?: Gossip) => {
   const gossip = createGossip({ cluster: 'express', name, seeds: seed ? [`127.0.0.1:${seed.address.port}`] : [] })
-  gossip.diagnostics$.subscribe() // stderr must show only the complaints of express-rate-limit
-  // The owner answers in time also on a busy machine.
+  gossip.diagnostics$.subscribe() // keeps diagnostics off stderr, which should only show express-rate-limit's complaints
+  // The long timeout lets the owner answer in time, even on a busy machine.
   const [all, api] = ['all', 'api'].map((name) => createRateLimitStore(gossip, name, { timeoutMs: 20_000 }))
   const server = express()
     .use(rateLimit({ limit: 1000, windowMs: 600_000, store: all!, keyGenerator: () => 7 as never }))

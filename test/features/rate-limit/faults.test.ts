@@ -3,13 +3,13 @@ import { kinds, LimitedCluster } from './limited-cluster.js'
 const keys = Array.from({ length: 20 }, (_, i) => `client-${i}`)
 const ten = { limit: 10, windowMs: 600_000 }
 
-/** Each client sends one request to each of the hosts, and then time passes. */
+/** Sends one request from each client to each host, then advances time by `thenMs`. */
 const sendAll = async (limited: LimitedCluster, hosts: string, thenMs: number): Promise<void> => {
   for (const key of keys) await limited.send(hosts, key)
   await limited.send('', '', thenMs)
 }
 
-/** The different counts that the last request of each client has got. */
+/** Returns the distinct hit counts from each client's last request. */
 const lastHits = ({ requests }: LimitedCluster): number[] => [
   ...new Set(requests.slice(-keys.length).map(({ hits }) => hits)),
 ]
@@ -22,7 +22,7 @@ describe.each(kinds)('the %s store', (kind) => {
     expect(Math.max(...limited.requests.slice(keys.length).map(({ waitedMs }) => waitedMs))).toBe(10)
   })
 
-  test('delays requests only during the first timeouts of a node that is cut off [slow]', async () => {
+  test('only delays requests on an isolated node until the first ones time out [slow]', async () => {
     const limited = new LimitedCluster(kind, ten)
     limited.cluster.network.partition(['a'], ['b', 'c'])
     for (let i = 0; i < 300; i++) await limited.send('a', `client-${i}`, 100)
@@ -32,7 +32,7 @@ describe.each(kinds)('the %s store', (kind) => {
     expect(new Set(limited.reports)).toEqual(new Set(['rate-limit-local']))
   })
 
-  test('counts locally while the circuit of an owner is open, and reports these hits when it closes', async () => {
+  test("counts locally while an owner's circuit breaker is open, and sends those hits once it closes", async () => {
     const limited = new LimitedCluster(kind, { ...ten, timeoutMs: 100 })
     await sendAll(limited, 'a', 1000)
     limited.cluster.pause('c')
@@ -47,7 +47,7 @@ describe.each(kinds)('the %s store', (kind) => {
     expect(limited.reports).toEqual(['rate-limit-local'])
   })
 
-  test('keeps the counts from 100 ms before a crash [slow]', async () => {
+  test('keeps hits counted more than 100 ms before a crash [slow]', async () => {
     const limited = new LimitedCluster(kind, ten)
     await sendAll(limited, 'a', 1000)
     await sendAll(limited, 'a', 120)
@@ -57,7 +57,7 @@ describe.each(kinds)('the %s store', (kind) => {
     expect(lastHits(limited)).toEqual([3])
   })
 
-  test('keeps the counts of the larger side when a partition heals [slow]', async () => {
+  test("keeps the majority side's counts when a partition heals [slow]", async () => {
     const limited = new LimitedCluster(kind, ten)
     await sendAll(limited, 'a', 1000)
     limited.cluster.network.partition(['a'], ['b', 'c'])
@@ -69,7 +69,7 @@ describe.each(kinds)('the %s store', (kind) => {
     expect(lastHits(limited)).toEqual([5])
   })
 
-  test('adds up the counts of both sides when a partition heals [slow]', async () => {
+  test("adds up both sides' counts when a partition heals [slow]", async () => {
     const limited = new LimitedCluster(kind, ten)
     limited.cluster.network.partition(['a'], ['b', 'c'])
     await limited.send('', '', 15_000)
@@ -81,11 +81,11 @@ describe.each(kinds)('the %s store', (kind) => {
     expect(lastHits(limited)).toEqual([5])
   })
 
-  test.each([0, 2500])('reports an owner that answers alone %i ms after its isolation [slow]', async (afterMs) => {
+  test.each([0, 2500])('warns when an owner answers on its own %i ms after being isolated [slow]', async (afterMs) => {
     const limited = new LimitedCluster(kind, ten)
     await sendAll(limited, 'a', 1000)
     await sendAll(limited, 'a', 1000)
-    // Only the node's own counters need no round trip, so no request for this key times out.
+    // Pick a key that this node owns. It needs no round trip, so its requests can't time out.
     const { key } = limited.requests.find(({ waitedMs }) => waitedMs < 5)!
     limited.cluster.network.partition(['a'], ['b', 'c'])
     await limited.send('', '', afterMs)
@@ -93,7 +93,7 @@ describe.each(kinds)('the %s store', (kind) => {
     expect(limited.reports).toEqual(['rate-limit-local'])
   })
 
-  test('does not answer from the old count of an owner that was replaced during its pause [slow]', async () => {
+  test("doesn't use the stale count of an owner that was replaced while paused [slow]", async () => {
     const limited = new LimitedCluster(kind, ten)
     await sendAll(limited, 'a', 1000)
     await sendAll(limited, 'a', 1000)
@@ -107,7 +107,7 @@ describe.each(kinds)('the %s store', (kind) => {
     expect(limited.reports).toEqual([])
   })
 
-  test('goes on at once, and reports it, when the majority has failed [slow]', async () => {
+  test('keeps answering without delay, and warns, when a majority of nodes have failed [slow]', async () => {
     const limited = new LimitedCluster(kind, ten)
     await sendAll(limited, 'a', 1000)
     limited.cluster.crash('b')
@@ -115,7 +115,7 @@ describe.each(kinds)('the %s store', (kind) => {
     await limited.send('', '', 15_000)
     await sendAll(limited, 'a', 1500)
     expect(Math.max(...limited.requests.slice(keys.length).map(({ waitedMs }) => waitedMs))).toBeLessThan(100)
-    // The node has no replica of the counters that b and c shared.
+    // Counters that only b and c held start over, because this node has no replica of them.
     expect(lastHits(limited).sort()).toEqual([1, 2])
     expect(limited.reports).toEqual(['rate-limit-local'])
   })

@@ -41,7 +41,7 @@ interface Request extends Answer {
   readonly waitedMs: number
 }
 
-/** The processes a, b and c with one store each, and the requests that they have answered. */
+/** Three processes (a, b and c) with one store each. Records the requests that they answer. */
 export class LimitedCluster extends SimulatedDeployment<Limiter> {
   readonly requests: Request[] = []
 
@@ -53,7 +53,7 @@ export class LimitedCluster extends SimulatedDeployment<Limiter> {
     this.startAll('abc', 5000)
   }
 
-  /** The kinds of the diagnostics of rate limits. */
+  /** The kind of each rate limit diagnostic reported so far. */
   get reports(): string[] {
     return this.diagnostics.map(({ kind }) => kind)
   }
@@ -62,7 +62,7 @@ export class LimitedCluster extends SimulatedDeployment<Limiter> {
     return this.requests.filter(({ isAllowed }) => isAllowed)
   }
 
-  /** Sends one request to each of the hosts, which are single letters, and then lets time pass. */
+  /** Sends one request to each host (one letter per host), then advances time by `thenMs`. */
   async send(hosts: string, key: string, thenMs = 0): Promise<void> {
     const sentMs = this.nowMs
     for (const host of hosts) {

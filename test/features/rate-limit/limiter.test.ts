@@ -2,17 +2,17 @@ import { hitsOf } from '../../../src/features/rate-limit/counter.js'
 import { decodeGroups, keyOf } from '../../../src/features/rate-limit/protocol.js'
 import { counterWith, silence, startWithPeers } from './scripted-peers.js'
 
-/** With a tolerance of 1, the allowance is 2. */
+/** Starts a store with scripted peers. A tolerance of 1 gives it an allowance of 2 hits. */
 const start = async (tolerance: number) => {
   const setup = await startWithPeers({ tolerance })
   const { store, p, remote } = setup
-  /** Counts a hit, and tells whether its request waits for the owner. */
+  /** Counts a hit, and returns whether the request had to wait for the owner. */
   const waits = (): Promise<boolean> =>
     Promise.race([
       store.increment(remote).then(() => false),
       new Promise<boolean>((resolve) => setImmediate(resolve, true)),
     ])
-  /** The updates that the owner has received, each as its command and the number of hits that it reports. */
+  /** Returns the updates that the owner has received, each as its command and the number of hits it reports. */
   const received = (): string[] =>
     p.update.mock.calls
       .flat(2)
@@ -21,13 +21,13 @@ const start = async (tolerance: number) => {
   return { ...setup, waits, received }
 }
 
-test('the requests of one turn reach their owner in one batch', async () => {
+test('requests made in the same turn reach their owner in one batch', async () => {
   const { cluster, store, p, remote } = await start(0)
   await cluster.settle(Promise.all([store.increment(remote), store.increment(remote)]))
   expect(p.update).toHaveBeenCalledTimes(1)
 })
 
-test('a request waits for the owner beyond the allowance, which includes hits in flight, and beyond the limit', async () => {
+test('a request waits for the owner once the allowance (counting in-flight hits) or the limit is used up', async () => {
   const { cluster, p, waits } = await start(1)
   p.update.mockImplementation((updates) => updates.map(() => ({ addedHits: 1, counter: counterWith(3) })))
   expect([await waits(), await waits(), await waits(), await waits()]).toEqual([false, false, true, true])
@@ -42,13 +42,13 @@ test('a blocked client gets no allowance, even after its hits have left the wind
   expect(await waits()).toBe(true)
 })
 
-test("an estimate is the owner's answer plus the hits that the answer lacks", async () => {
+test("an estimate is the owner's answer plus any hits that the answer doesn't include yet", async () => {
   const { cluster, store, remote, hit } = await start(1)
   await cluster.settle(Promise.all([store.get(remote), store.increment(remote)]))
   expect(await hit(remote)).toBe(3)
 })
 
-test('admitted hits are sent after 250 ms, and again until the owner accepts them', async () => {
+test('admitted hits are sent after 250 ms, and resent until the owner accepts them', async () => {
   const { cluster, p, waits, received } = await start(1)
   p.update.mockReturnValueOnce(['later'])
   await waits()
@@ -58,7 +58,7 @@ test('admitted hits are sent after 250 ms, and again until the owner accepts the
   expect(received()).toEqual(['read 1', 'read 1'])
 })
 
-test('a store that closes sends its hits at once, and has no allowance any more', async () => {
+test('a closing store sends its hits immediately and gives up its allowance', async () => {
   const { cluster, store, waits, received } = await start(1)
   await waits()
   void store.close()
@@ -66,7 +66,7 @@ test('a store that closes sends its hits at once, and has no allowance any more'
   expect([received(), await waits()]).toEqual([['read 1'], true])
 })
 
-test('hits that have timed out are not sent again, and no request waits until the owner answers a probe', async () => {
+test("after a timeout, hits aren't resent and requests stop waiting until the owner answers a probe", async () => {
   const { cluster, p, waits, received, warnings } = await start(0)
   p.update.mockImplementationOnce(silence).mockImplementationOnce(silence).mockReturnValueOnce(['later'])
   await waits()
@@ -77,7 +77,7 @@ test('hits that have timed out are not sent again, and no request waits until th
   expect([await waits(), warnings.length]).toEqual([true, 1])
 })
 
-test('a request that the owner keeps postponing ends within timeoutMs, and its hit is sent later', async () => {
+test('a request that the owner keeps postponing resolves within timeoutMs, and its hit is sent later', async () => {
   const { cluster, store, p, remote, received } = await start(0)
   for (const [from, to] of ['ap', 'pa']) cluster.network.setLink(from!, to!, { latencyMs: 100 })
   p.update.mockImplementation((updates) =>
@@ -88,7 +88,7 @@ test('a request that the owner keeps postponing ends within timeoutMs, and its h
   expect(received().at(-1)).toBe('read 1')
 })
 
-test('a leave waits for a request that pauses between two attempts', async () => {
+test('leave() waits for a request that is backing off between attempts', async () => {
   const { cluster, gossip, p, waits, received } = await start(0)
   for (let i = 0; i < 6; i++) p.update.mockReturnValueOnce(['later'])
   await waits()
@@ -96,7 +96,7 @@ test('a leave waits for a request that pauses between two attempts', async () =>
   expect(received()).toHaveLength(7)
 })
 
-test('a hit goes to the next owner if its owner ends without an answer', async () => {
+test('a hit goes to the next owner if its owner leaves without answering', async () => {
   const { cluster, p, remote, waits, hit, warnings } = await start(0)
   p.update.mockImplementation(silence)
   await waits()
@@ -106,7 +106,7 @@ test('a hit goes to the next owner if its owner ends without an answer', async (
   expect([await hit(remote), warnings]).toEqual([2, []])
 })
 
-test('a key that 10,000 others evict sends its hits at once, and gets no new allowance [slow]', async () => {
+test('a key evicted by 10,000 others has its hits sent immediately, and gets no new allowance [slow]', async () => {
   const { cluster, store, waits, received } = await start(1)
   await waits()
   for (let i = 0; i < 10_000; i++) void store.increment(String(i))
@@ -115,7 +115,7 @@ test('a key that 10,000 others evict sends its hits at once, and gets no new all
   expect(received()).toEqual(['read 1', 'increment 0'])
 })
 
-test('a process keeps the unsent hits of at most 20,000 keys for a silent owner [slow]', async () => {
+test('a process buffers unsent hits for at most 20,000 keys while an owner is unresponsive [slow]', async () => {
   const { cluster, store, p, own, remote, hit } = await start(0)
   p.update.mockImplementationOnce(silence).mockImplementationOnce(silence)
   await hit(remote)
@@ -125,7 +125,7 @@ test('a process keeps the unsent hits of at most 20,000 keys for a silent owner 
   expect(p.update.mock.calls.flat(2).filter(({ admitted }) => admitted.length > 0)).toHaveLength(20_000)
 })
 
-test('1,100 replaced members take away the allowance only until their window has passed [slow]', async () => {
+test('replacing a member 1,100 times only removes the allowance until the window has passed [slow]', async () => {
   const { cluster, p, waits } = await start(1)
   for (let id = 1; id <= 1100; id++) {
     p.register({ id })

@@ -1,14 +1,14 @@
-// Each store gets the same random calls as the memory store of its library, at the same times.
+// Makes the same random calls, at the same times, to each of our stores and to its library's own memory store.
 import { ThrottlerStorageService } from '@nestjs/throttler/dist/throttler.service.js'
 import { MemoryStore, type Options, type Store } from 'express-rate-limit'
 import fc from 'fast-check'
 import { createRateLimitStore, createThrottlerStorage } from 'grapevine-rx/rate-limit'
 import { SimulatedCluster } from 'grapevine-rx/testing'
 
-// Jest cannot load NestJS 12, of which the memory storage needs only this decorator.
+// Jest can't load NestJS 12, and the memory storage only needs this one decorator from it.
 jest.mock('@nestjs/common', () => ({ Injectable: () => () => undefined }))
 
-/** A lone node, whose commands take no virtual time. `Date.now` shows its clock. */
+/** Starts a single node, whose commands take no virtual time, and makes `Date.now` follow its clock. */
 const startNode = () => {
   const cluster = new SimulatedCluster()
   const gossip = cluster.start('a')
@@ -25,7 +25,7 @@ afterEach(() => jest.restoreAllMocks())
 const pausesMs = fc.constantFrom(0, 0, 1, 499, 500, 1000, 2000)
 let runs = 0
 
-test('the store of express-rate-limit answers as its MemoryStore does', async () => {
+test("the express-rate-limit store gives the same results as the library's MemoryStore", async () => {
   const { cluster, gossip, settle } = startNode()
   const store: Store = createRateLimitStore(gossip, 'api')
   const memory: Store = new MemoryStore()
@@ -38,7 +38,7 @@ test('the store of express-rate-limit answers as its MemoryStore does', async ()
     for (const [pauseMs, method, client] of calls) {
       const key = `${runs} ${client}`
       cluster.advanceBy(pauseMs)
-      // The middleware decrements only within a window.
+      // The middleware only decrements during an open window.
       if (method === 'decrement' && (await memory.get!(key)) === undefined) continue
       const expected = await memory[method]!(key)
       expect(await settle(store[method]!(key))).toEqual(expected)
@@ -48,8 +48,8 @@ test('the store of express-rate-limit answers as its MemoryStore does', async ()
   await memory.shutdown?.()
 })
 
-describe('the storage of @nestjs/throttler', () => {
-  test('answers as its memory storage does', async () => {
+describe('the @nestjs/throttler storage', () => {
+  test("gives the same results as the library's memory storage", async () => {
     const { cluster, gossip, settle } = startNode()
     const storage = createThrottlerStorage(gossip, 'api')
     const memory = new ThrottlerStorageService()
@@ -63,7 +63,7 @@ describe('the storage of @nestjs/throttler', () => {
       for (const pauseMs of pauses) {
         cluster.advanceBy(pauseMs)
         const expected = await memory.increment(...call)
-        // Without a block, the memory storage gives the negative time since 1970, which the guard ignores.
+        // When the client isn't blocked, the memory storage returns minus the time since 1970, which the guard ignores.
         const timeToBlockExpire = expected.isBlocked ? expected.timeToBlockExpire : 0
         expect(await settle(storage.increment(...call))).toEqual({ ...expected, timeToBlockExpire })
       }
@@ -72,7 +72,7 @@ describe('the storage of @nestjs/throttler', () => {
     memory.onApplicationShutdown()
   })
 
-  test('keeps a request in a high limit for at most a hundredth of the window longer', async () => {
+  test('expires hits at most 1% of the window late when the limit is high', async () => {
     const { cluster, gossip, settle } = startNode()
     const storage = createThrottlerStorage(gossip, 'api')
     cluster.advanceBy(5000)

@@ -7,15 +7,15 @@ const releasing = (client: string, hits: number) => ({ copies: [copyOf(client, h
 const copies = (length: number, prefix = '') =>
   Array.from({ length }, (_, i) => ({ key: `${prefix}${i}`, counter: counterWith(1), ageMs: 0 }))
 
-describe('the owner of a slot', () => {
-  test('claims it once, and continues from the counters of its peers', async () => {
+describe("a slot's owner", () => {
+  test("claims the slot once, and continues from its peers' counters", async () => {
     const { p, own, hit } = await startWithPeers()
     p.release.mockReturnValue(releasing(own, 5))
     expect([await hit(own), await hit(own)]).toEqual([6, 7])
     expect(p.release).toHaveBeenCalledTimes(1)
   })
 
-  test('releases it to a claimant that gossip has not shown, and asks that claimant before it counts again', async () => {
+  test('releases the slot to a claimant not yet seen in gossip, and asks that claimant before counting again', async () => {
     const { q, own, hit } = await startWithPeers()
     await hit(own)
     expect(await q.ask('release', [slotOf(own)])).toMatchObject({
@@ -26,14 +26,14 @@ describe('the owner of a slot', () => {
     expect(await hit(own)).toBe(7)
   })
 
-  test('also asks the claimants that its peers name', async () => {
+  test('also asks any claimants named by its peers', async () => {
     const { p, q, own, hit } = await startWithPeers()
     p.release.mockReturnValue({ copies: [], claimants: [q.gossip.name] })
     q.release.mockReturnValue(releasing(own, 5))
     expect(await hit(own)).toBe(6)
   })
 
-  test('asks all peers again if one of them ends during the claim', async () => {
+  test('asks all peers again if one of them closes during the claim', async () => {
     const { cluster, store, p, q, own, warnings } = await startWithPeers()
     p.release.mockReturnValueOnce({ copies: [], claimants: [q.gossip.name] }).mockReturnValue(releasing(own, 5))
     q.release.mockImplementation(silence)
@@ -43,20 +43,20 @@ describe('the owner of a slot', () => {
     expect([(await cluster.settle(info)).totalHits, warnings]).toEqual([6, []])
   })
 
-  test('warns and counts anyway if a peer does not answer the claim', async () => {
+  test("warns and counts anyway if a peer doesn't answer the claim", async () => {
     const { p, own, hit, warnings } = await startWithPeers()
     p.release.mockImplementation(silence)
     expect([await hit(own), warnings]).toEqual([1, [expect.stringContaining('did not hand over its counters')]])
   })
 
-  test('fetches the key of a waiting request ahead of a slow transfer', async () => {
+  test("fetches a waiting request's key ahead of a slow transfer", async () => {
     const { p, own, hit, warnings } = await startWithPeers()
     p.release.mockImplementation(silence)
     p.fetch.mockReturnValue(releasing(own, 5))
     expect([await hit(own), p.fetch.mock.calls[0], warnings]).toEqual([6, [[keyOf(own)]], []])
   })
 
-  test('ends a claim after a minute and warns, if a peer sends single keys but never completes its transfer [slow]', async () => {
+  test('ends a claim with a warning after a minute if a peer serves keys but never finishes its transfer [slow]', async () => {
     const { cluster, p, own, hit, warnings } = await startWithPeers()
     p.release.mockImplementation(silence)
     p.fetch.mockReturnValue(releasing(own, 5))
@@ -67,7 +67,7 @@ describe('the owner of a slot', () => {
     expect(warnings).toEqual([expect.stringContaining('did not hand over its counters')])
   })
 
-  test('releases it to a claimant that fetches a key, and sends only that key', async () => {
+  test('releases the slot to a claimant that fetches a key, and sends only that key', async () => {
     const { p, q, own, hit } = await startWithPeers()
     await hit(own)
     await p.ask('replicate', copies(1000))
@@ -86,7 +86,7 @@ describe('the owner of a slot', () => {
     expect(await p.ask('update', [{ key: keyOf(client), admitted: [], command }])).toEqual(['later'])
   })
 
-  test('counts without a peer that has another format, and names both versions', async () => {
+  test('ignores a peer with a different format version, and names both versions in a warning', async () => {
     const { cluster, p, remote, hit, warnings } = await startWithPeers()
     p.register({ format: 2 })
     await cluster.advanceByAsync(2000)
@@ -94,7 +94,7 @@ describe('the owner of a slot', () => {
     expect(warnings).toEqual([expect.stringMatching(/uses version 2 .* reads only version 1/)])
   })
 
-  test('refuses new keys while it is full, but keeps counting known keys and accepting copies [slow]', async () => {
+  test('stores no new keys while full, but still counts known keys and accepts copies [slow]', async () => {
     const { cluster, store, p, own, clientOf, hit, warnings } = await startWithPeers()
     await hit(own)
     for (let i = 0; i < 10; i++) await p.ask('replicate', copies(maxCounters / 10, `${i}.`))
@@ -108,8 +108,8 @@ describe('the owner of a slot', () => {
   })
 })
 
-describe('replication', () => {
-  test('repeats a change until a peer that stays has acknowledged it', async () => {
+describe('counter replication', () => {
+  test("resends a change until a peer that isn't leaving acknowledges it", async () => {
     const { cluster, p, own, hit } = await startWithPeers()
     p.replicate.mockReturnValueOnce({ isLeaving: true })
     await hit(own)
@@ -117,7 +117,7 @@ describe('replication', () => {
     expect(p.replicate).toHaveBeenCalledTimes(2)
   })
 
-  test('sends a counter again that has changed before its acknowledgement', async () => {
+  test('resends a counter that changed before it was acknowledged', async () => {
     const { cluster, store, p, own, hit } = await startWithPeers()
     p.replicate.mockImplementationOnce(() => store.increment(own).then(() => ({ isLeaving: false })))
     await hit(own)
@@ -125,7 +125,7 @@ describe('replication', () => {
     expect(p.replicate.mock.lastCall?.[0][0]?.counter).toMatch(/,2$/)
   })
 
-  test('forwards a copy once, and again to a new store with the same name', async () => {
+  test("forwards a copy once, and again if a new store takes the peer's place", async () => {
     const { cluster, p, q, remote } = await startWithPeers()
     for (let i = 0; i < 2; i++) {
       await q.ask('replicate', [copyOf(remote, 5)])
@@ -137,14 +137,14 @@ describe('replication', () => {
     expect(p.replicate).toHaveBeenCalledTimes(2)
   })
 
-  test('passes the age of a counter on, so that its window does not start again', async () => {
+  test("forwards a counter's age, so that its window doesn't restart", async () => {
     const { cluster, p, q, remote } = await startWithPeers()
     await q.ask('replicate', [{ ...copyOf(remote, 5), ageMs: 7000 }])
     await cluster.advanceByAsync(300)
     expect(p.replicate.mock.lastCall?.[0]).toMatchObject([{ ageMs: 7100 }])
   })
 
-  test('sends the next page only after the acknowledgement of the last one', async () => {
+  test('waits for each page to be acknowledged before sending the next', async () => {
     const { cluster, p, q } = await startWithPeers()
     p.replicate.mockImplementation(silence)
     await q.ask('replicate', copies(2000))
@@ -153,7 +153,7 @@ describe('replication', () => {
     expect(p.replicate.mock.lastCall?.[0].length).toBeLessThan(1500)
   })
 
-  test('delays a leave for as long as pages are acknowledged', async () => {
+  test('delays leave() for as long as pages keep being acknowledged', async () => {
     const { cluster, gossip, p, q, warnings } = await startWithPeers()
     p.replicate.mockReturnValue(timer(2000, cluster.scheduler).pipe(map(() => ({ isLeaving: false }))))
     await q.ask('replicate', copies(2000))
@@ -161,7 +161,7 @@ describe('replication', () => {
     expect([p.replicate.mock.calls.flat(2).length, warnings]).toEqual([2000, []])
   })
 
-  test('delays a leave for 5 s without an acknowledgement, and tells senders that the process leaves', async () => {
+  test('delays leave() for 5 s without an acknowledgement, and tells senders that the process is leaving', async () => {
     const { cluster, gossip, p, own, hit, warnings } = await startWithPeers()
     p.replicate.mockReturnValue({ isLeaving: true })
     await hit(own)

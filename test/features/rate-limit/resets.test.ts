@@ -4,12 +4,14 @@ import { silence, startWithPeers } from './scripted-peers.js'
 
 const users = Array.from({ length: 20 }, (_, i) => `user-${i}`)
 
-/** Three processes. Each user has a hit that the backup has, and one that only the owner has. */
+/**
+ * Starts three processes. Each user gets two hits: one that has reached the backup, and one that only the owner has.
+ */
 const start = async () => {
   const fleet = new SimulatedDeployment(({ gossip }) => createRateLimitStore(gossip, 'logins'))
   const { cluster } = fleet
   fleet.startAll('abc', 3000)
-  /** The different counts of the users after one more hit. */
+  /** Sends one more hit per user to `host`, and returns the distinct counts. */
   const hit = async (host: string): Promise<number[]> => {
     const infos = await cluster.settle(Promise.all(users.map((user) => fleet.on(host).increment(user))))
     return [...new Set(infos.map(({ totalHits }) => totalHits))]
@@ -21,7 +23,7 @@ const start = async () => {
   return { fleet, cluster, hit, reset }
 }
 
-test.each([0, 15_000])('a reset takes effect if the owner hangs for %i ms after it [slow]', async (hangMs) => {
+test.each([0, 15_000])('a reset takes effect even if the owner stays hung for another %i ms [slow]', async (hangMs) => {
   const { cluster, hit, reset } = await start()
   cluster.pause('c')
   await hit('b')
@@ -32,7 +34,7 @@ test.each([0, 15_000])('a reset takes effect if the owner hangs for %i ms after 
   expect([await hit('a'), await hit('b')]).toEqual([[1], [2]])
 })
 
-test('a second reset takes effect if all processes that know the first one hang [slow]', async () => {
+test('a second reset takes effect even if every process that knows of the first one hangs [slow]', async () => {
   const { cluster, hit, reset } = await start()
   await reset('c')
   await hit('c')
@@ -45,7 +47,7 @@ test('a second reset takes effect if all processes that know the first one hang 
   expect(await hit('a')).toEqual([1])
 })
 
-test('a reset takes effect if the owner crashes before it has told its backup', async () => {
+test('a reset takes effect even if the owner crashes before telling its backup', async () => {
   const { cluster, hit, reset } = await start()
   await reset()
   cluster.crash('c')
@@ -53,7 +55,7 @@ test('a reset takes effect if the owner crashes before it has told its backup', 
   expect(await hit('a')).toEqual([1])
 })
 
-test('a process that a deploy ends delivers its resets when their owner resumes [slow]', async () => {
+test('a process that leaves during a deploy delivers its pending resets when the owner resumes [slow]', async () => {
   const { fleet, cluster, hit, reset } = await start()
   cluster.pause('c')
   await hit('b')
@@ -67,7 +69,7 @@ test('a process that a deploy ends delivers its resets when their owner resumes 
   expect(await hit('d')).toEqual([1])
 })
 
-test('a process repeats a reset until the owner confirms it, and meanwhile counts from zero', async () => {
+test('a process retries a reset until the owner confirms it, and counts from zero in the meantime', async () => {
   const { cluster, store, p, remote, hit } = await startWithPeers()
   await hit(remote)
   p.update.mockImplementationOnce(silence)
@@ -80,7 +82,7 @@ test('a process repeats a reset until the owner confirms it, and meanwhile count
   expect(kinds).toEqual(['increment', 'reset', 'read', 'reset', 'reset'])
 })
 
-test('a process refuses a reset while 20,000 others wait for their owner [slow]', async () => {
+test('resetKey rejects with OVERLOADED while 20,000 other resets are waiting for their owner [slow]', async () => {
   const { cluster, store, p, own, remote, hit } = await startWithPeers()
   p.update.mockImplementation(silence)
   await hit(remote)

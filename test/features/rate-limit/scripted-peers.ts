@@ -9,7 +9,7 @@ const channel = 'rate-limit.api'
 
 export const silence = (): Promise<never> => new Promise(() => {})
 
-/** A counter in which another writer has just counted some hits. */
+/** Returns an encoded counter in which another writer has just counted `hits` hits. */
 export const counterWith = (hits: number): string => `7,2,60000,-60000,0,0,0,${hits}`
 
 export const copyOf = (client: string, hits: number): Copy => ({
@@ -20,7 +20,7 @@ export const copyOf = (client: string, hits: number): Copy => ({
 
 export const slotOf = (client: string): number => slotIndexOf(keyOf(client))
 
-/** A node that speaks the protocol of the rate limit. The test decides what it answers, and so can force each race. */
+/** Starts a node that speaks the rate limit protocol. Tests script its answers to force specific races. */
 const startPeer = (cluster: SimulatedCluster, host: string) => {
   const gossip = cluster.start(host)
   const messages = createMessages(gossip, { namespace: channel })
@@ -40,7 +40,7 @@ const startPeer = (cluster: SimulatedCluster, host: string) => {
   return { ...handlers, gossip, messages, register, ask }
 }
 
-/** A store with a limit of 4 on the host `a`, and the scripted peers `p` and `q`. Only `p` has registered. */
+/** Starts a store with a limit of 4 on host `a`, plus the scripted peers `p` and `q`. Only `p` is registered. */
 export const startWithPeers = async (options: RateLimitOptions = {}) => {
   const cluster = new SimulatedCluster({ link: { latencyMs: 1 } })
   const p = startPeer(cluster, 'p')
@@ -55,7 +55,7 @@ export const startWithPeers = async (options: RateLimitOptions = {}) => {
   cluster.advanceBy(1000)
 
   const names = cluster.names.map((host) => cluster.gossip(host).name)
-  /** Finds a client whose slot has these hosts as its first candidates. */
+  /** Finds a client whose slot ranks these hosts as its top candidates, in order. */
   const clientOf = (hosts: string): string => {
     const wanted = Array.from(hosts, (host) => cluster.gossip(host).name)
     for (let i = 0; ; i++) {

@@ -1,4 +1,4 @@
-// Counters outlive a deploy, so each call may come with other settings.
+// Counters outlive deploys, so the settings can change from one call to the next.
 import fc from 'fast-check'
 import { createThrottlerStorage } from 'grapevine-rx/rate-limit'
 import { SimulatedCluster } from 'grapevine-rx/testing'
@@ -20,7 +20,7 @@ test.each([
   ['a shorter block', { blockMs: Infinity }, { blockMs: 1000 }],
   ['a block of 0 ms and a shorter window', { blockMs: hourMs }, { ttlMs: 1000 }],
   ['a higher limit during its block', { blockMs: hourMs }, { blockMs: hourMs, limit: 5 }],
-])('a refused client passes at once after %s', async (_, before, after) => {
+])('a blocked client is allowed immediately after switching to %s', async (_, before, after) => {
   const { cluster, hit } = start()
   await hit(before)
   expect(await hit(before)).toMatchObject({ isBlocked: true })
@@ -31,7 +31,7 @@ test.each([
 test.each([
   ['a longer window', { ttlMs: hourMs }],
   ['a block', { ttlMs: 1000, blockMs: hourMs }],
-])('a counter outlives its first window after %s', async (_, settings) => {
+])('a counter outlives its original window after switching to %s', async (_, settings) => {
   const { cluster, hit } = start()
   await hit({ ttlMs: 1000 })
   await hit(settings)
@@ -39,7 +39,7 @@ test.each([
   expect(await hit(settings)).toMatchObject({ isBlocked: true })
 })
 
-test('a client that waits for Retry-After passes, also after the limit was lowered', async () => {
+test('a client that waits for Retry-After is allowed, even if the limit has been lowered', async () => {
   const pausesMs = fc.array(fc.nat(2000), { minLength: 3, maxLength: 4 })
   const property = fc.asyncProperty(
     pausesMs,

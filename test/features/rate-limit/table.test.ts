@@ -13,7 +13,7 @@ const member = fc.record({
   isLive: fc.constantFrom(true, true, true, false),
 })
 
-test('the placement of the slots depends only on the members, and not on the changes that led to them', () => {
+test('slot placement depends only on the current members, not on the order of membership changes', () => {
   const cluster = new Cluster(new SimulatedCluster().start('a'), 'rate-limit.api', 'api', 100)
   const placementAfter = (views: readonly Member[][]): string[] => {
     const { slots } = new Table(Object.assign(cluster, { members$: from(views) }))

@@ -4,11 +4,11 @@ import { createRateLimitStore } from 'grapevine-rx/rate-limit'
 import { SimulatedCluster } from 'grapevine-rx/testing'
 import { kinds, LimitedCluster } from './limited-cluster.js'
 
-/** Each of three processes has an allowance of 3. */
+/** Gives each of the three processes an allowance of 3. */
 const thirty = { limit: 30, windowMs: 60_000, tolerance: 0.3 }
 
-describe.each(kinds)('the tolerance of the %s store', (kind) => {
-  test('lets ordinary requests pass at once, and the owner counts all of them', async () => {
+describe.each(kinds)('the %s store with a tolerance', (kind) => {
+  test('allows ordinary requests immediately, and the owner still counts them all', async () => {
     const limited = new LimitedCluster(kind, thirty)
     for (let i = 0; i < 3; i++) await limited.send('aaabbbccc', 'ada', 500)
     expect(limited.allowed.map(({ waitedMs }) => waitedMs)).toEqual(Array(27).fill(0))
@@ -17,13 +17,13 @@ describe.each(kinds)('the tolerance of the %s store', (kind) => {
     expect(limited.reports).toEqual([])
   })
 
-  test('leaves a small limit exact [slow]', async () => {
+  test('enforces a small limit exactly [slow]', async () => {
     const limited = new LimitedCluster(kind, { ...thirty, limit: 5 })
     await limited.send('abc'.repeat(5), 'ada', 500)
     expect(limited.allowed).toHaveLength(5)
   })
 
-  test('loses no hit of a process that leaves, and gives its share to no other [slow]', async () => {
+  test("keeps a leaving process's hits, and doesn't give its allowance to another process [slow]", async () => {
     const limited = new LimitedCluster(kind, thirty)
     await limited.send('ccc', 'ada')
     limited.cluster.leave('c')
@@ -34,7 +34,7 @@ describe.each(kinds)('the tolerance of the %s store', (kind) => {
     expect(limited.allowed).toHaveLength(33)
   })
 
-  test('does not count hits that are reported after their window in the next one [slow]', async () => {
+  test("doesn't count late-reported hits toward the next window [slow]", async () => {
     const limited = new LimitedCluster(kind, { ...thirty, windowMs: 2000 })
     await limited.send('aaaa', 'ada', 1900)
     await limited.send('bbb', 'ada', kind === 'express' ? 200 : 2050)
@@ -43,7 +43,7 @@ describe.each(kinds)('the tolerance of the %s store', (kind) => {
     expect(limited.allowed).toHaveLength(4 + 3 + 30)
   })
 
-  test('gives no new allowance to a key that a flood has displaced [slow]', async () => {
+  test("doesn't give a new allowance to a key that was evicted by a flood [slow]", async () => {
     const limited = new LimitedCluster(kind, thirty)
     await limited.send('a'.repeat(40), 'ada', 500)
     for (let i = 0; i < 100; i++) {
@@ -64,7 +64,7 @@ describe.each(kinds)('the tolerance of the %s store', (kind) => {
     { minLength: 15, maxLength: 30 },
   )
 
-  test('admits from the limit to limit * (1 + tolerance) requests of any client in a window [slow]', async () => {
+  test('allows a client between limit and limit * (1 + tolerance) requests per window [slow]', async () => {
     const property = fc.asyncProperty(
       bursts,
       fc.constantFrom(1, 20),
@@ -81,9 +81,9 @@ describe.each(kinds)('the tolerance of the %s store', (kind) => {
     await fc.assert(property, { numRuns: 15 })
   })
 
-  test('keeps the bound over many windows [slow]', async () => {
+  test('stays within the upper bound across many windows [slow]', async () => {
     const windowMs = 1000
-    // A span of one window overlaps two fixed windows.
+    // A window-length span can overlap two fixed windows.
     const bound = kind === 'express' ? 2 * 39 : 39
     const property = fc.asyncProperty(bursts, async (bursts) => {
       const limited = new LimitedCluster(kind, { ...thirty, windowMs })
@@ -112,7 +112,7 @@ describe('the Express store with a tolerance', () => {
     return { a: stores[0]!, b: stores[1]!, settle }
   }
 
-  test('takes back a hit that it has not reported yet, and a reset covers those of other processes', async () => {
+  test("decrements a hit that it hasn't sent yet, and resets other processes' unsent hits", async () => {
     const { a, b, settle } = start(10)
     await Promise.all([a.increment('ada'), a.increment('ada')])
     await settle(a.decrement('ada'))
@@ -122,7 +122,7 @@ describe('the Express store with a tolerance', () => {
     expect(await settle(a.get('ada'))).toBeUndefined()
   })
 
-  test('reports its hits when it closes', async () => {
+  test('sends its pending hits when it closes', async () => {
     const { a, b, settle } = start(10)
     await a.increment('ada')
     await settle(a.close(), 2000)
@@ -136,6 +136,6 @@ describe('the Express store with a tolerance', () => {
   })
 })
 
-test.each([-0.1, 10, NaN])('the tolerance %d is refused', (tolerance) => {
+test.each([-0.1, 10, NaN])('createRateLimitStore rejects a tolerance of %d', (tolerance) => {
   expect(() => createRateLimitStore(new SimulatedCluster().start('a'), 'api', { tolerance })).toThrow(ConfigError)
 })
