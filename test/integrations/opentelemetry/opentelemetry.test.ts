@@ -41,7 +41,7 @@ it('observe reports the same metrics as the inspector until the node stops', asy
   expect(joined?.dataPoints).toMatchObject([{ value: 0 }])
 })
 
-it('observe reports only finite numbers, and -1 for writes without a limit', async () => {
+it("observe reports only finite numbers, using -1 when there's no write limit", async () => {
   const reader = new Reader()
   observe(new SimulatedCluster().start('ada'), new MeterProvider({ readers: [reader] }).getMeter('test'))
 

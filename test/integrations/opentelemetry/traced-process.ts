@@ -1,4 +1,5 @@
-// One of the two processes of `tracing.slow.test.ts`. It has the real SDK, and sends each finished span to its parent.
+// Runs as either the caller or the service in `tracing.slow.test.ts`. Uses the real OpenTelemetry SDK and sends each
+// finished span to the parent process.
 import { quiet } from '../nestjs/scenarios/support.js'
 import { Controller, Module } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
@@ -33,7 +34,7 @@ new NodeTracerProvider({
   spanProcessors: [{ onStart: () => undefined, onEnd, forceFlush: done, shutdown: done }],
 }).register()
 
-// As with Sentry, a copy of each context becomes active, and only the active context is injected.
+// Mimic Sentry, which activates a copy of each context and only injects the active one.
 const activate = context.with.bind(context)
 const inject = propagation.inject.bind(propagation)
 context.with = (given, ...rest) => activate(given.setValue(Symbol.for('copy'), true), ...rest)
@@ -42,7 +43,7 @@ propagation.inject = (given, ...rest) => {
 }
 
 const tracer = trace.getTracer('application')
-/** A span of the application, whose parent shows the active context. */
+/** Records an application span. Its parent reveals which context was active. */
 const mark = (label: string): number => {
   tracer.startSpan(label).end()
   return 1

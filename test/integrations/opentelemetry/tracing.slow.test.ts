@@ -12,7 +12,7 @@ const spans: FinishedSpan[] = []
 const arrivals = new Subject<void>()
 let caller: RunningProcess
 
-/** Resolves to the port of the process's node. */
+/** Starts a traced process and returns it along with its node's port. */
 const start = (...args: string[]): Promise<{ child: RunningProcess; port: number }> =>
   new Promise((resolve, reject) => {
     const started = forkNode(join(folder, 'process.mjs'), args, { nodeOptions: nssocketFlags })
@@ -49,7 +49,7 @@ const treeOf = (parent: FinishedSpan): string[] => {
   return [parent.line, ...children.flatMap(treeOf).map((line) => `  ${line}`)]
 }
 
-/** Lets the caller act inside a root span. Resolves to all new spans as trees, once there are `count` of them. */
+/** Has the caller run `action` inside a root span. Waits for `count` spans, then returns them as an indented tree. */
 const traceOf = (action: Action, count: number): Promise<string[]> => {
   spans.length = 0
   caller.send(action)
@@ -106,12 +106,12 @@ test.each<[string, Action, string[]]>([
     'nestEvent',
     ['caller PRODUCER send user.*', '  service CONSUMER process user.*', '    service INTERNAL query'],
   ],
-])('%s across two processes is one trace', async (_, action, lines) => {
+])('%s produces a single trace across both processes', async (_, action, lines) => {
   const expected = [`caller INTERNAL ${action}`, ...lines.map((line) => `  ${line}`)]
   expect(await traceOf(action, expected.length)).toEqual(expected)
 })
 
-test('the spans of a request name the topic and the other node', async () => {
+test("a request's spans have attributes for the topic and the peer", async () => {
   await traceOf('request', 5)
   const attributesOf = (kind: string): unknown => spans.find(({ line }) => line.includes(kind))?.attributes
   const common = { 'rpc.system': 'grapevine-rx', 'rpc.method': 'stock' }
@@ -119,6 +119,6 @@ test('the spans of a request name the topic and the other node', async () => {
   expect(attributesOf('SERVER')).toEqual({ ...common, 'grapevine.peer': 'caller' })
 })
 
-test('the traffic of a shared map has no spans', async () => {
+test("shared map traffic doesn't create spans", async () => {
   expect(await traceOf('mapWrite', 1)).toEqual(['caller INTERNAL mapWrite'])
 })

@@ -1,4 +1,4 @@
-// Real connections. The other files of this folder run in virtual time.
+// These tests use real connections. Most other files in this folder run in virtual time.
 import { filter, firstValueFrom } from 'rxjs'
 import { io as connect } from 'socket.io-client'
 import { until } from '../../support/polling.js'
@@ -7,7 +7,10 @@ import { clients, connected, ioOf, nodes, once, sockets, startServers, stopServe
 beforeEach(startServers)
 afterEach(stopServers)
 
-/** The clients that get an event. A second event follows it to all clients, and marks the end of the wait. */
+/**
+ * Calls `emit` and returns the indexes of the clients that received `event`. A follow-up broadcast tells us when to
+ * stop waiting.
+ */
 const receivers = async (event: string, emit: () => void): Promise<number[]> => {
   const heard: number[] = []
   clients.forEach((client, i) => client.once(event, () => heard.push(i)))
@@ -22,8 +25,8 @@ const a = 0
 const b = 1
 const c = 2
 
-describe('namespaces', () => {
-  test('questions in a new namespace reach the servers that have it, and do not wait for the others [slow]', async () => {
+describe('Socket.IO namespaces', () => {
+  test("acknowledged calls in a new namespace don't wait for servers that don't have it [slow]", async () => {
     ioOf(b)
       .of('/new')
       .on('ask', (answer: (value: number) => void) => answer(b))
@@ -35,12 +38,12 @@ describe('namespaces', () => {
   })
 })
 
-describe('broadcasts', () => {
+describe('Socket.IO broadcasts', () => {
   test('emit reaches the clients of all servers', async () => {
     expect(await receivers('x', () => ioOf(a).emit('x', 1))).toEqual([a, b, c])
   })
 
-  test('values and binary parts arrive as they were sent', async () => {
+  test('plain and binary arguments arrive unchanged', async () => {
     const heard = Promise.all(
       clients.map((client) => new Promise((resolve) => client.once('x', (...all) => resolve(all)))),
     )
@@ -50,7 +53,7 @@ describe('broadcasts', () => {
     }
   })
 
-  test('emit in a namespace reaches only the clients of that namespace', async () => {
+  test("emit in a namespace reaches only that namespace's clients", async () => {
     const others = nodes.map(({ io, port }) => {
       io.of('/custom')
       return connect(`http://127.0.0.1:${port}/custom`, { transports: ['websocket'] })
@@ -73,7 +76,7 @@ describe('broadcasts', () => {
   })
 })
 
-test('a broadcast reaches the local sockets before the next line runs', async () => {
+test('a Socket.IO broadcast is sent to local sockets synchronously', async () => {
   const heard: unknown[] = []
   clients[a]!.on('x', (value) => heard.push(value))
   const batch = [1, 2]
@@ -88,13 +91,13 @@ test('a broadcast reaches the local sockets before the next line runs', async ()
   expect(heard).toEqual([[1, 2], 'second', 'goodbye'])
 })
 
-describe('broadcasts with acknowledgements', () => {
-  test('emitWithAck with the flag local does not wait for the other servers [slow]', async () => {
+describe('Socket.IO broadcasts with acknowledgements', () => {
+  test("emitWithAck with the local flag doesn't wait for other servers [slow]", async () => {
     clients.forEach((client, i) => client.on('ask', (answer: (value: unknown) => void) => answer(i)))
     expect(await ioOf(a).local.timeout(5000).emitWithAck('ask')).toEqual([a])
   })
 
-  test('emitWithAck collects plain and binary answers from all clients', async () => {
+  test('emitWithAck collects plain and binary responses from all clients', async () => {
     clients.forEach((client, i) => client.on('ask', (answer: (value: unknown) => void) => answer(i)))
     clients.forEach((client, i) => client.on('bytes', (answer: (value: unknown) => void) => answer(Buffer.from([i]))))
     expect(((await ioOf(a).timeout(5000).emitWithAck('ask')) as number[]).sort()).toEqual([0, 1, 2])
@@ -102,11 +105,11 @@ describe('broadcasts with acknowledgements', () => {
     expect(answers.map(([byte]) => byte).sort()).toEqual([0, 1, 2])
   })
 
-  test('emitWithAck to an empty room resolves to no answers', async () => {
+  test('emitWithAck to an empty room resolves to an empty array', async () => {
     expect(await ioOf(a).to('nowhere').timeout(5000).emitWithAck('ask')).toEqual([])
   })
 
-  test('a silent client causes a timeout error with the answers of the others [slow]', async () => {
+  test("emit times out with the other clients' responses if one client doesn't respond [slow]", async () => {
     clients.slice(1).forEach((client, i) => client.on('ask', (answer: (value: unknown) => void) => answer(i)))
     const [error, answers] = await new Promise<[Error | null, number[]]>((resolve) =>
       ioOf(a)
@@ -116,7 +119,7 @@ describe('broadcasts with acknowledgements', () => {
     expect([error instanceof Error, answers.sort()]).toEqual([true, [0, 1]])
   })
 
-  test('emitWithAck reaches a single client on this or another server [slow]', async () => {
+  test('emitWithAck reaches a single client on either the local or a remote server [slow]', async () => {
     clients.forEach((client, i) => client.on('ask', (answer: (value: unknown) => void) => answer(i)))
     for (const i of [a, b]) {
       expect(await ioOf(a).to(sockets[i]!.id).timeout(5000).emitWithAck('ask')).toEqual([i])
@@ -127,8 +130,8 @@ describe('broadcasts with acknowledgements', () => {
   })
 })
 
-describe('sockets of all servers', () => {
-  /** The sockets in the room, after all servers have handled what the first one sent before. */
+describe('cluster-wide socket operations', () => {
+  /** Returns the indexes of the sockets in the room, once every server has handled server a's earlier operations. */
   const inRoom = async (room: string): Promise<number[]> => {
     await ioOf(a).fetchSockets()
     return [a, b, c].filter((i) => sockets[i]!.rooms.has(room))
@@ -147,30 +150,30 @@ describe('sockets of all servers', () => {
     expect([await inRoom('new'), await inRoom('old')]).toEqual([selected, others])
   })
 
-  test('an emit directly after socketsJoin reaches the new room', async () => {
+  test('an emit right after socketsJoin reaches the new room', async () => {
     ioOf(a).socketsJoin('new')
     expect(await receivers('x', () => ioOf(a).to('new').emit('x'))).toEqual([a, b, c])
   })
 
-  test('disconnectSockets delivers the preceding event first', async () => {
+  test('disconnectSockets delivers a preceding event before disconnecting', async () => {
     const events = clients.map((client) => Promise.all([once(client, 'x'), once(client, 'disconnect')]))
     ioOf(a).emit('x', 'last')
     ioOf(a).disconnectSockets(true)
     expect(await Promise.all(events)).toEqual(Array(3).fill(['last', 'io server disconnect']))
   })
 
-  test('fetchSockets accepts an answer of several megabytes', async () => {
+  test('fetchSockets handles a response of several megabytes', async () => {
     sockets[b]!.data = 'x'.repeat(3_000_000)
     expect(await ioOf(a).fetchSockets()).toHaveLength(3)
   })
 
-  test('fetchSockets finds a socket whose data is not JSON, without that data', async () => {
+  test("fetchSockets returns a socket with empty data if its data can't be serialized", async () => {
     sockets[b]!.data = { id: 1n }
     const [found] = await ioOf(a).in(sockets[b]!.id).fetchSockets()
     expect(found!.data).toEqual({})
   })
 
-  test('fetchSockets finds all sockets, those of a room, or local ones', async () => {
+  test("fetchSockets returns all sockets, a room's sockets or only local sockets", async () => {
     sockets[b]!.data = { user: 'bob' }
     await sockets[b]!.join('room')
     const all = await ioOf(a).fetchSockets()
@@ -186,8 +189,8 @@ describe('sockets of all servers', () => {
   })
 })
 
-describe('servers', () => {
-  test('serverSideEmit reaches the other servers, and not its sender', async () => {
+describe('calls between Socket.IO servers', () => {
+  test('serverSideEmit reaches the other servers but not the sender', async () => {
     ioOf(a).on('x', () => expect('the sender heard itself').toBe(''))
     const heard = [b, c].map((i) => new Promise((resolve) => ioOf(i).on('x', (...all) => resolve(all))))
     ioOf(a).serverSideEmit('x', 1, '2', { three: [Buffer.from([4])] })
@@ -197,12 +200,12 @@ describe('servers', () => {
     ])
   })
 
-  test('serverSideEmitWithAck collects the answers of the other servers', async () => {
+  test("serverSideEmitWithAck collects the other servers' responses", async () => {
     for (const i of [b, c]) ioOf(i).on('ask', (answer: (value: number) => void) => answer(i))
     expect((await ioOf(a).serverSideEmitWithAck('ask')).sort()).toEqual([1, 2])
   })
 
-  test('serverSideEmitWithAck does not wait for a server that stops meanwhile', async () => {
+  test("serverSideEmitWithAck doesn't wait for a server that stops before responding", async () => {
     ioOf(b).on('ask', (answer: (value: number) => void) => answer(b))
     ioOf(c).on('ask', () => void nodes[c]!.gossip.stop())
     expect(await ioOf(a).serverSideEmitWithAck('ask')).toEqual([b])
@@ -215,7 +218,7 @@ describe('servers', () => {
   })
 })
 
-test('a listener that throws at an event of another server causes a diagnostic [slow]', async () => {
+test('a listener that throws on a serverSideEmit event is reported as handler-failed [slow]', async () => {
   ioOf(b).on('x', () => {
     throw new Error('a bug')
   })

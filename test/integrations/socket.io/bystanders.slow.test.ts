@@ -1,4 +1,4 @@
-// What one client sends or chooses must not affect the other clients.
+// Checks that one client's data or room names can't disrupt other clients.
 import { shorten } from '../../../src/integrations/socket.io/socket-io.js'
 import { Site, type SiteOptions } from './simulated.js'
 
@@ -16,19 +16,22 @@ const excesses = [
   ['large', 'x'.repeat(10_000)],
 ] as const
 
-test.each(excesses)('an event that is too %s is reported, reaches no client, and ends no session', async (_, value) => {
-  const [a, b, c] = await start()
-  const away = await site.connect(b, ['room'])
-  const clients = [away, await site.connect(a, ['room']), await site.connect(b, ['room'])]
-  away.drop()
-  a.to('room').emit('x', value)
-  a.to('room').emit('x', 'next')
-  expect(await site.reconnect(away, c)).toBe(true)
-  expect(clients.map(({ heard }) => heard)).toEqual([['next'], ['next'], ['next']])
-  expect(site.diagnostics.map(({ kind }) => kind)).toEqual(['messages-lost'])
-})
+test.each(excesses)(
+  "an event that's too %s is dropped and reported, without breaking any client's session",
+  async (_, value) => {
+    const [a, b, c] = await start()
+    const away = await site.connect(b, ['room'])
+    const clients = [away, await site.connect(a, ['room']), await site.connect(b, ['room'])]
+    away.drop()
+    a.to('room').emit('x', value)
+    a.to('room').emit('x', 'next')
+    expect(await site.reconnect(away, c)).toBe(true)
+    expect(clients.map(({ heard }) => heard)).toEqual([['next'], ['next'], ['next']])
+    expect(site.diagnostics.map(({ kind }) => kind)).toEqual(['messages-lost'])
+  },
+)
 
-test('an event that is too deep does not keep the sessions of a room on one server from moving', async () => {
+test("an overly nested event for a single-server room doesn't stop its clients from recovering on another server", async () => {
   const [a, b] = await start({ routeByRoom: true })
   const client = await site.connect(a, ['room'])
   client.drop()
@@ -36,7 +39,7 @@ test('an event that is too deep does not keep the sessions of a room on one serv
   expect([await site.reconnect(client, b), client.heard]).toEqual([true, []])
 })
 
-test('a server that leaves hands over a session, however many earlier ones cannot be encoded', async () => {
+test("a leaving server hands over a session even if several earlier sessions can't be encoded", async () => {
   const [a, b] = await start()
   for (let i = 0; i < 6; i++) (await site.connect(a)).onServer().data = tooDeep
   const client = await site.connect(a)
@@ -44,7 +47,7 @@ test('a server that leaves hands over a session, however many earlier ones canno
   expect(await site.reconnect(client, b)).toBe(true)
 })
 
-test('a server that leaves hands over a session, although the rooms of the others do not fit into one message', async () => {
+test("a leaving server hands over a session even if other sessions' rooms don't fit in one message", async () => {
   const [a, b] = await start()
   for (const length of [3000, 3000, 3000, 10_000]) await site.connect(a, ['r'.repeat(length)])
   const client = await site.connect(a)
@@ -53,22 +56,25 @@ test('a server that leaves hands over a session, although the rooms of the other
   expect(site.diagnostics.map(({ kind }) => kind)).toEqual(['messages-lost'])
 })
 
-test('fetchSockets leaves out rooms of more than 32,000 bytes, however few characters they have', async () => {
+test('fetchSockets omits rooms over the 32,000-byte limit, counting bytes rather than characters', async () => {
   const [a, b] = await start()
   const { socket } = await site.connect(b, ['語'.repeat(11_000)])
   expect(await site.settle(a.fetchSockets())).toMatchObject([{ rooms: new Set([socket.id]) }])
 })
 
-test.each(excesses)('a local event that is too %s is reported, and its sessions can move', async (_, value) => {
-  const [a, b] = await start()
-  const client = await site.connect(a)
-  a.local.emit('x', value)
-  await site.settle(site.shutDown(a))
-  expect([await site.reconnect(client, b), client.heard]).toEqual([true, []])
-  expect(site.diagnostics.map(({ kind }) => kind)).toEqual(['messages-lost'])
-})
+test.each(excesses)(
+  "a local event that's too %s is reported, and doesn't stop a client from recovering on another server",
+  async (_, value) => {
+    const [a, b] = await start()
+    const client = await site.connect(a)
+    a.local.emit('x', value)
+    await site.settle(site.shutDown(a))
+    expect([await site.reconnect(client, b), client.heard]).toEqual([true, []])
+    expect(site.diagnostics.map(({ kind }) => kind)).toEqual(['messages-lost'])
+  },
+)
 
-test('without recovery, a local event has no limit', async () => {
+test('a local event has no size limit when recovery is disabled', async () => {
   site = new Site({ maxPayloadBytes: 8192 })
   const a = site.start('a')
   const client = await site.connect(a)
@@ -77,7 +83,7 @@ test('without recovery, a local event has no limit', async () => {
   expect(client.heard).toHaveLength(1)
 })
 
-test.each(excesses)('fetchSockets leaves out data that is too %s, and reports that', async (_, value) => {
+test.each(excesses)("fetchSockets omits and reports socket.data that's too %s", async (_, value) => {
   const [a, b] = await start()
   for (const name of [value, 'bob']) (await site.connect(b)).onServer().data = { name }
   const sockets = await site.settle(a.fetchSockets())
@@ -85,18 +91,21 @@ test.each(excesses)('fetchSockets leaves out data that is too %s, and reports th
   expect(site.diagnostics.map(({ message }) => message)).toEqual([expect.stringContaining('"socket.data"')])
 })
 
-test.each(excesses)('an acknowledgement that is too %s is reported, and the others arrive', async (_, excess) => {
-  const [a, b] = await start()
-  for (const value of [excess, 'yes']) {
-    const { socket } = await site.connect(b)
-    socket.on('ask', (answer: (value: unknown) => void) => answer(value))
-  }
-  const answers: unknown[] = []
-  const everybody = { rooms: new Set<string>(), flags: {} }
-  a.sockets.adapter.broadcastWithAck({ type: 2, data: ['ask'] }, everybody, jest.fn(), (one) => answers.push(one))
-  await site.advance(100)
-  expect([answers, site.diagnostics.map(({ kind }) => kind)]).toEqual([['yes'], ['messages-lost']])
-})
+test.each(excesses)(
+  "an acknowledgement that's too %s is dropped and reported, but the others still arrive",
+  async (_, excess) => {
+    const [a, b] = await start()
+    for (const value of [excess, 'yes']) {
+      const { socket } = await site.connect(b)
+      socket.on('ask', (answer: (value: unknown) => void) => answer(value))
+    }
+    const answers: unknown[] = []
+    const everybody = { rooms: new Set<string>(), flags: {} }
+    a.sockets.adapter.broadcastWithAck({ type: 2, data: ['ask'] }, everybody, jest.fn(), (one) => answers.push(one))
+    await site.advance(100)
+    expect([answers, site.diagnostics.map(({ kind }) => kind)]).toEqual([['yes'], ['messages-lost']])
+  },
+)
 
 const long = 'r'.repeat(200)
 
@@ -104,7 +113,7 @@ test.each([
   ['a long name and its hash', long, shorten(long)],
   ['long names that are equal in UTF-8', `${long}\ud800`, `${long}\ufffd`],
   ['names that are equal in JSON', undefined as never, null as never],
-])('%s are different rooms', async (_, room, similar) => {
+])('%s are treated as different rooms', async (_, room, similar) => {
   const [a, b, c] = await start()
   const clients = [await site.connect(c, [room]), await site.connect(a, [similar]), await site.connect(b, [similar])]
   a.to([room]).emit('x', 'room')
@@ -114,7 +123,7 @@ test.each([
   expect(clients.map(({ heard }) => heard.join())).toEqual(['room', 'similar,others', 'similar,others'])
 })
 
-test('objects that look equal are different rooms, as without an adapter', async () => {
+test('two identical-looking objects are treated as different rooms, as with the default adapter', async () => {
   const [a] = await start()
   const room = {} as never
   const clients = [await site.connect(a, [room]), await site.connect(a, [{} as never])]

@@ -23,7 +23,7 @@ test.each([
   expect(messages).toEqual(expected.map((type) => expect.stringContaining(type) as string))
 })
 
-test('a server without the options of Socket.IO 4.6 is refused', () => {
+test('the adapter throws a ConfigError for a Socket.IO server older than 4.6', () => {
   const adapter = createAdapter(new SimulatedCluster().start('a'))
   const namespace = { name: '/', server: {} }
   expect(() => adapter(namespace)).toThrow(ConfigError)

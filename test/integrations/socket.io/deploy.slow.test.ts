@@ -2,11 +2,14 @@ import { io as connect } from 'socket.io-client'
 import { until } from '../../support/polling.js'
 import { connected, type Node, startServer } from './servers.js'
 
-/** A node reports a gap after a pause of 25 rounds. With short rounds, a stall of a busy machine would end all sessions. */
+/**
+ * Keeps the default gossip intervals. A node reports a gap after pausing for 25 rounds, so with short rounds, a stall
+ * on a busy machine would end every session.
+ */
 const defaultIntervals = {}
 
 test.each(['websocket', 'polling'])(
-  'clients on %s get each event once while all servers are replaced',
+  'Socket.IO clients using %s receive each event exactly once during a rolling deploy',
   async (transport) => {
     const servers: Node[] = []
     const add = async (name: string): Promise<void> => {
@@ -22,7 +25,7 @@ test.each(['websocket', 'polling'])(
     const clients = Array.from({ length: 6 }, () => {
       const socket = connect(nextUrl(), { transports: [transport], forceNew: true, reconnectionDelay: 20 })
       const client = { socket, heard: [] as number[], welcomes: 0 }
-      socket.io.on('reconnect_attempt', () => Object.assign(socket.io, { uri: nextUrl() })) // as a load balancer
+      socket.io.on('reconnect_attempt', () => Object.assign(socket.io, { uri: nextUrl() })) // round-robin, like a load balancer
       socket
         .on('welcome', () => {
           client.welcomes += 1

@@ -3,11 +3,14 @@ import { Server } from 'socket.io'
 import { type Client, neverMs, type Node, Site, type SiteOptions, withEngine } from './simulated.js'
 
 const clientCount = 6
-/** Clients 0 to 3 use the main namespace. The other two share a dynamic one, which most servers do not have. */
+/**
+ * Returns a client's namespace. Clients 0 to 3 use the main one, and the other two share a dynamic namespace that not
+ * every server has.
+ */
 const namespaceOf = (client: number): string => (client < 4 ? '/' : '/document-1')
 
 const client = fc.nat(clientCount - 1)
-/** A number stands for the room that is named after the id of that client. */
+/** Generates a room. A number stands for the room named after that client's socket ID. */
 const room = fc.oneof(
   { arbitrary: fc.constantFrom('red', 'green', '__proto__'), weight: 3 },
   { arbitrary: client, weight: 1 },
@@ -22,7 +25,10 @@ const operation = fc.oneof(
   { weight: 1, arbitrary: fc.record({ kind: kind('disconnect', 'disconnectSockets'), ...target }) },
 )
 
-/** One server runs the operations of a step in one turn. Before that, a server may begin to join or to leave. */
+/**
+ * Generates a step: a batch of operations that one server runs synchronously, optionally after a server starts to join
+ * or leave.
+ */
 const step = fc.record({
   server: fc.nat(),
   change: fc.constantFrom(undefined, undefined, undefined, 'join', 'leave'),
@@ -32,12 +38,18 @@ const step = fc.record({
 type Operation = typeof operation extends fc.Arbitrary<infer T> ? T : never
 type Step = typeof step extends fc.Arbitrary<infer T> ? T : never
 
-/** The clients of one server or of a cluster, and all that they and the application observe. */
+/**
+ * Runs operations against either a single server or a cluster, and records what the clients and the application
+ * observe.
+ */
 class ObservedServers {
   readonly clients: Client[] = []
   readonly results: Promise<unknown>[] = []
 
-  /** Socket ids differ between the two setups. A label has the number of the client, and how many ids it has had. */
+  /**
+   * Maps socket IDs, which differ between the two setups, to comparable labels: the client's index and how many IDs it
+   * has had.
+   */
   readonly #labels = new Map<string, string>()
 
   constructor(readonly site: Site) {}
@@ -103,7 +115,9 @@ class ObservedServers {
   }
 }
 
-/** A client that is disconnected later in the same turn cannot answer. */
+/**
+ * Removes the `ask` operations that precede a disconnect in the same step, since a disconnected client can't respond.
+ */
 const withoutVainQuestions = (operations: readonly Operation[]): Operation[] => {
   const last = operations.findLastIndex(({ kind }) => kind.startsWith('disconnect'))
   return operations.filter(({ kind }, i) => i > last || !kind.startsWith('ask'))
@@ -135,7 +149,8 @@ const compare = async (options: SiteOptions, steps: readonly Step[]): Promise<vo
       client.drop()
       client.reconnect(to)
       const twin = expected.clients[i]!
-      // With recovery, a move must look as if the client had stayed, except that Socket.IO adds each socket to its own room.
+      // With recovery, moving should look the same as staying connected, except that Socket.IO re-adds the socket to
+      // its own room.
       if (options.recovery) return void twin.onServer().join(twin.socket.id!)
       twin.drop()
       twin.reconnect(single)
@@ -159,13 +174,14 @@ const compare = async (options: SiteOptions, steps: readonly Step[]): Promise<vo
       for (const operation of withoutVainQuestions(operations)) {
         const needsSocket = !('rooms' in operation) || operation.kind === 'broadcast' || operation.kind === 'disconnect'
         if (needsSocket && actual.clients[operation.client]!.server !== server) continue
-        // With recovery, Socket.IO sends the question of one socket to all members of its room, although only one can answer.
+        // With recovery, Socket.IO sends an `ask` for one socket to everyone in its room, though only that socket can
+        // respond.
         if (options.recovery && operation.kind === 'ask one' && expected.sharesOwnRoom(operation.client)) continue
         value += 1
         expected.run(single, operation, value)
         actual.run(server, operation, value)
       }
-      await site.settle(server.fetchSockets()) // follows the operations to all servers, also from a server that is still starting
+      await site.settle(server.fetchSockets()) // queues behind the operations on every server, even if the sender is still starting
       await site.advance(30)
       const context = JSON.stringify({ step: i, server: server.name, change, operations })
       expect({ context, ...(await actual.observe()) }).toEqual({ context, ...(await expected.observe()) })
@@ -181,10 +197,13 @@ test.each<[string, SiteOptions]>([
   ['with routing by room', { routeByRoom: true }],
   ['with recovery', { recovery: {} }],
   ['with recovery and routing by room', { recovery: {}, routeByRoom: true }],
-])('servers that join and leave behave like one server with the in-memory adapter, %s', async (_, options) => {
-  const steps = fc.array(step, { minLength: 15, maxLength: 25 })
-  await fc.assert(
-    fc.asyncProperty(steps, (all) => compare(options, all)),
-    { numRuns: 12, endOnFailure: true },
-  )
-})
+])(
+  'a cluster whose servers join and leave behaves like one server with the in-memory adapter, %s',
+  async (_, options) => {
+    const steps = fc.array(step, { minLength: 15, maxLength: 25 })
+    await fc.assert(
+      fc.asyncProperty(steps, (all) => compare(options, all)),
+      { numRuns: 12, endOnFailure: true },
+    )
+  },
+)

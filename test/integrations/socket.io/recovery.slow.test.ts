@@ -5,7 +5,7 @@ import { type Client, neverMs, type Node, Site, type SiteOptions } from './simul
 let site: Site
 afterEach(() => site.close())
 
-/** Three servers, and a client of `a` in a room. */
+/** Starts three servers with recovery enabled, and connects a client to server `a` and to the room `'room'`. */
 const start = async (options: SiteOptions = {}) => {
   site = new Site({ recovery: {}, ...options })
   const [a, b, c] = await site.startThree()
@@ -15,9 +15,9 @@ const start = async (options: SiteOptions = {}) => {
 describe.each([
   ['without routing', false],
   ['with routing by room', true],
-])('%s', (_, routeByRoom) => {
+])('Socket.IO recovery %s:', (_, routeByRoom) => {
   test.each(['a', 'b'] as const)(
-    'a client of a returns to %s with its id, rooms, data and missed events',
+    'a client of server a keeps its ID, rooms and data and gets missed events when it reconnects to %s',
     async (name) => {
       const { client, ...servers } = await start({ routeByRoom })
       const { id } = client.socket
@@ -46,7 +46,7 @@ describe.each([
   )
 
   test.each(['a', 'b'] as const)(
-    'a client returns to %s before a has noticed the drop, and has one socket',
+    'a client that reconnects to server %s before server a notices the drop ends up with one socket',
     async (name) => {
       const { client, ...servers } = await start({ routeByRoom })
       client.cut()
@@ -57,7 +57,7 @@ describe.each([
     },
   )
 
-  test('a client recovers at a new server after all former servers have left', async () => {
+  test('a client recovers on a new server after all the original servers have left', async () => {
     const { client, a, b, c } = await start({ routeByRoom })
     client.drop()
     let last = a
@@ -73,7 +73,7 @@ describe.each([
   test.each([
     ['old', 'a'],
     ['new', 'b'],
-  ])('events that reach the %s server late arrive once and in order', async (_, slow) => {
+  ])("events that reach the client's %s server late are delivered once and in order", async (_, slow) => {
     const { client, b, c } = await start({ routeByRoom })
     site.cluster.network.cut('c', slow)
     c.to('room').emit('x', 1)
@@ -93,26 +93,29 @@ describe.each([
     ['c', 'new'],
     ['c', 'old'],
     ['new', 'c'],
-  ])('the link from %s to %s may stall at any moment of a move', async (...link) => {
-    const { client, a, b, c } = await start({ routeByRoom })
-    const sent: number[] = []
-    for (let stallMs = 0; stallMs < 30; stallMs++) {
-      const [old, fresh] = stallMs % 2 === 0 ? [a, b] : [b, a]
-      const [from, to] = link.map((role) => ({ old, new: fresh })[role]?.name ?? role)
-      client.drop()
-      client.reconnect(fresh)
-      for (let ms = 0; ms < 40; ms++) {
-        if (ms === stallMs) site.cluster.network.cut(from!, to!)
-        c.to('room').emit('x', sent.push(sent.length) - 1)
-        await site.advance(1)
+  ])(
+    'no event is lost or repeated if the link from server "%s" to server "%s" stalls while a client moves',
+    async (...link) => {
+      const { client, a, b, c } = await start({ routeByRoom })
+      const sent: number[] = []
+      for (let stallMs = 0; stallMs < 30; stallMs++) {
+        const [old, fresh] = stallMs % 2 === 0 ? [a, b] : [b, a]
+        const [from, to] = link.map((role) => ({ old, new: fresh })[role]?.name ?? role)
+        client.drop()
+        client.reconnect(fresh)
+        for (let ms = 0; ms < 40; ms++) {
+          if (ms === stallMs) site.cluster.network.cut(from!, to!)
+          c.to('room').emit('x', sent.push(sent.length) - 1)
+          await site.advance(1)
+        }
+        site.cluster.network.heal()
+        await site.advance(200)
       }
-      site.cluster.network.heal()
-      await site.advance(200)
-    }
-    expect(client.heard).toEqual(sent)
-  })
+      expect(client.heard).toEqual(sent)
+    },
+  )
 
-  test('a client is not recovered if a server that cannot be reached still has an event for it', async () => {
+  test("a client doesn't recover if an unreachable server still has an event for it", async () => {
     const { client, b, c } = await start({ routeByRoom })
     site.cluster.network.partition(['c'])
     c.to('room').emit('x', 1)
@@ -121,7 +124,7 @@ describe.each([
     expect(await site.reconnect(client, b)).toBe(false)
   })
 
-  test('a client is not recovered at a new server that has never known a server that is cut off', async () => {
+  test("a client doesn't recover during a partition, even on a new server that never met the unreachable one", async () => {
     const { client, a, b, c } = await start({ routeByRoom })
     site.cluster.network.partition(['c'])
     await site.advance(12_000)
@@ -135,7 +138,7 @@ describe.each([
   })
 
   test.each([12_000, 60_000])(
-    'a client of a server that starts after %i ms of a partition learns of lost events',
+    'a server started %i ms into a partition disconnects its client on learning of lost events',
     async (ms) => {
       const { c } = await start({ routeByRoom })
       site.cluster.network.partition(['c'])
@@ -148,7 +151,7 @@ describe.each([
     },
   )
 
-  test('a crash disconnects no client of another server, and recovery resumes after 45 s', async () => {
+  test("a crash doesn't disconnect other servers' clients, and recovery works again after 45 s", async () => {
     const { client, a, b, c } = await start({ routeByRoom })
     const early = await site.connect(a)
     const away = await site.connect(a)
@@ -164,7 +167,7 @@ describe.each([
     expect([await site.reconnect(client, b), client.heard]).toEqual([true, [1, 2]])
   })
 
-  test('a server that has missed a leave announcement during its pause does not keep the clients of others from recovering', async () => {
+  test("a server that missed a peer's leave while paused doesn't stop other servers' clients from recovering", async () => {
     const { client, a, b } = await start({ routeByRoom })
     site.cluster.pause('c')
     await site.advance(8000)
@@ -178,7 +181,7 @@ describe.each([
   })
 
   test.each(['a', 'c'])(
-    'a client of a that returns to b while %s is paused for 15 s waits, and recovers',
+    'a client moving from server a to b waits out a 15 s pause of server %s, then recovers',
     async (paused) => {
       const { client, b } = await start({ routeByRoom })
       client.drop()
@@ -190,7 +193,7 @@ describe.each([
     },
   )
 
-  test.each([10_000, 20_000])('a client waits through a partition of %i ms, and recovers', async (ms) => {
+  test.each([10_000, 20_000])('a reconnecting client waits out a %i ms partition, then recovers', async (ms) => {
     const { client, b, c } = await start({ routeByRoom })
     site.cluster.network.partition(['c'])
     site.cluster.scheduler.schedule(() => site.cluster.network.heal(), ms)
@@ -202,25 +205,28 @@ describe.each([
   test.each([
     ['recovers if that server can wait for the pause', 25_000, [true, [1]]],
     ['is not recovered if that server has left during the pause', 1000, [false, []]],
-  ])('a client of a paused server with an event of a short-lived one %s', async (_, timeoutMs, expected) => {
-    const { client, b } = await start({ routeByRoom })
-    client.drop()
-    site.cluster.pause('a')
-    const shortLived = site.start('d')
-    await site.advance(8000)
-    shortLived.to('room').emit('x', 1)
-    void shortLived.gossip.leave({ timeoutMs })
-    await site.advance(4000)
-    site.cluster.resume('a')
-    expect([await site.reconnect(client, b), client.heard]).toEqual(expected)
-  })
+  ])(
+    "if a short-lived server emits while a client's server is paused, the client %s",
+    async (_, timeoutMs, expected) => {
+      const { client, b } = await start({ routeByRoom })
+      client.drop()
+      site.cluster.pause('a')
+      const shortLived = site.start('d')
+      await site.advance(8000)
+      shortLived.to('room').emit('x', 1)
+      void shortLived.gossip.leave({ timeoutMs })
+      await site.advance(4000)
+      site.cluster.resume('a')
+      expect([await site.reconnect(client, b), client.heard]).toEqual(expected)
+    },
+  )
 
   test.each([
     ['left', 0],
     ['left', 1000],
     ['crashed', 0],
   ])(
-    'a client is not recovered if a server has started, emitted and %s during a pause of all others that ended %i ms ago',
+    "a client doesn't recover if a new server emitted and %s during a cluster-wide pause that ended %i ms ago",
     async (end, delayMs) => {
       const { client, a } = await start({ routeByRoom })
       site.cluster.start('seed', { seeds: ['a'] })
@@ -242,7 +248,7 @@ describe.each([
     },
   )
 
-  test('a client recovers after a pause of all servers during which a member without Socket.IO has come and gone', async () => {
+  test('a client recovers if only a node without Socket.IO joined and left while all servers were paused', async () => {
     const { client, a } = await start({ routeByRoom })
     site.cluster.start('seed', { seeds: ['a'] })
     await site.advance(2000)
@@ -256,7 +262,7 @@ describe.each([
     expect(await site.reconnect(client, a)).toBe(true)
   })
 
-  test('a client stops waiting for a paused server when that server is killed', async () => {
+  test('a reconnecting client stops waiting for a paused server once that server is killed', async () => {
     const { client, b } = await start({ routeByRoom })
     site.cluster.pause('c')
     site.cluster.scheduler.schedule(() => site.cluster.crash('c'), 8000)
@@ -266,7 +272,7 @@ describe.each([
     expect(site.cluster.scheduler.now() - startMs).toBeLessThan(13_000)
   })
 
-  test('a client does not wait for a server whose process has crashed', async () => {
+  test("a reconnecting client doesn't wait for a crashed server", async () => {
     const { client, b } = await start({ routeByRoom })
     site.cluster.crash('a')
     client.drop()
@@ -275,7 +281,7 @@ describe.each([
     expect(site.cluster.scheduler.now() - startMs).toBeLessThan(3000)
   })
 
-  test('a connected client learns of an event that was lost after a partition of a minute', async () => {
+  test('a client is disconnected if an event was lost a minute into a partition', async () => {
     const { client, c } = await start({ routeByRoom })
     site.cluster.network.partition(['a'])
     await site.advance(60_000)
@@ -286,7 +292,7 @@ describe.each([
     expect(client.heard).toEqual([])
   })
 
-  test('a connected client learns of an event that was lost after the servers had forgotten each other', async () => {
+  test('a client is disconnected if an event was lost after partitioned servers had forgotten each other', async () => {
     const { client, c } = await start({ routeByRoom, failedGraceMs: 60_000 })
     site.cluster.network.partition(['a'])
     await site.advance(80_000)
@@ -299,7 +305,7 @@ describe.each([
     expect(client.heard).toEqual([])
   })
 
-  test('a client that is away when gossip forgets a crashed server still recovers', async () => {
+  test('a client still recovers if a crashed server is forgotten while the client is disconnected', async () => {
     const { client, b } = await start({ routeByRoom, failedGraceMs: 70_000 })
     b.to('room').emit('x', 1)
     await site.advance(100)
@@ -312,7 +318,7 @@ describe.each([
     expect(client.heard).toEqual([1, 2])
   })
 
-  test('a connected client loses nothing while its server and a sender are each paused for 8 s', async () => {
+  test('a connected client misses no events when its server and a sender each pause for 8 s', async () => {
     const { client, b, c } = await start({ routeByRoom })
     site.cluster.pause('a')
     for (let i = 0; i < 8; i++) {
@@ -330,7 +336,7 @@ describe.each([
   })
 
   test.each(['pause', 'partition'])(
-    'a connected client loses nothing in a %s of its server for 20 s',
+    'a connected client misses no events during a 20 s %s of its server',
     async (fault) => {
       const { client, b } = await start({ routeByRoom })
       if (fault === 'pause') site.cluster.pause('a')
@@ -347,7 +353,7 @@ describe.each([
   )
 
   test.each([1, 2, 3])(
-    'under random deploys, drops and slow links, clients get each event once (seed %i)',
+    'clients receive each event exactly once despite random deploys, drops and link cuts (seed %i)',
     async (seed) => {
       site = new Site({ recovery: {}, routeByRoom, seed })
       const random = seededRandom(seed)
@@ -379,7 +385,7 @@ describe.each([
         const victim = pick(clients)
         if (random() < 0.15 && victim.socket.io.engine.readyState === 'open') {
           if (random() < 0.3)
-            victim.cut() // the server does not notice
+            victim.cut() // the server doesn't notice the disconnect
           else victim.drop()
           victim.socket.io.engine.close()
         }
@@ -408,7 +414,7 @@ test.each([
   [999, false],
   [1000, true],
 ])(
-  'if a server returns after %i later long failures, a client that may lack its routed events stays: %s',
+  'when a long-failed server returns after %i others have failed, a client that may have missed events stays connected: %s',
   async (count, stays) => {
     site = new Site({ recovery: {}, routeByRoom: true })
     const a = site.start('a')
@@ -419,7 +425,7 @@ test.each([
     const { generation } = a.gossip.peers.get(b.gossip.name)!
     site.cluster.network.partition(['a'])
     await site.advance(60_000)
-    // A thousand real servers would take minutes, so the test adds their failures to the table itself.
+    // Running a thousand servers would take minutes, so we add their failures directly to the adapter's internal map.
     const index = set.mock.calls.findIndex(([name, value]) => name === b.gossip.name && value === generation)
     const longFailed = set.mock.contexts[index] as Map<string, number>
     set.mockRestore()
@@ -431,8 +437,8 @@ test.each([
   },
 )
 
-describe('a client recovers', () => {
-  test.each([1, 2, 3])('if its server begins to leave during a partition (seed %i)', async (seed) => {
+describe('a Socket.IO client recovers its session', () => {
+  test.each([1, 2, 3])('if its server starts leaving during a partition (seed %i)', async (seed) => {
     const { client, a, b } = await start({ seed })
     site.cluster.network.partition(['a'])
     await site.advance(12_000)
@@ -441,7 +447,7 @@ describe('a client recovers', () => {
     expect(await site.reconnect(client, b)).toBe(true)
   })
 
-  test('if its server is paused between the sync and the search', async () => {
+  test("if its old server pauses after the new server's sync but before the session lookup", async () => {
     const { client, b } = await start()
     site.cluster.network.setLink('a', 'b', { latencyMs: 100 })
     client.drop()
@@ -458,7 +464,7 @@ describe('a client recovers', () => {
     expect([await site.reconnect(client, b), client.heard]).toEqual([true, [1]])
   })
 
-  test('if its last event was volatile and ended in a string', async () => {
+  test('if its last event was volatile and had a string as its last argument', async () => {
     const { client, b } = await start()
     b.volatile.emit('x', 'typing')
     await site.advance(20)
@@ -466,7 +472,7 @@ describe('a client recovers', () => {
     expect([await site.reconnect(client, b), client.heard]).toEqual([true, ['typing']])
   })
 
-  test('with 600 others whose server has left', async () => {
+  test('along with 600 other clients after their server leaves', async () => {
     const { a, b, c } = await start()
     const clients = Array.from({ length: 601 }, () => site.client(a))
     await site.advance(20)
@@ -484,7 +490,7 @@ describe('a client recovers', () => {
     expect(await site.reconnect(client, b)).toBe(true)
   })
 
-  test('without the events that a room had before it joined, and with those from before it left', async () => {
+  test('with only the events that were sent to a room while it was in that room', async () => {
     const { client, a, b } = await start()
     client.cut()
     a.to('later').emit('x', 'too early')
@@ -494,7 +500,7 @@ describe('a client recovers', () => {
     expect([await site.reconnect(client, b), client.heard]).toEqual([true, ['in time']])
   })
 
-  test('if its server leaves without closing Socket.IO, and that server turns it away', async () => {
+  test('on another server if its own leaves without closing Socket.IO and rejects the reconnect', async () => {
     const { client, a, b } = await start()
     await site.settle(a.gossip.leave())
     b.to('room').emit('x', 1)
@@ -504,20 +510,20 @@ describe('a client recovers', () => {
     expect([await site.reconnect(client, b), client.heard]).toEqual([true, [1]])
   })
 
-  test('if its server and the first choice for the handover leave together', async () => {
+  test('if its server and the preferred handover target leave at the same time', async () => {
     const { client, a, b, c } = await start()
     await site.settle(Promise.all([a.gossip.leave(), b.gossip.leave()]))
     expect(await site.reconnect(client, c)).toBe(true)
   })
 
-  test('if its server leaves while another session is moving, which does not delay the handover', async () => {
+  test('if its server leaves while another session is moving, without slowing the handover', async () => {
     const { client: moving, a, b, c } = await start()
     await site.settle(site.shutDown(c))
     const client = await site.connect(a)
     for (const [from, to] of ['ab', 'ba']) site.cluster.network.setLink(from!, to!, { latencyMs: 100 })
     moving.drop()
     moving.reconnect(b)
-    await site.advance(450) // after the sync and the search
+    await site.advance(450) // wait until the sync and the session lookup are done
     const startMs = site.cluster.scheduler.now()
     await site.settle(a.gossipAdapter.close())
     const roundTrips = (site.cluster.scheduler.now() - startMs) / 200
@@ -525,7 +531,7 @@ describe('a client recovers', () => {
     expect(roundTrips).toBeLessThan(4)
   })
 
-  test('if its session moves on while the new server searches for it', async () => {
+  test('if the session is handed over while the new server is looking for it', async () => {
     const { client, a, c } = await start()
     site.cluster.network.cut('c', 'a')
     client.drop()
@@ -541,7 +547,7 @@ describe('a client recovers', () => {
   test.each<[string, (server: Node) => unknown]>([
     ['leaves', (server) => server.gossip.leave()],
     ['closes Socket.IO', (server) => server.close()],
-  ])('and stays connected if the server of its earlier attempt %s at any moment', async (_, end) => {
+  ])('and stays connected if the server it tried first %s at any point', async (_, end) => {
     for (let endMs = 50; endMs < 1100; endMs += 200) {
       const { client, a, b } = await start()
       site.cluster.network.setLink('b', 'a', { latencyMs: 200 })
@@ -557,7 +563,7 @@ describe('a client recovers', () => {
     }
   })
 
-  test('with a room that its old socket joins at any moment of the move', async () => {
+  test('including a room that its old socket joins at any point during the move', async () => {
     const { client, a, b, c } = await start()
     for (let joinMs = 0; joinMs < 20; joinMs++) {
       const old = client.onServer()
@@ -573,7 +579,7 @@ describe('a client recovers', () => {
     }
   })
 
-  test('in a dynamic namespace that was cleaned up when it dropped', async () => {
+  test('in a dynamic namespace that was cleaned up when the client disconnected', async () => {
     const { a, b } = await start()
     for (const io of [a, b]) {
       Object.assign(io._opts, { cleanupEmptyChildNamespaces: true })
@@ -591,7 +597,7 @@ describe('a client recovers', () => {
     expect([client.heard, await site.settle(answers)]).toEqual([[1, 2, 3], [4]])
   })
 
-  test('with the events from the time of its middlewares', async () => {
+  test('including events emitted while middleware was running', async () => {
     const { client, b } = await start({ recovery: { skipMiddlewares: false } })
     b.use((_, next) => {
       b.to('room').emit('x', 1)
@@ -601,14 +607,14 @@ describe('a client recovers', () => {
     expect([await site.reconnect(client, b), client.heard]).toEqual([true, [1]])
   })
 
-  test('with more missed events than one message can hold', async () => {
+  test("even if the missed events don't fit in one message", async () => {
     const { client, a, b } = await start({ maxPayloadBytes: 8192, maxUnackedBytes: 65_536 })
     client.drop()
     for (let i = 0; i < 100; i++) a.local.emit('x', 'x'.repeat(1000))
     expect([await site.reconnect(client, b), client.heard.length]).toEqual([true, 100])
   })
 
-  test('although the data of another session cannot be encoded', async () => {
+  test("even if another session's data can't be encoded", async () => {
     const { client: broken, a, b } = await start()
     const client = await site.connect(a)
     broken.onServer().data = { id: 1n }
@@ -618,7 +624,7 @@ describe('a client recovers', () => {
   })
 })
 
-describe('a client is not recovered', () => {
+describe("a Socket.IO client doesn't recover its session", () => {
   test.each<[string, (servers: Awaited<ReturnType<typeof start>>) => unknown]>([
     ['after maxDisconnectionDuration', () => site.advance(3100)],
     [
@@ -641,21 +647,21 @@ describe('a client is not recovered', () => {
     expect(await site.reconnect(servers.client, servers.b)).toBe(false)
   })
 
-  test('after the server has disconnected it on purpose', async () => {
+  test('after the server deliberately disconnects it', async () => {
     const { client, b } = await start()
     client.onServer().disconnect()
     await site.advance(20)
     expect(await site.reconnect(client, b)).toBe(false)
   })
 
-  test('with the session of another namespace', async () => {
+  test('if the session belongs to another namespace', async () => {
     const { client, b } = await start()
     const { _pid: pid, _lastOffset: offset } = client.socket as unknown as { _pid: string; _lastOffset: string }
     expect(await site.settle(b.of('/admin').adapter.restoreSession(pid, offset))).toBeNull()
     expect(client.socket.connected).toBe(true)
   })
 
-  test('if a middleware refuses it, and it gets none of the missed events', async () => {
+  test('or receive any missed events if middleware rejects it', async () => {
     const { client, b } = await start({ recovery: { skipMiddlewares: false } })
     b.use((_, next) => next(new Error('log in first')))
     client.drop()
@@ -665,7 +671,7 @@ describe('a client is not recovered', () => {
     expect([client.heard, client.socket.receiveBuffer]).toEqual([[], []])
   })
 
-  test('while an earlier attempt is in a middleware, and its new socket works', async () => {
+  test('while an earlier attempt is still in middleware, but gets a working new socket', async () => {
     const { client, b } = await start({ recovery: { skipMiddlewares: false } })
     const delaysMs = [200, 0]
     b.use((_, next) => site.cluster.scheduler.schedule(() => next(), delaysMs.shift()))
@@ -680,7 +686,7 @@ describe('a client is not recovered', () => {
     expect(client.heard).toEqual([1])
   })
 
-  test('if its session ends during its middlewares', async () => {
+  test('if the session is invalidated while middleware is running', async () => {
     const { client, b, c } = await start({ recovery: { skipMiddlewares: false } })
     const disconnected = jest.fn()
     b.use((_, next) => {
@@ -695,14 +701,14 @@ describe('a client is not recovered', () => {
     expect(await site.reconnect(client, c)).toBe(false)
   })
 
-  test('if its server has missed events while it was connected, and it learns of that at once', async () => {
+  test('and is disconnected if its server misses events while the client is connected', async () => {
     const { client, a, c } = await start({ maxUnackedBytes: 4096 })
     for (let i = 0; i < 20; i++) c.to('room').emit('x', 'x'.repeat(1000))
     await site.until(() => !client.socket.connected)
     expect(await site.reconnect(client, a)).toBe(false)
   })
 
-  test('after a partition in which a server has given up events for it', async () => {
+  test('after a partition long enough for a server to discard events meant for it', async () => {
     const { client, a, c } = await start()
     site.cluster.network.partition(['c'], ['a', 'b'])
     c.to('room').emit('x', 1)

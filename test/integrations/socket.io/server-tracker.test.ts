@@ -3,7 +3,7 @@ import { ServerTracker } from '../../../src/integrations/socket.io/server-tracke
 
 const b = { peer: 'b', generation: 1, sender: 'BBBBBBBB' }
 
-/** A server that has received event 2 of `b`. */
+/** Creates a tracker for a server that has received server `b`'s events up to number 2. */
 const start = () => {
   const positions = new Positions(() => 0)
   const tracker = new ServerTracker(positions, () => 0)
@@ -19,7 +19,7 @@ test.each([
   ['whose last event has not arrived', 1, { lastId: 'BBBBBBBB3', ageMs: 0 }],
   ['whose last event is unknown', 1, { ageMs: 0 }],
   ['that left before this one served', 0, { lastId: 'BBBBBBBB3', ageMs: 1 }],
-])('two reports about a departed server %s cause %i losses', (_, losses, departure) => {
+])('ServerTracker, told twice about a departed server %s, emits %i loss(es)', (_, losses, departure) => {
   const { tracker, onLoss } = start()
   tracker.recordGone(b, { hasFailed: true })
   tracker.recordDeparture({ ...b, ...departure })
@@ -27,7 +27,7 @@ test.each([
   expect([onLoss.mock.calls.length, tracker.missing]).toEqual([losses, []])
 })
 
-test('an event after the leave announcement is a loss if only another server has received it', () => {
+test('ServerTracker emits a loss if only another server received an event sent after the leave announcement', () => {
   const { tracker, onLoss } = start()
   tracker.recordSync(b, true)
   tracker.recordDeparture({ ...b, lastId: 'BBBBBBBB3', ageMs: 0 })
@@ -37,7 +37,7 @@ test('an event after the leave announcement is a loss if only another server has
   expect(onLoss).toHaveBeenCalledTimes(1)
 })
 
-test('a server that fails while it leaves is awaited, until another server has stopped waiting for it', () => {
+test('ServerTracker waits for a server that fails while leaving, until another server gives up on it', () => {
   const { tracker } = start()
   tracker.recordSync(b, true)
   tracker.recordGone(b, { hasFailed: true })
@@ -46,7 +46,7 @@ test('a server that fails while it leaves is awaited, until another server has s
   expect(tracker.missing).toMatchObject([{ peer: 'b', waitMs: 0 }])
 })
 
-test('a departure is passed on for 90 s, and a late report of it causes no loss although its position is forgotten', () => {
+test("ServerTracker shares a departure for 90 s, and ignores a late report after forgetting that server's position", () => {
   let nowMs = 0
   const positions = new Positions(() => nowMs)
   const tracker = new ServerTracker(positions, () => nowMs)
@@ -67,7 +67,7 @@ test('a departure is passed on for 90 s, and a late report of it causes no loss 
   expect([onLoss.mock.calls, tracker.departures]).toEqual([[], []])
 })
 
-test('a missing server prevents recoveries for 45 s, and a report of it counts again only after another 45 s', () => {
+test('ServerTracker treats a failed server as missing for 45 s, then ignores reports about it for another 45 s', () => {
   let nowMs = 0
   const tracker = new ServerTracker(new Positions(() => nowMs), () => nowMs)
   const isMissingAfterReportAt = (ms: number): boolean => {

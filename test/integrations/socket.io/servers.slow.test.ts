@@ -14,8 +14,8 @@ const start = (options?: SiteOptions) => {
   return site.startThree()
 }
 
-describe('servers that come and go', () => {
-  test('the first client of a new server gets an event that is sent right after it has connected', async () => {
+describe('as Socket.IO servers join and leave', () => {
+  test("a new server's first client receives events sent right after it connects", async () => {
     const [a, b, c] = await start()
     const client = site.client(site.start('d'))
     client.socket.on('connect', () => [a, b, c].forEach((server) => server.emit('x', server.name)))
@@ -23,7 +23,7 @@ describe('servers that come and go', () => {
     expect(client.heard.sort()).toEqual(['a', 'b', 'c'])
   })
 
-  test('an idle server sends no request when another one fails', async () => {
+  test('an idle server sends no requests when another server fails', async () => {
     const [a] = await start()
     const before = a.gossip.traffic.requests
     site.cluster.crash('c')
@@ -32,7 +32,7 @@ describe('servers that come and go', () => {
     expect(a.gossip.traffic.requests).toEqual(before)
   })
 
-  test('a server without routeByRoom is not asked for its rooms', async () => {
+  test("a server without routeByRoom isn't asked for its rooms", async () => {
     await start({ routeByRoom: true })
     const rooms = jest.fn(() => EMPTY)
     createMessages(site.cluster.start('d'), { namespace: 'socket.io:main' }).answerStream('rooms', rooms)
@@ -40,7 +40,7 @@ describe('servers that come and go', () => {
     expect(rooms).not.toHaveBeenCalled()
   })
 
-  test('the operations of a server that has not joined yet reach the other servers in order', async () => {
+  test('operations issued before a server has joined reach the other servers in order', async () => {
     const [a] = await start()
     const client = await site.connect(a)
     const fresh = site.start('d')
@@ -49,7 +49,7 @@ describe('servers that come and go', () => {
     expect([(await site.settle(fresh.in('room').fetchSockets())).length, client.heard]).toEqual([1, [1]])
   })
 
-  test('two servers that start together know each other when their first clients have connected', async () => {
+  test('two servers that start together can reach each other by the time their first clients connect', async () => {
     await start()
     site.cluster.startMany(['d', 'e'])
     await site.advance(1000)
@@ -61,21 +61,24 @@ describe('servers that come and go', () => {
     expect(clients.map(({ heard }) => heard.sort().join())).toEqual(['d,e', 'd,e'])
   })
 
-  test.each([0, 5000])('servers that are created together %i ms after the join get their first events', async (ms) => {
-    site = new Site()
-    const nodes = site.cluster.startMany(['a', 'b', 'c'])
-    await site.until(() => nodes.every(({ status, peers }) => status === 'ready' && peers.size === 2))
-    await site.advance(ms)
-    const servers = ['a', 'b', 'c'].map((name) => site.start(name))
-    const heard: string[] = []
-    for (const server of servers) server.on('hello', (from: string) => heard.push(from + server.name))
-    for (const server of servers) server.serverSideEmit('hello', server.name)
-    await site.advance(1000)
-    expect([heard.sort(), site.diagnostics]).toEqual([['ab', 'ac', 'ba', 'bc', 'ca', 'cb'], []])
-  })
+  test.each([0, 5000])(
+    "servers created together %i ms after their nodes join receive each other's first events",
+    async (ms) => {
+      site = new Site()
+      const nodes = site.cluster.startMany(['a', 'b', 'c'])
+      await site.until(() => nodes.every(({ status, peers }) => status === 'ready' && peers.size === 2))
+      await site.advance(ms)
+      const servers = ['a', 'b', 'c'].map((name) => site.start(name))
+      const heard: string[] = []
+      for (const server of servers) server.on('hello', (from: string) => heard.push(from + server.name))
+      for (const server of servers) server.serverSideEmit('hello', server.name)
+      await site.advance(1000)
+      expect([heard.sort(), site.diagnostics]).toEqual([['ab', 'ac', 'ba', 'bc', 'ca', 'cb'], []])
+    },
+  )
 
   test.each([2, 6, 10, 14, 18, 22])(
-    'a new server reports no loss for the first event of another, %i ms after its start',
+    'a new server reports no loss if another server first emits %i ms after the new one starts',
     async (ms) => {
       const [, b] = await start()
       site.start('d')
@@ -94,16 +97,19 @@ describe('servers that come and go', () => {
     expect(client.socket.connected).toBe(true)
   })
 
-  test.each(['leave', 'crash'] as const)('a server that returns under its name after a %s gets events', async (end) => {
-    const [a, b] = await start({ routeByRoom: true })
-    site.cluster[end]('b')
-    await site.until(() => !site.cluster.names.includes('b'))
-    await site.settle(b.gossipAdapter.close())
-    const client = await site.connect(site.start('b'), ['room'])
-    a.to('room').emit('x', 1)
-    await site.advance(1000)
-    expect([client.heard, await a.sockets.adapter.serverCount()]).toEqual([[1], 3])
-  })
+  test.each(['leave', 'crash'] as const)(
+    'a server that restarts with the same name after a %s receives events',
+    async (end) => {
+      const [a, b] = await start({ routeByRoom: true })
+      site.cluster[end]('b')
+      await site.until(() => !site.cluster.names.includes('b'))
+      await site.settle(b.gossipAdapter.close())
+      const client = await site.connect(site.start('b'), ['room'])
+      a.to('room').emit('x', 1)
+      await site.advance(1000)
+      expect([client.heard, await a.sockets.adapter.serverCount()]).toEqual([[1], 3])
+    },
+  )
 
   test('a broadcast with acknowledgements does not wait for a server that has crashed', async () => {
     const [a] = await start()
@@ -111,14 +117,14 @@ describe('servers that come and go', () => {
     expect(await site.settle(a.timeout(neverMs).emitWithAck('ask'))).toEqual([])
   })
 
-  test('fetchSockets accepts a timeout that is given as text', async () => {
+  test('fetchSockets accepts a timeout passed as a string', async () => {
     const [a, b] = await start()
     await site.connect(b, ['room'])
     const room = a.in('room').timeout('5000' as never)
     expect(await site.settle(room.fetchSockets())).toHaveLength(1)
   })
 
-  test('an adapter does not start its node, and closes without it', async () => {
+  test("an adapter doesn't start its node, and can be closed before the node starts", async () => {
     site = new Site()
     const gossip = site.cluster.prepare('a')
     const adapter = createAdapter(gossip)
@@ -127,14 +133,14 @@ describe('servers that come and go', () => {
     expect(gossip.status).toBe('idle')
   })
 
-  test('a node that has closed its adapter is no server', async () => {
+  test('serverCount excludes a node that has closed its adapter', async () => {
     const [a, b] = await start()
     await site.settle(b.gossipAdapter.close())
     await site.advance(1000)
     expect(await a.sockets.adapter.serverCount()).toBe(2)
   })
 
-  test('a server that does not answer leaves an error and the answers of the others after 5 s', async () => {
+  test("serverSideEmitWithAck rejects with the responses so far if a server doesn't respond", async () => {
     const [a, b, c] = await start()
     b.on('ask', (answer: (value: string) => void) => answer('b'))
     c.on('ask', () => undefined)
@@ -144,7 +150,7 @@ describe('servers that come and go', () => {
     })
   })
 
-  test('a burst beyond maxUnackedBytes causes a diagnostic on the sender and on the receivers', async () => {
+  test('a burst that exceeds maxUnackedBytes is reported by both the sender and the receivers', async () => {
     const [a] = await start({ maxUnackedBytes: 4096 })
     for (let i = 0; i < 20; i++) a.to(`user-${i}`).emit('x', 'x'.repeat(1000))
     await site.advance(100)
@@ -152,8 +158,8 @@ describe('servers that come and go', () => {
   })
 })
 
-describe('bursts', () => {
-  test('12,000 emits of 1 KB in one loop all arrive', async () => {
+describe('Socket.IO adapter under bursts:', () => {
+  test('12,000 synchronous 1 KB emits all arrive in order', async () => {
     const [a, b] = await start({ recovery: {} })
     const client = await site.connect(b)
     const sent = Array.from({ length: 12_000 }, (_, i) => String(i).padEnd(1000))
@@ -162,7 +168,7 @@ describe('bursts', () => {
     expect([client.heard.join() === sent.join(), site.diagnostics]).toEqual([true, []])
   })
 
-  test('messages that the application loses disconnect no client', async () => {
+  test("lost application messages don't disconnect any client", async () => {
     const [a, b] = await start({ recovery: {} })
     const client = await site.connect(b)
     const sender = createMessages(a.gossip, { maxUnackedBytes: 65_536 })
@@ -177,7 +183,7 @@ describe('bursts', () => {
   })
 })
 
-test('a value reaches the clients of other servers as it reaches those of its own', async () => {
+test('clients on remote and local servers receive the same serialized value', async () => {
   const [a, b] = await start()
   const clients = [await site.connect(a), await site.connect(b)]
   const value = [new Date(0), new URL('http://a/'), new Map(), NaN, undefined, { no: undefined, yes: Buffer.from([1]) }]
@@ -188,10 +194,10 @@ test('a value reaches the clients of other servers as it reaches those of its ow
   expect(value[0]).toBeInstanceOf(Date)
 })
 
-test('toJSON also applies to an array and to a bigint', async () => {
+test('the adapter honours toJSON on arrays and bigints', async () => {
   const [a, b] = await start()
   const clients = [await site.connect(a), await site.connect(b)]
-  // Applications add this for the ids of their database.
+  // Applications often patch this in so they can serialize database IDs.
   Object.assign(BigInt.prototype, {
     toJSON(this: bigint) {
       return this.toString()
@@ -206,11 +212,11 @@ test('toJSON also applies to an array and to a bigint', async () => {
   expect(clients.map(({ heard }) => heard)).toEqual([[['list', { id: '7' }]], [['list', { id: '7' }]]])
 })
 
-describe('two servers on one node', () => {
+describe('with two Socket.IO servers on one node', () => {
   const second = ({ gossip }: Node, options = {}): Server =>
     withEngine(new Server({ adapter: createAdapter(gossip, options) }))
 
-  test('servers with different names stay apart', async () => {
+  test('servers with different adapter names are isolated from each other', async () => {
     const [a, b] = await start()
     const staffA = second(a, { name: 'staff' })
     const staffB = second(b, { name: 'staff' })
@@ -224,14 +230,14 @@ describe('two servers on one node', () => {
     expect([customer.heard, colleague.heard, found.length]).toEqual([['for customers'], ['for staff'], 1])
   })
 
-  test('a second adapter with the same name is refused until the first has closed', async () => {
+  test('createAdapter rejects a duplicate name until the first adapter has closed', async () => {
     const [a] = await start()
     expect(() => second(a)).toThrow(LifecycleError)
     await site.settle(a.gossipAdapter.close())
     expect(() => second(a)).not.toThrow()
   })
 
-  test('an adapter serves a second server only when the first has closed', async () => {
+  test('an adapter can be reused for a second server only after the first server has closed', async () => {
     const [a] = await start()
     expect(() => new Server({ adapter: a.gossipAdapter })).toThrow('give each server its own')
     await a.close()
@@ -243,15 +249,15 @@ describe('two servers on one node', () => {
     [{ routeByRoom: 'yes' }, 'option "routeByRoom" must be'],
     [{ routeByRooms: true }, 'did you mean "routeByRoom"?'],
     [{ name: 'staff', maxPayloadBytes: 1 }, 'option "maxPayloadBytes" must be'],
-  ])('the options %j are refused', (options, message) => {
+  ])('createAdapter rejects the invalid options %j', (options, message) => {
     site = new Site()
     const a = site.start('a')
     expect(() => second(a, options)).toThrow(message)
   })
 })
 
-describe('routing by room', () => {
-  /** The names of the servers that get packets for the main namespace from now on, once for each packet. */
+describe('with routeByRoom', () => {
+  /** Returns an array that records a server's name each time it receives a packet for the main namespace. */
   const watch = (servers: readonly Node[]): string[] => {
     const receivers: string[] = []
     for (const { name, sockets } of servers) {
@@ -265,7 +271,7 @@ describe('routing by room', () => {
     return receivers
   }
 
-  test('a packet goes only to the servers that have its room, until the last socket has left it', async () => {
+  test('a packet is sent only to servers that currently have a socket in its room', async () => {
     const [a, b, c] = await start({ routeByRoom: true })
     await site.connect(a, ['local'])
     const client = await site.connect(b, ['remote'])
@@ -278,7 +284,7 @@ describe('routing by room', () => {
     expect(receivers).toEqual(['b'])
   })
 
-  test('an emit after an awaited join arrives, also over a slow link and for the second socket in the room', async () => {
+  test('an emit after an awaited join arrives, even over a slow link when another socket is already joining', async () => {
     const [a, b] = await start({ routeByRoom: true })
     const first = await site.connect(b)
     const second = await site.connect(b)
@@ -292,14 +298,14 @@ describe('routing by room', () => {
     expect([first.heard, second.heard]).toEqual([[1], [1]])
   })
 
-  test('an emit to the id of a socket that has just connected arrives', async () => {
+  test("an emit to a socket's ID arrives right after the socket connects", async () => {
     const [a, b] = await start({ routeByRoom: true })
     b.on('connection', ({ id }) => a.to(id).emit('x', 1))
     const client = await site.connect(b)
     expect(client.heard).toEqual([1])
   })
 
-  test('a server without the option gets all packets, and its own reach the others', async () => {
+  test('a server without the option still exchanges room packets with the others', async () => {
     const [a] = await start({ routeByRoom: true })
     const plain = site.start('d', { routeByRoom: false })
     const clients = [await site.connect(a, ['room']), await site.connect(plain, ['room'])]
@@ -308,7 +314,7 @@ describe('routing by room', () => {
     expect(clients.map(({ heard }) => heard.sort().join())).toEqual(['a,d', 'a,d'])
   })
 
-  test('a server that wakes from a pause reaches a room that was joined meanwhile', async () => {
+  test('a server that resumes after a pause reaches a room that was joined during the pause', async () => {
     const [a, b] = await start({ routeByRoom: true })
     const client = await site.connect(b)
     site.cluster.pause('a')
@@ -320,7 +326,7 @@ describe('routing by room', () => {
     expect(client.heard).toEqual([1])
   })
 
-  test('a server that is cut off, and has not noticed that yet, reaches a room that was joined meanwhile', async () => {
+  test("a server that hasn't yet noticed a partition still reaches a room joined on the other side", async () => {
     const [a, b] = await start({ routeByRoom: true })
     const client = await site.connect(b)
     site.cluster.network.partition(['a'])
@@ -332,7 +338,7 @@ describe('routing by room', () => {
     expect(client.heard).toEqual([1])
   })
 
-  test('a room that was joined during a partition gets its packets afterwards, and routing resumes', async () => {
+  test('a room joined during a partition receives its packets after the partition heals, and routing resumes', async () => {
     const [a, b, c] = await start({ routeByRoom: true })
     const client = await site.connect(b)
     site.cluster.network.partition(['a'], ['b', 'c'])
@@ -348,10 +354,10 @@ describe('routing by room', () => {
   })
 })
 
-describe.each([false, true])('what a client chooses (routeByRoom: %s)', (routeByRoom) => {
+describe.each([false, true])('with untrusted client input (routeByRoom: %s)', (routeByRoom) => {
   const namespace = `/${'n'.repeat(7000)}`
 
-  /** The bytes that the servers send in 500 ms, gossip included. */
+  /** Runs `action`, waits 500 ms, and returns the total bytes that the servers sent, including gossip. */
   const bytesDuring = async (servers: readonly Node[], action: () => unknown): Promise<number> => {
     const total = (): number => servers.reduce((sum, { gossip }) => sum + gossip.traffic.sent.bytes, 0)
     const before = total()
@@ -360,7 +366,7 @@ describe.each([false, true])('what a client chooses (routeByRoom: %s)', (routeBy
     return total() - before
   }
 
-  test('no name raises an error', async () => {
+  test('unusual room and namespace names work without errors', async () => {
     const [a, b] = await start({ routeByRoom, recovery: {} })
     const rooms = ['r'.repeat(5000), '', '__proto__', '\0\ud800', 7, null, { toString: 1 }] as string[]
     b.of(/^\/n/).on('connection', (socket) => socket.emit('welcome'))
@@ -379,7 +385,7 @@ describe.each([false, true])('what a client chooses (routeByRoom: %s)', (routeBy
     { pid: 'p', offset: 'o' },
     { pid: 'p'.repeat(7000), offset: 'o' },
     { pid: 'p', offset: 'o'.repeat(7000) },
-  ])('its namespace and its claim to a session stay out of the traffic (%#)', async (auth) => {
+  ])("a rejected client's oversized namespace, session ID or offset isn't sent to other servers (%#)", async (auth) => {
     const servers = await start({ routeByRoom, recovery: {} })
     servers[0].of(/^\/n/).use((_, next) => next(new Error('log in first')))
     const refused = jest.fn()
@@ -389,7 +395,7 @@ describe.each([false, true])('what a client chooses (routeByRoom: %s)', (routeBy
     expect([refused.mock.calls.length, bytes < 7000]).toEqual([1, true])
   })
 
-  test('its rooms and its handshake stay out of the traffic', async () => {
+  test("an oversized room name or handshake isn't sent to other servers", async () => {
     const servers = await start({ routeByRoom, recovery: {} })
     const [a, b] = servers
     const long = 'x'.repeat(50_000)

@@ -6,7 +6,7 @@ import { Server, type ServerOptions, type Socket as ServerSocket } from 'socket.
 import { io as connect, type Socket } from 'socket.io-client'
 import { until } from '../../support/polling.js'
 
-/** Short intervals keep the tests fast. */
+/** Shortens the gossip intervals to keep the tests fast. */
 const shortIntervals = { roundIntervalMs: 50, heartbeatIntervalMs: 50 }
 
 export interface Node {
@@ -17,7 +17,7 @@ export interface Node {
 
 export let nodes: Node[] = []
 export let clients: Socket[] = []
-/** The server's side of each client. */
+/** The server-side socket for each entry in `clients`. */
 export let sockets: ServerSocket[] = []
 
 export const startServer = async (
@@ -34,7 +34,7 @@ export const startServer = async (
   return { gossip, io, port: (http.address() as AddressInfo).port }
 }
 
-/** Before each test: three servers with a client each, which all know each other. */
+/** Starts three servers with one client each, and waits for the servers to discover each other. */
 export const startServers = async (): Promise<void> => {
   const first = await startServer('a', [])
   const seeds = [`127.0.0.1:${first.gossip.address.port}`]
@@ -58,7 +58,7 @@ export const stopServers = async (): Promise<void> => {
 export const once = <T = unknown>(client: Pick<Socket, 'once'>, event: string): Promise<T> =>
   new Promise((resolve) => client.once(event, (value: T) => resolve(value)))
 
-/** Resolves when the client is connected. */
+/** Resolves once the client is connected. */
 export const connected = async (client: Socket): Promise<void> => {
   if (!client.connected) await once(client, 'connect')
 }

@@ -1,4 +1,4 @@
-/** Real Socket.IO servers and clients in virtual time. Only the connection between the two, Engine.IO's transport, is simulated. */
+/** Runs real Socket.IO servers and clients in virtual time, connected by a simulated Engine.IO transport. */
 import { EventEmitter } from 'node:events'
 import { Transport } from 'engine.io-client'
 import type { Gossip } from 'grapevine-rx'
@@ -9,7 +9,10 @@ import { io as connect, type Socket } from 'socket.io-client'
 import type { NodeTime } from '../../../src/tools/testing/node-time.js'
 import { SimulatedDeployment } from '../../support/simulated-deployment.js'
 
-/** The timers of Socket.IO are real, and CI lets a simulation wait for the CPU for minutes. So none of them may fire. */
+/**
+ * A timeout long enough that it never fires. Socket.IO's timers run in real time, and a simulation can stall for
+ * minutes on a busy CI machine.
+ */
 export const neverMs = 86_400_000
 
 export interface SiteOptions extends AdapterOptions {
@@ -18,7 +21,10 @@ export interface SiteOptions extends AdapterOptions {
   readonly recovery?: ServerOptions['connectionStateRecovery'] | undefined
 }
 
-/** The server greets each client, because a client can recover only after its first event. */
+/**
+ * Creates a Socket.IO server on the node. With recovery, it greets each new client, because a client can't recover
+ * until it has received an event.
+ */
 const createServer = (
   name: string,
   gossip: Gossip,
@@ -32,7 +38,7 @@ const createServer = (
 
 export type Node = ReturnType<typeof createServer>
 
-/** A cluster of servers, and their clients. */
+/** A simulated cluster of Socket.IO servers and their clients. */
 export class Site extends SimulatedDeployment<Node, SiteOptions> {
   readonly #clients: Client[] = []
 
@@ -44,7 +50,7 @@ export class Site extends SimulatedDeployment<Node, SiteOptions> {
     })
   }
 
-  /** Starts a server, and its node unless that already runs. A draining node is not used as a seed. */
+  /** Starts a server, and also its node if that isn't running yet. Draining nodes aren't used as seeds. */
   override start(name: string, overrides?: SiteOptions): Node {
     if (this.cluster.names.includes(name)) return this.create(name, overrides)
     const seeds = this.cluster.names.filter((other) => this.cluster.gossip(other).status !== 'draining')
@@ -57,14 +63,14 @@ export class Site extends SimulatedDeployment<Node, SiteOptions> {
     return servers
   }
 
-  /** Shuts a server down as the guide says. */
+  /** Shuts a server down gracefully, in the order that the Socket.IO guide recommends. */
   async shutDown(server: Node): Promise<void> {
     await server.gossip.drain()
     await server.close()
     await server.gossip.leave()
   }
 
-  /** Resolves when the client has connected, and is in the rooms. */
+  /** Connects a new client to the server and waits until it has joined the rooms. */
   async connect(server: Server, rooms: string[] = [], namespace = '/'): Promise<Client> {
     const client = this.client(server, namespace)
     await this.until(() => client.socket.connected)
@@ -79,7 +85,7 @@ export class Site extends SimulatedDeployment<Node, SiteOptions> {
     return client
   }
 
-  /** Connects again, and resolves to `recovered`. */
+  /** Reconnects the client to `server` and returns whether its session was recovered. */
   async reconnect(client: Client, server: Server): Promise<boolean> {
     client.reconnect(server)
     await this.until(() => client.socket.connected)
@@ -95,7 +101,7 @@ export class Site extends SimulatedDeployment<Node, SiteOptions> {
     return super.until(condition, stepMs)
   }
 
-  /** Advances until the promise has settled. */
+  /** Advances virtual time until the promise settles. */
   async settle<T>(promise: Promise<T>): Promise<T> {
     let isSettled = false
     promise
@@ -107,14 +113,14 @@ export class Site extends SimulatedDeployment<Node, SiteOptions> {
     return promise
   }
 
-  /** Ends the real timers of Socket.IO. */
+  /** Closes every client, which clears Socket.IO's real timers. */
   async close(): Promise<void> {
     for (const client of this.#clients) client.close()
     await this.advance(10)
   }
 }
 
-/** A paused server reads its connections only when it runs again. */
+/** Each server's simulated clock, used to hold back incoming packets while the server is paused. */
 const timesByServer = new WeakMap<Server, NodeTime>()
 
 export const withEngine = (io: Server, time?: NodeTime): Server => {
@@ -126,12 +132,12 @@ export const withEngine = (io: Server, time?: NodeTime): Server => {
   return io.connectTimeout(neverMs).bind(engine)
 }
 
-/** The server's end of a connection. */
+/** The server side of a simulated Engine.IO connection. */
 class Connection extends EventEmitter {
   readonly protocol = 4
   readonly transport = { writable: true }
   readyState = 'open'
-  /** While this is set, nothing reaches the other end. */
+  /** While true, all packets are silently dropped. */
   isCut = false
 
   constructor(
@@ -151,7 +157,7 @@ class Connection extends EventEmitter {
 
 export class Client {
   readonly socket: Socket
-  /** The first argument of each event `x`. */
+  /** The first argument of each `x` event that the client has received. */
   readonly heard: unknown[] = []
   readonly #connections: Connection[] = []
 
@@ -215,19 +221,19 @@ export class Client {
     return this.server.of(this.namespace).sockets.get(this.socket.id!)!
   }
 
-  /** The network loses everything from now on, and neither end notices. */
+  /** Silently drops all further packets, so neither side notices the disconnect. */
   cut(): void {
     this.#connections.at(-1)!.isCut = true
   }
 
-  /** The connection breaks, and both ends notice. */
+  /** Breaks the connection so that both sides notice. */
   drop(): void {
     this.cut()
     this.#connections.at(-1)!.close()
     this.socket.io.engine.close()
   }
 
-  /** Also ends the earlier connections, whose handshake may still hold a timer. */
+  /** Drops the current connection and closes earlier ones too, since an unfinished handshake may still hold a timer. */
   close(): void {
     this.drop()
     for (const connection of this.#connections) connection.close()
@@ -235,7 +241,7 @@ export class Client {
 
   reconnect(server: Server): void {
     this.socket.io.engine.close()
-    // A real client leaves an interrupted handshake at its timeout, which this one lacks.
+    // A real client would abandon an interrupted handshake when it times out, but this client has no timeout.
     if (this.socket.io._readyState === 'opening') this.socket.disconnect()
     this.server = server
     this.socket.connect()
