@@ -7,9 +7,9 @@ import * as Codec from 'io-ts/lib/Codec.js'
 import * as Decoder from 'io-ts/lib/Decoder.js'
 
 test.each<[string, (validator: never, gossip: Gossip) => unknown]>([
-  ['a key of a node', (load) => createGossip({ cluster: 'test', schema: { load } })],
+  ["a node's key", (load) => createGossip({ cluster: 'test', schema: { load } })],
   ['a whole node', (schema) => createGossip({ cluster: 'test', schema })],
-  ['a key of a map', (load, gossip) => createSharedMap(gossip, 'loads', { schema: { load } })],
+  ["a map's key", (load, gossip) => createSharedMap(gossip, 'loads', { schema: { load } })],
   ['a whole map', (schema, gossip) => createSharedMap(gossip, 'loads', { schema })],
   ['presence', (schema, gossip) => createPresence(gossip, { schema })],
   ['a request', (one, gossip) => createMessages(gossip, { schema: { sum: { request: one, response: one } } })],

@@ -58,9 +58,9 @@ describe('a long-running job', () => {
 describe('an interrupted run', () => {
   test.each<[string, (fleet: JobFleet, node: string) => unknown]>([
     ['crashes', ({ cluster }, node) => cluster.crash(node)],
-    ['outlasts the timeout of leave', ({ cluster }, node) => cluster.gossip(node).leave({ timeoutMs: 500 })],
+    ['times out while leaving', ({ cluster }, node) => cluster.gossip(node).leave({ timeoutMs: 500 })],
     [
-      'restarts under its name',
+      'restarts with the same name',
       (fleet, node) => {
         fleet.cluster.crash(node)
         fleet.start(node)

@@ -153,7 +153,7 @@ describe("a work function's return value", () => {
     ],
     ['a standard Observable', () => standard],
     ['an Effect', () => ({ [Symbol.for('effect/Effect')]: {} })],
-    ['a task of fp-ts', () => Task.of(1)],
+    ['an fp-ts Task', () => Task.of(1)],
     ['an Observable in a promise', () => Promise.resolve(timer(1))],
   ])("fails the run if it's %s, which would never be started", async (_, work) => {
     expect(await failureOf(work)).toMatch(/^JobError: .*returned a lazy value that was never started/)

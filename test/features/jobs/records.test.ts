@@ -128,10 +128,16 @@ describe('a single node with a job scheduled every minute', () => {
   const fail = () => throwError(() => new Error('no printer'))
 
   test.each<[string, Fields, ScheduleOptions, string[], string[]]>([
-    ['starts a due run with new counts', { ...due, attempt: 6, interruptions: 5 }, {}, ['run 0 attempt 1'], []],
-    ['goes on after a failed run', { ...due, state: 'failed' }, {}, ['run 0 attempt 1'], []],
-    ['leaves a run to the nodes with its role', { ...due, role: 'worker' }, { role: 'worker' }, [], []],
-    ['does not make up for the past of a new expression', { ...due, atMs: at(-600), nextMs: at(9) }, {}, [], []],
+    [
+      'starts a due run with its attempt count reset',
+      { ...due, attempt: 6, interruptions: 5 },
+      {},
+      ['run 0 attempt 1'],
+      [],
+    ],
+    ['starts the next run after a failed one', { ...due, state: 'failed' }, {}, ['run 0 attempt 1'], []],
+    ['leaves a run to nodes that have the required role', { ...due, role: 'worker' }, { role: 'worker' }, [], []],
+    ["doesn't catch up on a new cron expression's past runs", { ...due, atMs: at(-600), nextMs: at(9) }, {}, [], []],
     [
       'skips and reports old runs',
       { ...due, atMs: at(-180), nextMs: at(-120) },
@@ -146,10 +152,16 @@ describe('a single node with a job scheduled every minute', () => {
       ['run -60 attempt 1', 'run 0 attempt 1'],
       ['job-late'],
     ],
-    ['makes the last of maxAttempts', pending, { maxAttempts: 2 }, ['run 0 attempt 2'], ['job-repeated']],
-    ['makes no attempt beyond maxAttempts', pending, { maxAttempts: 1 }, [], ['job-failed']],
     [
-      'goes on after four crashes',
+      'makes the last attempt that maxAttempts allows',
+      pending,
+      { maxAttempts: 2 },
+      ['run 0 attempt 2'],
+      ['job-repeated'],
+    ],
+    ['fails a run that has reached maxAttempts', pending, { maxAttempts: 1 }, [], ['job-failed']],
+    [
+      'repeats a run after four crashes',
       { ...pending, attempt: 8, interruptions: 4 },
       {},
       ['run 0 attempt 9'],
@@ -157,9 +169,9 @@ describe('a single node with a job scheduled every minute', () => {
     ],
     ['counts its own restart as the fifth crash', { node: 'a:7000', interruptions: 4 }, {}, [], ['job-failed']],
     ['waits for an unresponsive claimer', { state: 'claimed' }, {}, [], ['job-late']],
-    ['fails a run that is unresponsive for timeoutMs', {}, { timeoutMs: 500 }, [], ['job-late', 'job-failed']],
-    ['does not watch a runner without having its role', { role: 'worker' }, { role: 'worker' }, [], []],
-    ['resets a record in the future', { atMs: at(600) }, {}, [], ['clock-skew']],
+    ['fails a run whose runner is unresponsive for timeoutMs', {}, { timeoutMs: 500 }, [], ['job-late', 'job-failed']],
+    ["doesn't monitor a run that requires a role it lacks", { role: 'worker' }, { role: 'worker' }, [], []],
+    ['resets a record that is dated in the future', { atMs: at(600) }, {}, [], ['clock-skew']],
   ])('%s', (_, fields, options, starts, reports) => {
     const node = finding(fields, options)
     node.cluster.advanceBy(2000)

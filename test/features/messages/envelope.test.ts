@@ -40,10 +40,10 @@ test('frame size stays linear for a deeply nested value with long keys and many 
 })
 
 test.each([
-  ['no JSON', 'hello'],
-  ['no list', '{}'],
-  ['a wrong field', '[["message",1,{}]]'],
-  ['a header that is no string', '[["message","x",{"headers":{"a":1}}]]'],
+  ['invalid JSON', 'hello'],
+  ["a top-level value that isn't an array", '{}'],
+  ['a field of the wrong type', '[["message",1,{}]]'],
+  ['a non-string header', '[["message","x",{"headers":{"a":1}}]]'],
   ['a missing binary part', '[{"fields":["message","x",{"value":"m"}],"placeholder":"m","sizes":[5]}]'],
   ['a binary part without a size', '[{"fields":["message","x",{"value":"m"}],"placeholder":"m","sizes":[]}]'],
 ])('a frame with %s is rejected', (_, text) => {

@@ -77,11 +77,15 @@ test('an idle namespace reuses the shared connection, which closes once all name
 })
 
 test.each([
-  ['closes the channel of an unknown service', ['\0\0\0\0\x07unknown'], ['0200000007']],
-  ['ignores the frames of a closed channel', ['\x01\0\0\0\x07data', '\x02\0\0\0\x07'], []],
-  ['refuses a second channel of a service', ['\0\0\0\0\x01messages:one', '\0\0\0\0\x02messages:one'], ['closed']],
-  ['refuses a frame without a header', ['\x01'], ['closed']],
-  ['refuses a frame of an unknown kind', ['\x03\0\0\0\x01'], ['closed']],
+  ['closes a channel for an unknown service', ['\0\0\0\0\x07unknown'], ['0200000007']],
+  ['ignores frames for a closed channel', ['\x01\0\0\0\x07data', '\x02\0\0\0\x07'], []],
+  [
+    'rejects a second channel for the same service',
+    ['\0\0\0\0\x01messages:one', '\0\0\0\0\x02messages:one'],
+    ['closed'],
+  ],
+  ['rejects a frame without a header', ['\x01'], ['closed']],
+  ['rejects a frame of an unknown kind', ['\x03\0\0\0\x01'], ['closed']],
 ])('the accepting side of a shared connection %s', (_, frames, expected) => {
   const cluster = new SimulatedCluster()
   const dialler = cluster.start('a')

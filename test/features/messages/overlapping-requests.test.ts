@@ -40,7 +40,7 @@ describe('under a constant flow of overlapping requests,', () => {
   test.each([
     ['the caller', ['a'], 'c'],
     ['the server', ['b'], 'c'],
-    ['a server that asks itself', ['b'], 'b'],
+    ['a server that calls itself', ['b'], 'b'],
     ['both sides', ['a', 'b'], 'c'],
   ] as const)('%s can leave within a second, and every accepted request is answered', (_, hosts, nestedHost) => {
     const { cluster, seen, leave } = busy(nestedHost)

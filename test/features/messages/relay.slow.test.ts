@@ -17,15 +17,19 @@ describe.each([1, 80])('at %i ms latency, requests, stream values and broadcasts
       ({ network }) => network.setLink('b', 'a', { loss: 1 }),
       ({ network }) => network.heal(),
     ],
-    ['a blocked port, and a deploy', ({ network }) => network.blockInbound('b'), (cluster) => cluster.leave('c')],
     [
-      'a port that refuses connections, and a deploy',
+      'a blocked port followed by a deploy',
+      ({ network }) => network.blockInbound('b'),
+      (cluster) => cluster.leave('c'),
+    ],
+    [
+      'a port that refuses connections, followed by a deploy',
       ({ network }) => network.blockInbound('b', 'reject'),
       (cluster) => cluster.leave('c'),
     ],
     ['two blocked ports', ({ network }) => ['a', 'b'].forEach((host) => network.blockInbound(host)), nothing],
-    ['a cut, and a crash of the relay', cut, (cluster) => cluster.crash(relay)],
-    ['a cut, and a relay that vanishes', cut, ({ network }) => network.partition([relay])],
+    ['a cut link whose relay then crashes', cut, (cluster) => cluster.crash(relay)],
+    ['a cut link whose relay then becomes unreachable', cut, ({ network }) => network.partition([relay])],
   ])('despite %s', (_, first, second) => {
     const cluster = new SimulatedCluster({ link: { latencyMs } })
     cluster.startMany(['c', 'd', 'a', 'b'])

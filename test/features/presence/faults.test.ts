@@ -278,7 +278,7 @@ describe('with graceMs,', () => {
         return cluster.start('d')
       },
     ],
-    ['restarts under its name', (cluster: SimulatedCluster) => cluster.restart('c')],
+    ['restarts with the same name', (cluster: SimulatedCluster) => cluster.restart('c')],
   ])('when a server %s,', (_, replace) => {
     test('a user who reconnects stays listed on peers, on the new server and in browsers', () => {
       const { cluster, a, b, c } = startThree(grace)

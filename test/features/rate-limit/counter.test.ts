@@ -65,10 +65,10 @@ describe('merging counters', () => {
 })
 
 test.each([
-  ['ignores a late hit of the previous window', { atMs: 999, hits: 1 }, { atMs: 1200, hits: 1 }],
-  ['begins with a late hit that precedes its first one', { atMs: 1000, hits: 1 }, { atMs: 1000, hits: 2 }],
-  ['counts a hit until its end', { atMs: 2199, hits: 1 }, { atMs: 1200, hits: 2 }],
-  ['gives way to the next window at its end', { atMs: 2200, hits: 1 }, { atMs: 2200, hits: 1 }],
+  ['ignores a late hit from the previous window', { atMs: 999, hits: 1 }, { atMs: 1200, hits: 1 }],
+  ['starts earlier if a late hit predates its first hit', { atMs: 1000, hits: 1 }, { atMs: 1000, hits: 2 }],
+  ['counts a hit in its last millisecond', { atMs: 2199, hits: 1 }, { atMs: 1200, hits: 2 }],
+  ['is replaced by a new window once it ends', { atMs: 2200, hits: 1 }, { atMs: 2200, hits: 1 }],
   ['never falls below 0', { atMs: 1300, hits: -3 }, { atMs: 1200, hits: 0 }],
   ['is not opened by a decrement', { atMs: 2200, hits: -1 }, { atMs: 1200, hits: 1 }],
 ])('a fixed window %s', (_, added, expected) => {
@@ -79,10 +79,10 @@ test.each([
 })
 
 test.each([
-  ['stay exact below 100', 99, 26, { atMs: 26, hits: 2 }],
-  ['combine with an earlier neighbor, at the later time', 100, 26, { atMs: 26, hits: 3 }],
-  ['combine with a later neighbor, at the later time', 100, 24, { atMs: 25, hits: 3 }],
-  ['combine only within a hundredth of the window', 100, 30, { atMs: 30, hits: 2 }],
+  ['stay separate while there are fewer than 100', 99, 26, { atMs: 26, hits: 2 }],
+  ['merge with an earlier neighbor, keeping the later time', 100, 26, { atMs: 26, hits: 3 }],
+  ['merge with a later neighbor, keeping the later time', 100, 24, { atMs: 25, hits: 3 }],
+  ['only merge if they are within 1% of the window of each other', 100, 30, { atMs: 30, hits: 2 }],
 ])('hit groups %s', (_, length, atMs, expected) => {
   const groups = Array.from({ length }, (_, i) => ({ atMs: 5 + 20 * i, hits: 1 }))
   expect(withGroup(groups, { atMs, hits: 2 }, windowMs)).toContainEqual(expected)

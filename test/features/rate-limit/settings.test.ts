@@ -17,9 +17,9 @@ const start = () => {
 test.each([
   ['a shorter window', {}, { ttlMs: 1000 }],
   ['a higher limit', {}, { limit: 5 }],
-  ['a shorter block', { blockMs: Infinity }, { blockMs: 1000 }],
-  ['a block of 0 ms and a shorter window', { blockMs: hourMs }, { ttlMs: 1000 }],
-  ['a higher limit during its block', { blockMs: hourMs }, { blockMs: hourMs, limit: 5 }],
+  ['a shorter block duration', { blockMs: Infinity }, { blockMs: 1000 }],
+  ['a shorter window with no block duration', { blockMs: hourMs }, { ttlMs: 1000 }],
+  ['a higher limit with the same block duration', { blockMs: hourMs }, { blockMs: hourMs, limit: 5 }],
 ])('a blocked client is allowed immediately after switching to %s', async (_, before, after) => {
   const { cluster, hit } = start()
   await hit(before)
@@ -30,7 +30,7 @@ test.each([
 
 test.each([
   ['a longer window', { ttlMs: hourMs }],
-  ['a block', { ttlMs: 1000, blockMs: hourMs }],
+  ['a long block duration', { ttlMs: 1000, blockMs: hourMs }],
 ])('a counter outlives its original window after switching to %s', async (_, settings) => {
   const { cluster, hit } = start()
   await hit({ ttlMs: 1000 })
