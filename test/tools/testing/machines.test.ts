@@ -32,7 +32,7 @@ test("switchOff kills a machine's processes, and their peers only detect it from
   for (const { silentForMs } of failures) expect(silentForMs).toBeGreaterThan(2000)
 })
 
-test('a write that was on its way when its machine was switched off never arrives, also after the machine is back', () => {
+test('a write in flight when its machine is switched off never arrives, even after the machine is back on', () => {
   const cluster = twoOnEachMachine()
   cluster.gossip('m2a').set('last', true)
   cluster.advanceBy(0)
@@ -42,7 +42,7 @@ test('a write that was on its way when its machine was switched off never arrive
   expect(cluster.gossip('m1a').value('m2a:7000', 'last')).toBeUndefined()
 })
 
-test('a node restarts on its machine once that is switched on again', () => {
+test('a node can only restart once its machine is switched back on', () => {
   const cluster = twoOnEachMachine()
   cluster.switchOff('m2')
   cluster.advanceBy(15_000)
@@ -53,7 +53,7 @@ test('a node restarts on its machine once that is switched on again', () => {
   expect(cluster.gossip('m1a').peers.get('m2a:7000')).toMatchObject({ status: 'alive', zone: 'm2' })
 })
 
-test('the nodes of an isolated machine reach only each other, also one that starts later, until the network heals', () => {
+test('nodes on an isolated machine, including newly started ones, reach only each other until the network heals', () => {
   const cluster = twoOnEachMachine()
   cluster.network.isolate('m2')
   cluster.start('m2c', { machine: 'm2', seeds: ['m1a', 'm2a'] })
@@ -64,7 +64,7 @@ test('the nodes of an isolated machine reach only each other, also one that star
   expect(cluster.runUntil(() => differences(cluster).length === 0, 60_000)).toBeDefined()
 })
 
-test('a fault of an unknown machine throws, instead of doing nothing', () => {
+test('switchOff and isolate throw for an unknown machine', () => {
   const cluster = twoOnEachMachine()
   expect(() => cluster.switchOff('m4')).toThrow('unknown machine m4')
   expect(() => cluster.network.isolate('m1a')).toThrow('unknown machine m1a')

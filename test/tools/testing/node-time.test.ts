@@ -7,7 +7,7 @@ const make = (originMs = 0) => {
   return { scheduler, time: new NodeTime(scheduler, originMs) }
 }
 
-describe('the clocks', () => {
+describe("NodeTime's clocks", () => {
   it('start at the given times, and advance with the simulation', () => {
     const { scheduler, time } = make(5000)
     scheduler.advanceTo(250)
@@ -15,7 +15,7 @@ describe('the clocks', () => {
     expect(time.now()).toBe(5250)
   })
 
-  it('step: the wall clock jumps, the monotonic one does not notice', () => {
+  it('diverge after step(), which moves only the wall clock', () => {
     const { scheduler, time } = make()
     scheduler.advanceTo(1000)
     time.step(-3_600_000)
@@ -25,7 +25,7 @@ describe('the clocks', () => {
     expect(time.clock()).toEqual({ monotonicMs: 1000, wallMs: simulationEpochMs + 1020 })
   })
 
-  it('drift: the monotonic one runs fast or slow from then on, without a jump', () => {
+  it('change speed after drift(), without a jump in monotonic time', () => {
     const { scheduler, time } = make()
     scheduler.advanceTo(1000)
     time.drift(1.5)
@@ -38,8 +38,8 @@ describe('the clocks', () => {
   })
 })
 
-describe('timers', () => {
-  it('wait by the clock of their process', () => {
+describe("NodeTime's timers", () => {
+  it("follow their process's own clock", () => {
     const { scheduler, time } = make()
     const log: number[] = []
     time.drift(2)
@@ -49,7 +49,7 @@ describe('timers', () => {
     expect(log).toEqual([150, 300, 450, 500])
   })
 
-  it('are replaced by rescheduling, as in RxJS', () => {
+  it('are replaced when rescheduled, as in RxJS', () => {
     const { scheduler, time } = make()
     const log: string[] = []
     const action = time.schedule((state?: string) => void log.push(`${scheduler.now()} ${state}`), 10, 'first')
@@ -58,7 +58,7 @@ describe('timers', () => {
     expect(log).toEqual(['30 second'])
   })
 
-  it('that are unsubscribed do not run, not even after a pause', () => {
+  it("don't run once unsubscribed, even if they came due during a pause", () => {
     const { scheduler, time } = make()
     const log: string[] = []
     const soon = time.schedule(() => void log.push('soon'), 10)
@@ -73,8 +73,8 @@ describe('timers', () => {
   })
 })
 
-describe('a pause', () => {
-  it('delays all work until its end and keeps the order of the timers, while the clocks advance', () => {
+describe('pausing a NodeTime', () => {
+  it('defers all work until it resumes and keeps timers in order, while its clocks keep running', () => {
     const { scheduler, time } = make()
     const log: string[] = []
     const tell = (what: string) => (): void => void log.push(`${time.now()} ${what}`)
@@ -94,7 +94,7 @@ describe('a pause', () => {
     expect(log.at(-1)).toBe('200 after')
   })
 
-  it('ends in each of the orders that Node has', () => {
+  it("makes it resume timers, messages and immediates in each order that Node's event loop allows", () => {
     const { scheduler, time } = make()
     const orderAfterPause = (): string => {
       const log: string[] = []
@@ -111,7 +111,7 @@ describe('a pause', () => {
     )
   })
 
-  it('drops all ticks of an interval but one, as SIGSTOP does', () => {
+  it("drops all but one of an interval's missed ticks, as SIGSTOP does", () => {
     const { scheduler, time } = make()
     const log: number[] = []
     interval(100, time).subscribe(() => log.push(time.now()))
@@ -123,7 +123,7 @@ describe('a pause', () => {
     expect(log).toEqual([100, 200, 1050, 1150])
   })
 
-  it('can begin while the delayed work of an earlier pause runs', () => {
+  it('works while the deferred work from an earlier pause is still running', () => {
     const { scheduler, time } = make()
     const log: string[] = []
     time.pause()
@@ -141,14 +141,14 @@ describe('a pause', () => {
   })
 })
 
-describe('on a busy core', () => {
+describe('NodeTime on a busy core', () => {
   const makeOnCore = () => {
     const scheduler = new VirtualScheduler()
     const core = new SimulatedCore(scheduler, 30)
     return { scheduler, core, time: new NodeTime(scheduler, 0, core) }
   }
 
-  it('ticks come late, and the next ones are counted from there', () => {
+  it('runs a tick late, and schedules the next one from that point', () => {
     const { scheduler, core, time } = makeOnCore()
     const log: number[] = []
     time.schedule(function () {
@@ -162,7 +162,7 @@ describe('on a busy core', () => {
     expect(log).toEqual([150, 250])
   })
 
-  it('queued work can be cancelled or rescheduled', () => {
+  it('lets queued work be cancelled or rescheduled', () => {
     const { scheduler, core, time } = makeOnCore()
     const log: string[] = []
     const cancelled = time.schedule(() => void log.push('cancelled'), 10)
@@ -175,7 +175,7 @@ describe('on a busy core', () => {
     expect(log).toEqual(['220 second'])
   })
 
-  it('a paused process uses no CPU time', () => {
+  it('uses no CPU time while paused', () => {
     const { scheduler, core, time } = makeOnCore()
     const log: string[] = []
     time.pause()

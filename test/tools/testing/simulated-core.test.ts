@@ -9,8 +9,8 @@ const make = (costMs?: number) => {
   return { scheduler, core, work, log }
 }
 
-describe('a core', () => {
-  it('without a cost runs all work at once', () => {
+describe('SimulatedCore', () => {
+  it('runs all work immediately if it has no cost', () => {
     const { core, work, log } = make()
     for (const what of ['a', 'b', 'c']) work(what)
     expect(log).toEqual(['0 a', '0 b', '0 c'])

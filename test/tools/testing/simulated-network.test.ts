@@ -15,7 +15,7 @@ import { message } from '../../gossip/network/transport/messages.js'
 const port = 7000
 const codec = jsonCodec()
 
-/** A few ends and what each of them was told, as `time from:number`. */
+/** Creates a network with a transport per host. `told` logs each received message as `time from>to number`. */
 const make = (link: Partial<LinkRule> = {}, hosts: readonly string[] = ['a', 'b', 'c']) => {
   const scheduler = new VirtualScheduler()
   const network = new SimulatedNetwork({ scheduler, random: seededRandom(3), link })
@@ -37,7 +37,7 @@ const make = (link: Partial<LinkRule> = {}, hosts: readonly string[] = ['a', 'b'
     sent += 1
     ends.get(from)!.send({ host: to, port }, what)
   }
-  /** Opens connections between the pairs, such as `ab`, and forgets their first messages. The time is then 1000. */
+  /** Opens a connection for each pair of hosts, such as `ab`, then advances to 1000 ms and clears the log. */
   const connect = (...pairs: string[]): void => {
     for (const [from, to] of pairs) send(from!, to!, message(0))
     scheduler.advanceTo(1000)
@@ -49,8 +49,8 @@ const make = (link: Partial<LinkRule> = {}, hosts: readonly string[] = ['a', 'b'
 
 const large = message(1, 'x'.repeat(3000))
 
-describe('a link', () => {
-  it('takes its latency, and a round trip more for a new connection', () => {
+describe('a simulated link', () => {
+  it('delays a message by its latency, plus a round trip for a new connection', () => {
     const { scheduler, told, send } = make({ latencyMs: 20 })
     send('a', 'b')
     scheduler.advanceTo(100)
@@ -59,7 +59,7 @@ describe('a link', () => {
     expect(told).toEqual(['60 a>b 1', '120 a>b 2'])
   })
 
-  it('varies by its jitter, in whole milliseconds, and never beyond', () => {
+  it('adds up to jitterMs of delay, in whole milliseconds', () => {
     const { scheduler, told, send, connect } = make({ latencyMs: 10, jitterMs: 5 })
     connect('ab')
     for (let i = 0; i < 100; i++) {
@@ -69,18 +69,18 @@ describe('a link', () => {
     expect(new Set(told.map((line) => parseFloat(line) % 20))).toEqual(new Set([10, 11, 12, 13, 14, 15]))
   })
 
-  it('lets messages wait for their turn at its rate', () => {
+  it('queues messages according to its bandwidth', () => {
     const { scheduler, network, told, send, connect } = make()
     connect('ab', 'ba')
-    network.setLinks({ bytesPerSecond: 10 * Buffer.byteLength(codec.encode(message(1))) }) // one each 100 ms
+    network.setLinks({ bytesPerSecond: 10 * Buffer.byteLength(codec.encode(message(1))) }) // one message every 100 ms
     for (let i = 0; i < 3; i++) send('a', 'b')
-    send('b', 'a') // the other direction has room of its own
+    send('b', 'a') // each direction has its own bandwidth
     scheduler.advanceTo(2000)
     expect(told).toEqual(['1101 a>b 1', '1101 b>a 4', '1201 a>b 2', '1301 a>b 3'])
     expect(network.traffic.slowestMs).toBe(301)
   })
 
-  it('shares its rate, so a large message does not hold up another connection', () => {
+  it("shares its bandwidth, so a large message doesn't block another connection", () => {
     const { scheduler, told, send, ends } = make({ bytesPerSecond: 20_000 })
     send('a', 'b', message(1, 'x'.repeat(40_000)))
     ends.get('a')!.send({ host: 'b', port }, message(2), 'new')
@@ -90,7 +90,7 @@ describe('a link', () => {
     expect(told).toHaveLength(2)
   })
 
-  it('changes while it is used, and may have rules of its own', () => {
+  it("can be reconfigured while in use, and can override the network's defaults", () => {
     const { scheduler, network, told, send, connect } = make()
     connect('ab', 'ba', 'ac')
     const all = (): number[] => {
@@ -114,11 +114,12 @@ describe('a link', () => {
     expect(all()).toEqual([10, 10, 10])
   })
 
-  it('with a wrong MTU holds up a large message and all later ones, until the connection times out', () => {
+  it('with an MTU problem blocks a large message and all later ones until the connection times out', () => {
     const { scheduler, told, send } = make({ mtuBytes: 1400 })
     send('a', 'b')
     send('a', 'b', large)
-    // The answer to the first message passes for all three, so the timeout starts with the probe that follows a large push.
+    // The response to the first message counts for all three, so the timeout only starts with the probe that follows a
+    // large push.
     scheduler.advanceTo(pushCheckMs)
     send('a', 'b')
     scheduler.advanceBy(6001)
@@ -128,12 +129,12 @@ describe('a link', () => {
   })
 })
 
-describe('a lost packet', () => {
+describe('a lost packet in the simulated network', () => {
   it.each([
     [100, 1220],
     [300, 1650],
     [1000, 2510],
-  ])('is sent again after timeouts that double: an outage of %i ms ends at %i', (outageMs, arrivalMs) => {
+  ])('is retransmitted with exponential backoff: after a %i ms outage, it arrives at %i ms', (outageMs, arrivalMs) => {
     const { scheduler, network, told, send, connect } = make({ latencyMs: 5 })
     connect('ab')
     network.setLink('a', 'b', { loss: 1, latencyMs: 10 })
@@ -144,7 +145,7 @@ describe('a lost packet', () => {
     expect(told).toEqual([`${arrivalMs} a>b 1`])
   })
 
-  it('is sent again after a round trip if a later one arrives, which waits for it', () => {
+  it('is retransmitted after one round trip if a later packet arrives, and holds up that packet', () => {
     const { scheduler, network, told, send, connect } = make({ latencyMs: 10 })
     connect('ab')
     network.setLinks({ loss: 1 })
@@ -163,7 +164,7 @@ describe('a lost packet', () => {
     expect(told).toEqual(['1003 a>b 1'])
   })
 
-  it('never loses, repeats or reorders the messages of a connection', () => {
+  it("doesn't cause a connection's messages to be lost, duplicated or reordered", () => {
     const link = fc.record({
       loss: fc.constantFrom(0.05, 0.3),
       jitterMs: fc.nat(50),
@@ -186,8 +187,8 @@ describe('a lost packet', () => {
   })
 })
 
-describe('a connection', () => {
-  it('cannot be opened across a cut, in either direction', () => {
+describe('a simulated connection', () => {
+  it("can't be opened across a cut link in either direction", () => {
     const { scheduler, network, told, problems, send } = make()
     network.cut('a', 'b')
     send('a', 'b')
@@ -202,7 +203,7 @@ describe('a connection', () => {
     expect(told).toEqual(['2003 a>b 3'])
   })
 
-  it('stalls behind a cut without a report, and resumes at its next retransmission', () => {
+  it('stalls silently while its link is cut, and resumes at the next retransmission', () => {
     const { scheduler, network, told, problems, send, connect } = make()
     connect('ab')
     network.cut('a', 'b')
@@ -214,7 +215,7 @@ describe('a connection', () => {
     expect([told, problems]).toEqual([['4031 a>b 1', '4033 a>b 2'], []])
   })
 
-  it('is given up after 6 s without an answer, so the next message needs a new one', () => {
+  it('is dropped after 6 s without a response, so the next message needs a new connection', () => {
     const { scheduler, network, problems, send, connect } = make()
     connect('ab')
     scheduler.advanceTo(3000)
@@ -226,7 +227,7 @@ describe('a connection', () => {
     expect(problems).toMatchObject([{ atMs: 11_100, kind: 'unreachable', address: 'b:7000' }])
   })
 
-  it('that is idle tells the dialler of a crash only if it is one of the last eight', () => {
+  it("that's idle reports a crash to the dialer only if it's one of the eight most recent", () => {
     const hosts = 'b c d e f g h i j'.split(' ')
     const { scheduler, ends, problems, connect } = make({}, ['a', ...hosts])
     for (const host of hosts) ends.get(host)!.received$.subscribe(({ reply }) => reply(message(0)))
@@ -238,7 +239,7 @@ describe('a connection', () => {
     expect(problems).toMatchObject([{ atMs: 60_001, kind: 'disconnected', address: 'c:7000' }])
   })
 
-  it('on a new route serves one exchange', () => {
+  it('opened with the "new" route carries only one exchange', () => {
     const { scheduler, ends, told } = make()
     const replies: Received['reply'][] = []
     ends.get('b')!.received$.subscribe(({ reply }) => replies.push(reply))
@@ -251,7 +252,7 @@ describe('a connection', () => {
     expect(told).toEqual(['3 a>b 1', '101 b>a 2'])
   })
 
-  it('loses the messages in transit when it is reset', () => {
+  it("loses its in-flight messages when it's reset", () => {
     const { scheduler, ends, told, problems, send, connect } = make()
     connect('ab')
     send('a', 'b')
@@ -263,7 +264,7 @@ describe('a connection', () => {
     expect(problems).toMatchObject([{ kind: 'disconnected', address: 'b:7000' }])
   })
 
-  it('carries what an interceptor returns', () => {
+  it('delivers the frames that an interceptor returns', () => {
     const { scheduler, network, told, send } = make()
     network.encodes = true
     network.intercept((frame) => [frame, codec.encode(message(9))])
@@ -273,7 +274,7 @@ describe('a connection', () => {
   })
 })
 
-describe('a partition', () => {
+describe('a simulated partition', () => {
   const hosts = ['a', 'b', 'c', 'd', 'e', 'f']
   const pairs = (network: SimulatedNetwork): string[] =>
     hosts.flatMap((from) => hosts.filter((to) => to > from && network.connects(from, to)).map((to) => from + to))
@@ -300,14 +301,14 @@ describe('a partition', () => {
     ['everybody alone', hosts.map((host) => [host]), ''],
     ['nothing said', [], 'ab ac ad ae af bc bd be bf cd ce cf de df ef'],
     ['the unnamed keep together', [['a', 'b'], ['c']], 'ab de df ef'],
-  ] as const)('of any shape: %s', (_, groups, connected) => {
+  ] as const)('connects the right hosts with %s', (_, groups, connected) => {
     const { network } = make({}, hosts)
     network.partition(...groups)
     expect(pairs(network).join(' ')).toBe(connected)
     for (const host of hosts) expect(network.connects(host, host)).toBe(true)
   })
 
-  it('replaces the previous one, and is independent of cuts', () => {
+  it('replaces the previous partition, and is independent of cut links', () => {
     const { network } = make({}, hosts)
     network.partition(['a'], ['b'])
     network.partition(['a', 'b'])
@@ -318,8 +319,8 @@ describe('a partition', () => {
   })
 })
 
-describe('an address', () => {
-  it('without a listener refuses messages', () => {
+describe('a simulated address', () => {
+  it('refuses connections if nothing is listening', () => {
     const { scheduler, problems, send, ends } = make()
     send('a', 'nobody')
     ends.get('b')!.crash()
@@ -331,7 +332,7 @@ describe('an address', () => {
     ])
   })
 
-  it('of a restarted process receives nothing that was sent on an old connection', () => {
+  it("doesn't receive messages sent on an old connection after its process restarts", () => {
     const { scheduler, told, send, ends, open, connect } = make({ latencyMs: 10 })
     connect('ab')
     send('a', 'b')
@@ -343,7 +344,7 @@ describe('an address', () => {
     expect(told).toEqual(['1050 a>b 2'])
   })
 
-  it('of a paused process receives everything when it resumes', () => {
+  it('receives all pending messages when its paused process resumes', () => {
     const { scheduler, told, send, open } = make()
     const time = new NodeTime(scheduler)
     open('paused', time)
@@ -356,7 +357,7 @@ describe('an address', () => {
     expect(told).toEqual(['50 a>paused 1', '50 b>paused 2'])
   })
 
-  it('of a process that is paused while its core is busy receives its messages in order', () => {
+  it('receives messages in order if its process is paused while the core is busy', () => {
     const { scheduler, told, send, open } = make()
     const core = new SimulatedCore(scheduler)
     const time = new NodeTime(scheduler, 0, core)
@@ -374,7 +375,7 @@ describe('an address', () => {
     expect(told).toEqual(['3 a>busy 1', '500 a>busy 2', '600 a>busy 3'])
   })
 
-  it('gets replies, which are lost silently after it has closed', () => {
+  it('silently drops replies after its process has crashed', () => {
     const { scheduler, told, problems, send, ends } = make()
     ends.get('b')!.received$.subscribe(({ reply }) => {
       reply(message(9))
@@ -386,13 +387,13 @@ describe('an address', () => {
   })
 })
 
-describe('the counters', () => {
-  it('count the encoded bytes', () => {
+describe('the simulated network', () => {
+  it('counts traffic in encoded bytes', () => {
     const { scheduler, network, send } = make()
     const padded = [0, 10, 300].map((padding) => message(1, 'ü€'.repeat(padding)))
     for (const each of padded) send('a', 'b', each)
     network.cut('a', 'b')
-    send('a', 'b', padded[0]) // it left, though nobody got it
+    send('a', 'b', padded[0]) // counted as sent, even though it never arrives
     scheduler.advanceTo(10)
     const sizes = [...padded, padded[0]!].map((each) => Buffer.byteLength(codec.encode(each)))
     expect(network.traffic).toMatchObject({
@@ -402,7 +403,7 @@ describe('the counters', () => {
     })
   })
 
-  it('count the messages of a whole cluster to the byte [slow]', () => {
+  it("counts a whole cluster's messages and bytes exactly [slow]", () => {
     const cluster = new SimulatedCluster({
       seed: 5,
       link: { loss: 0.1 },
@@ -432,7 +433,7 @@ describe('the counters', () => {
     expect(largestBytes).toBeLessThanOrEqual(2048)
   })
 
-  it('stop calling a tap that was removed', () => {
+  it("stops calling a tap once it's removed", () => {
     const { network, send } = make()
     const seen: string[] = []
     network.tap((_, from, to) => seen.push(`${from.host}>${to.host}`))
@@ -443,10 +444,10 @@ describe('the counters', () => {
   })
 })
 
-describe('the limits of the TCP transport', () => {
+describe("the simulated transport's connection limits", () => {
   const many = (length: number): string[] => Array.from({ length }, (_, i) => `n${i}`)
 
-  it('close the oldest of 257 connections that have sent no message yet', () => {
+  it("close the oldest of 257 connections that haven't sent a message yet", () => {
     const { scheduler, told, problems, send } = make({ latencyMs: 1 }, ['seed', ...many(257)])
     for (const host of many(257)) send(host, 'seed')
     scheduler.advanceTo(100)
@@ -457,7 +458,7 @@ describe('the limits of the TCP transport', () => {
     ])
   })
 
-  it('close the oldest proven connection, and do not count one that has ended', () => {
+  it("close the oldest authenticated connection, and don't count one that's already closed", () => {
     const { scheduler, network, problems, ends, send } = make({ latencyMs: 1 }, ['a', 'b', 'c', 'd'])
     network.connectionLimits.maxInboundConnections = 1
     for (const host of ['b', 'c', 'd']) {
@@ -468,7 +469,7 @@ describe('the limits of the TCP transport', () => {
     expect(problems).toMatchObject([{ kind: 'too-many-connections', address: 'c:7000' }, { kind: 'disconnected' }])
   })
 
-  it('lose a message while all outbound connections are busy, and later replace an idle one', () => {
+  it('drop a message while all outbound connections are busy, and later replace an idle connection', () => {
     const { scheduler, network, told, problems, send } = make({ latencyMs: 1 })
     network.connectionLimits.maxOutboundConnections = 1
     send('a', 'b')
@@ -480,7 +481,7 @@ describe('the limits of the TCP transport', () => {
     expect(problems).toMatchObject([{ kind: 'not-sent', address: 'c:7000' }])
   })
 
-  it('let a node dial 128 unknown addresses at once', () => {
+  it('allow at most 128 concurrent dials to unknown addresses', () => {
     const { scheduler, problems, send } = make({}, ['a', ...many(129)])
     for (const host of many(129)) send('a', host)
     scheduler.advanceTo(100)
@@ -490,7 +491,7 @@ describe('the limits of the TCP transport', () => {
   })
 })
 
-test('keep-alive probes end an idle connection 25 s after the machine at its other end has vanished', async () => {
+test('simulated keep-alive probes close an idle connection 25 s after the remote machine vanishes', async () => {
   const { scheduler, ends } = make()
   const closes: string[] = []
   await ends.get('b')!.connections!.listen((connection) => {
@@ -504,8 +505,8 @@ test('keep-alive probes end an idle connection 25 s after the machine at its oth
   expect(closes).toEqual(['85000 the connection timed out'])
 })
 
-describe('the queue of connections', () => {
-  /** The diallers send one message each to a process whose messages and timers take `costMs`. */
+describe('the simulated accept queue', () => {
+  /** Has each dialer send one message to a busy process, where every message and timer costs `costMs`. */
   const crowd = (diallers: readonly string[], costMs: number) => {
     const scene = make({}, diallers)
     const time = new NodeTime(scene.scheduler, 0, new SimulatedCore(scene.scheduler, costMs))
@@ -514,13 +515,13 @@ describe('the queue of connections', () => {
     return { ...scene, time, busy }
   }
 
-  it('does not exist while turns take no time', () => {
+  it('adds no delay if event loop turns take no time', () => {
     const { scheduler, told } = crowd(['a', 'b', 'c'], 0)
     scheduler.advanceTo(1000)
     expect(told).toEqual(['3 a>busy 1', '3 b>busy 2', '3 c>busy 3'])
   })
 
-  it('gives a process one connection in each turn, so other work runs between them', () => {
+  it('hands a process one connection per turn, so other work runs in between', () => {
     const { scheduler, told, time } = crowd(['a', 'b', 'c', 'd'], 100)
     const work = (): void => {
       told.push('other work')
@@ -532,7 +533,7 @@ describe('the queue of connections', () => {
     expect(senders.join('')).toMatch(/a\.*b\.+c\.+d/)
   })
 
-  it('keeps a connection that its dialler has closed, with its message', () => {
+  it('still delivers the message of a connection that its dialer has closed', () => {
     const { scheduler, told, ends } = crowd(['a', 'b', 'c'], 100)
     scheduler.advanceTo(10)
     ends.get('c')!.crash()
@@ -540,7 +541,7 @@ describe('the queue of connections', () => {
     expect(told.at(-1)).toMatch(/c>busy 3/)
   })
 
-  it('ends with its port, and the diallers notice that', () => {
+  it('is dropped when its port closes, which disconnects the dialers', () => {
     const { scheduler, problems, busy } = crowd(['a', 'b', 'c'], 100)
     scheduler.advanceTo(10)
     void busy.close()
@@ -548,16 +549,16 @@ describe('the queue of connections', () => {
     expect(problems.map(({ kind }) => kind)).toEqual(['disconnected', 'disconnected', 'disconnected'])
   })
 
-  it('holds 511 connections, and further dials get no answer', () => {
+  it('holds 511 connections, and lets further dials time out', () => {
     const diallers = Array.from({ length: 515 }, (_, i) => `n${i}`)
     const { scheduler, problems } = crowd(diallers, 5000)
     scheduler.advanceTo(2500)
-    // The process has accepted the first one at once.
+    // The process accepted the first connection immediately, so three of the 515 don't fit.
     expect(problems.map(({ detail }) => detail)).toEqual(Array<string>(3).fill('no answer in 2000 ms'))
   })
 })
 
-describe('a closed socket with a backlog of 30 s', () => {
+describe('a closed simulated socket with 30 s of unsent data', () => {
   it.each([
     { when: 'the other end answers', closing: ['a'] },
     { when: 'the other end is closed, too', closing: ['a', 'b'] },

@@ -16,7 +16,7 @@ import { VirtualScheduler } from '../../../src/tools/testing/virtual-scheduler.j
 setFlagsFromString('--expose-gc')
 const collectGarbage = runInNewContext('gc') as () => void
 
-test('work runs at its time, and in the order of scheduling where the time is the same', () => {
+test('VirtualScheduler runs work at its due time, and breaks ties in scheduling order', () => {
   const scheduler = new VirtualScheduler()
   const log: string[] = []
   const at = (name: string, delayMs: number) =>
@@ -36,14 +36,14 @@ test('work runs at its time, and in the order of scheduling where the time is th
   expect(scheduler.now()).toBe(110)
 })
 
-test('time does not go back', () => {
+test("VirtualScheduler doesn't move time backwards", () => {
   const scheduler = new VirtualScheduler()
   scheduler.advanceTo(100)
   scheduler.advanceTo(50)
   expect(scheduler.now()).toBe(100)
 })
 
-test('work with delay 0 runs in the same advance, after the work that is already due', () => {
+test("VirtualScheduler runs zero-delay work in the same advance, after work that's already due", () => {
   const scheduler = new VirtualScheduler()
   const log: string[] = []
   scheduler.schedule(() => {
@@ -56,7 +56,7 @@ test('work with delay 0 runs in the same advance, after the work that is already
   expect(log).toEqual(['a', 'b', 'c'])
 })
 
-test('work can reschedule itself with a new state', () => {
+test('VirtualScheduler lets work reschedule itself with a new state', () => {
   const scheduler = new VirtualScheduler()
   const log: string[] = []
   const subscription = scheduler.schedule(
@@ -72,7 +72,7 @@ test('work can reschedule itself with a new state', () => {
   expect(subscription.closed).toBe(true)
 })
 
-test('rescheduling replaces the timer, and unsubscribing cancels it', () => {
+test("VirtualScheduler replaces a rescheduled timer and cancels an unsubscribed one, like RxJS's scheduler", () => {
   const runs = (scheduler: SchedulerLike, advance: () => void): number[] => {
     const log: number[] = []
     const appoint = (first: number, second: number): SchedulerAction<number> => {
@@ -93,13 +93,13 @@ test('rescheduling replaces the timer, and unsubscribing cancels it', () => {
   expect(runs(ours, () => ours.advanceBy(100))).toEqual(expected)
 })
 
-test('unsubscribed work does not run, also if other work or the work itself unsubscribes', () => {
+test('VirtualScheduler skips unsubscribed work, even if other work or the work itself unsubscribed it', () => {
   const scheduler = new VirtualScheduler()
   const log: string[] = []
   const before = scheduler.schedule(() => void log.push('before'), 10)
   before.unsubscribe()
   const later = scheduler.schedule(() => void log.push('later'), 20)
-  scheduler.schedule(() => later.unsubscribe(), 20) // too late: the other one comes first
+  scheduler.schedule(() => later.unsubscribe(), 20) // too late, because `later` runs first
   scheduler.schedule(() => sameTime.unsubscribe(), 30)
   const sameTime = scheduler.schedule(() => void log.push('same time'), 30)
   scheduler.schedule(function (this: SchedulerAction<unknown>) {
@@ -111,7 +111,7 @@ test('unsubscribed work does not run, also if other work or the work itself unsu
   expect(log).toEqual(['later', 'itself'])
 })
 
-test('operators of RxJS run on the virtual scheduler', () => {
+test("VirtualScheduler drives RxJS's time-based operators", () => {
   const scheduler = new VirtualScheduler()
   const log: string[] = []
   const tell = (name: string) => (value: unknown) => log.push(`${scheduler.now()} ${name} ${String(value)}`)
@@ -127,13 +127,13 @@ test('operators of RxJS run on the virtual scheduler', () => {
     '500 timer 0',
     '700 delay x',
     '1000 interval 0',
-    '2000 timer 1', // scheduled at 500, and the third tick of the interval at 1000
+    '2000 timer 1', // runs first because it was scheduled at 500, and the interval's tick at 1000
     '2000 interval 1',
     '3000 interval 2',
   ])
 })
 
-test('cancelled work is released before its time [slow]', async () => {
+test("VirtualScheduler lets cancelled work be garbage collected before it's due [slow]", async () => {
   const scheduler = new VirtualScheduler()
   const ran: string[] = []
   const monthMs = 30 * 24 * 60 * 60_000
@@ -143,14 +143,14 @@ test('cancelled work is released before its time [slow]', async () => {
     if (i % 1000 > 0) scheduled.unsubscribe()
     return new WeakRef(work)
   })
-  await new Promise(setImmediate) // until then the references count
+  await new Promise(setImmediate) // a WeakRef keeps its target alive until the current job ends
   collectGarbage()
   expect(works.filter((work) => work.deref() !== undefined).length).toBeLessThan(2000)
   scheduler.advanceBy(monthMs)
   expect(ran).toEqual(Array.from({ length: 10 }, (_, i) => `${1000 * i}`))
 })
 
-test('an error propagates to the caller, and other work stays scheduled', () => {
+test('VirtualScheduler rethrows an error to the caller, and keeps other work scheduled', () => {
   const scheduler = new VirtualScheduler()
   const log: string[] = []
   scheduler.schedule(() => {
@@ -163,8 +163,8 @@ test('an error propagates to the caller, and other work stays scheduled', () => 
   expect(log).toEqual(['later'])
 })
 
-test('100,000 timers run in the same order as on the scheduler of rxjs [slow]', () => {
-  // a thousand for rxjs, which sorts all that wait at each schedule
+test("VirtualScheduler runs 100,000 timers in order, and 1,000 in the same order as RxJS's scheduler [slow]", () => {
+  // RxJS only gets 1,000 timers, because it sorts its whole queue on every `schedule` call.
   const delays = (count: number): number[] => Array.from({ length: count }, (_, i) => (i * 7919) % 1009)
   const ours = (count: number): number[] => {
     const scheduler = new VirtualScheduler()
@@ -184,7 +184,7 @@ test('100,000 timers run in the same order as on the scheduler of rxjs [slow]', 
   expect(many.findIndex((i, at) => at > 0 && due[many[at - 1]!]! > due[i]!)).toBe(-1)
 })
 
-test('the values of a stream on the virtual scheduler can be collected synchronously', () => {
+test("VirtualScheduler lets a stream's values be collected synchronously", () => {
   const scheduler = new VirtualScheduler()
   let all: number[] = []
   interval(1, scheduler)
@@ -196,8 +196,8 @@ test('the values of a stream on the virtual scheduler can be collected synchrono
   expect(all).toHaveLength(1000)
 })
 
-describe('asynchronous time', () => {
-  test('stands still while work only yields to the event loop', async () => {
+describe('advancing a VirtualScheduler asynchronously', () => {
+  test('holds time still while work is only yielding to the event loop', async () => {
     const scheduler = new VirtualScheduler()
     const endsMs: number[] = []
     const work = async (): Promise<void> => {
@@ -209,7 +209,7 @@ describe('asynchronous time', () => {
     expect(endsMs).toEqual([10, 20, 30])
   })
 
-  test('waits only once for work that polls for a later time', async () => {
+  test('waits only once for work that busy-polls until a later time', async () => {
     const scheduler = new VirtualScheduler()
     interval(1, scheduler).subscribe()
     const advancing = scheduler.advanceByAsync(100)
@@ -219,7 +219,7 @@ describe('asynchronous time', () => {
     expect(turns).toBe(10_100)
   })
 
-  test('does not wait for another virtual scheduler', async () => {
+  test("doesn't wait for another VirtualScheduler", async () => {
     const condition = jest.fn(() => false)
     await Promise.all([1, 2].map(() => new VirtualScheduler().advanceUntil(condition, 10)))
     expect(condition).toHaveBeenCalledTimes(2)

@@ -14,8 +14,8 @@ const inSeconds = { label: 'failures of b', mode: 'partial', columnMs: 1000, len
 const a = { peer: 'a:7000' }
 const c = { peer: 'c:7000' }
 
-describe('the failure message', () => {
-  test('shows both diagrams under each other, and the values', () => {
+describe("a marble test's failure message", () => {
+  test('shows the expected and received diagrams one above the other, followed by their values', () => {
     const expected = drawn('-----f------g--|', { f: a, g: c })
     const received = [
       next(5000, { ...a, phi: 8.5 }),
@@ -63,19 +63,19 @@ failures of b: expected "g" but received { peer: 'a:7000' } at 0s
     return compare({ ...inSeconds, expected, received, withinMs: 0, columnMs, lengthMs }) ?? ''
   }
 
-  test('writes a long time without events as a duration', () => {
+  test('abbreviates a long gap between events as a duration', () => {
     expect(messageFor('10s x 5s', [next(10_002, 'x')], 1)).toContain(
       'expected   10s x-- 4998ms\n  received   10s --x 4998ms',
     )
   })
 
-  test('keeps the columns aligned if a group has no room, and says what to do', () => {
+  test("keeps the columns aligned when a group doesn't fit, and suggests a smaller columnMs", () => {
     const message = messageFor('xxx-', [next(0, 'x'), next(900, 'x'), next(2000, 'x')], 1000)
     expect(message).toContain('expected  x   xx-\n  received  (xx)-x-')
     expect(message).toContain('Choose a smaller columnMs')
   })
 
-  test('has diagrams that read as the expected and the received events', () => {
+  test('contains diagrams that parse back to the expected and received events', () => {
     const diagrams = fc.array(fc.constantFrom('-', '---', 'x', 'y', '(xy)', ' 100s ')).map((parts) => parts.join(''))
     fc.assert(
       fc.property(diagrams, diagrams, fc.constantFrom(1, 250, 1000), (expected, received, columnMs) => {
@@ -110,17 +110,17 @@ failures of b: expected "g" but received { peer: 'a:7000' } at 0s
       [{ atMs: 1000, kind: 'error', value: 'boom' } as const],
       'expected "f" but received the error \'boom\' at 1s',
     ],
-  ])('%s', (_, marbles, received, message) => {
+  ])('describes %s', (_, marbles, received, message) => {
     expect(compare({ ...inSeconds, expected: drawn(marbles, { f: a }), received, withinMs: 999 })).toContain(message)
   })
 
-  test('is absent if the stream matches the diagram', () => {
+  test('is undefined if the stream matches the diagram', () => {
     const received = [next(1500, { ...a, phi: 9 }), { atMs: 2000, kind: 'complete', value: undefined } as const]
     expect(compare({ ...inSeconds, expected: drawn('-f|', { f: a }), received, withinMs: 999 })).toBeUndefined()
   })
 })
 
-describe('expected values', () => {
+describe('marble value matching', () => {
   test.each([
     ['an object with more in it', { peer: 'a' }, { peer: 'a', phi: 9 }, true],
     ['another value in it', { peer: 'a' }, { peer: 'b' }, false],
@@ -135,7 +135,7 @@ describe('expected values', () => {
     ['a matcher of the test runner', { phi: expect.any(Number) as unknown }, { phi: 9 }, true],
     ['a matcher that refuses', { phi: expect.any(Number) as unknown }, { phi: '9' }, false],
     ['nothing for something', undefined, 1, false],
-  ])('%s', (_, expected, received, alike) => {
+  ])('in partial mode %s', (_, expected, received, alike) => {
     expect(matches(expected, received, 'partial')).toBe(alike)
   })
 
@@ -148,12 +148,12 @@ describe('expected values', () => {
     ['a map in place of an object', {}, new Map([['a', 1]])],
     ['an error with another code', Object.assign(new Error(), { code: 1 }), Object.assign(new Error(), { code: 2 })],
     ['an error of another class', new Error('broken'), new TypeError('broken')],
-  ])('only a partial comparison accepts %s', (_, expected, received) => {
+  ])('accepts %s in partial mode, but not in exact mode', (_, expected, received) => {
     expect(matches(expected, received, 'partial')).toBe(true)
     expect(matches(expected, received, 'exact')).toBe(false)
   })
 
-  test.each(['exact', 'partial'] as const)('an error of RxJS matches only an equal one: %s', (mode) => {
+  test.each(['exact', 'partial'] as const)('tells different RxJS errors apart in %s mode', (mode) => {
     const errors: unknown[] = []
     for (const operator of [first<never>(), last<never>(), elementAt<never>(1)])
       EMPTY.pipe(operator).subscribe({ error: (error: unknown) => errors.push(error) })
@@ -162,13 +162,13 @@ describe('expected values', () => {
     expect(matches(empty, outOfRange, mode)).toBe(false)
   })
 
-  test('a letter without a value stands for itself', () => {
+  test('treats a letter that has no value as the letter itself', () => {
     expect(compare({ ...inSeconds, expected: drawn('x'), received: [next(0, 'x')], withinMs: 0 })).toBeUndefined()
   })
 })
 
-describe('reading diagrams', () => {
-  test('a diagram lasts as long as it is drawn', () => {
+describe('readDiagram', () => {
+  test("computes a diagram's length from its columns and written-out durations", () => {
     expect(readDiagram('--a-- 5s ', 1000).lengthMs).toBe(10_000)
     expect(readDiagram('--a--|', 1000).lengthMs).toBe(5000)
     expect(readDiagram('1500ms a', 1).moments).toEqual([{ atMs: 1500, kind: 'next', value: 'a', symbol: 'a' }])
@@ -187,12 +187,12 @@ describe.each<[string, (content: string) => unknown]>([
   ['map of entries$', (content) => SortedMap.empty().with('key', content)],
   ['presence list', (content) => new List(SortedMap.empty().with('ada', content), (meta) => [meta])],
 ])('an expected %s', (_, make) => {
-  test('matches an equal one, and none that only begins alike', () => {
+  test('matches an equal value, but not one that merely starts the same way', () => {
     expect([matches(make('a'), make('a'), 'exact'), matches(make('a'), make('ab'), 'partial')]).toEqual([true, false])
   })
 })
 
-test('an expected Map matches the entries of a shared map, and a presence list', () => {
+test("an expected Map matches a shared map's entries or a presence list", () => {
   const expected = new Map([['ada', [1]]])
   const received = [
     SortedMap.empty().with('ada', [1]),
@@ -201,7 +201,7 @@ test('an expected Map matches the entries of a shared map, and a presence list',
   expect(received.map((each) => matches(expected, each, 'exact'))).toEqual([true, true])
 })
 
-test('each entry of a Map with equal keys needs an entry of its own, in any order', () => {
+test('Map entries with deeply equal keys are matched one-to-one, in any order', () => {
   const mapOf = (...values: number[]) => new Map(values.map((value) => [{ id: 1 }, value]))
   expect(matches(mapOf(1, 2), mapOf(2, 1), 'exact')).toBe(true)
   expect(matches(mapOf(1, 1), mapOf(1, 2), 'exact')).toBe(false)

@@ -1,16 +1,16 @@
 import { withCluster } from 'grapevine-rx/testing'
 import { officeSchema, presence } from '../../../../examples/testing/presence.js'
 
-// The worked example: a service that reacts to `updates$` and `failures$`, through a partition, in virtual time.
-// One column is a second. Ann's, Bob's and Cid's nodes are one cluster; the page is Ann's.
+// A worked example that tests a service built on `updates$` and `failures$` through a partition, in virtual time. Each
+// column is one second. Ann, Bob and Cid each run a node in the same cluster, and `page$` is what Ann sees.
 const office = { nodes: ['ann', 'bob', 'cid'], columnMs: 1000, options: { schema: officeSchema } }
 const graceMs = 20_000
 
 const both = { 'bob:7000': 'busy', 'cid:7000': 'free' }
 const noBob = { 'bob:7000': 'unreachable', 'cid:7000': 'free' }
 
-describe('presence', () => {
-  test('shows the values of peers, and their departure', () => {
+describe('the example presence service', () => {
+  test("shows each peer's status, and removes a peer that leaves", () => {
     withCluster(office, ({ cluster, timeline, expectStream }) => {
       const page$ = presence(cluster.gossip('ann'), graceMs)
       timeline('                   -b-c-l-', {
@@ -22,7 +22,7 @@ describe('presence', () => {
     })
   })
 
-  test('a peer is unreachable during a short partition, and returns with its values', () => {
+  test('shows a peer as unreachable during a short partition, then restores its status', () => {
     withCluster(office, ({ cluster, timeline, expectStream }) => {
       const page$ = presence(cluster.gossip('ann'), graceMs)
       timeline('   (bc)-', {
@@ -38,7 +38,7 @@ describe('presence', () => {
     })
   })
 
-  test('a long partition removes a peer after the grace period [slow]', () => {
+  test('removes a peer once a partition outlasts the grace period [slow]', () => {
     withCluster(office, ({ cluster, timeline, expectStream }) => {
       const page$ = presence(cluster.gossip('ann'), graceMs)
       timeline('   (bc)-', {

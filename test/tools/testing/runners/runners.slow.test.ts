@@ -1,4 +1,4 @@
-// Runs the tests of a user under the three usual test runners.
+// Runs typical user tests under Jest, Vitest and node:test.
 import { buildSync } from 'esbuild'
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -15,7 +15,7 @@ beforeAll(() => {
 })
 afterAll(() => rmSync(folder, { recursive: true }))
 
-/** The title of each test, and its error or `undefined`. */
+/** Each test's title and its error, which is `undefined` if the test passed. */
 type Results = (readonly [title: string, error: string | undefined])[]
 
 const fromJson = (output: string): Results => {
@@ -56,7 +56,7 @@ const runners = {
 }
 
 test.each(Object.entries(runners))(
-  'under %s, a test can await a request, and each wrong expectation fails',
+  'under %s, valid user tests pass and those with wrong expectations fail',
   (_, { file, code, command, read }) => {
     writeFileSync(join(folder, file), code)
     const { stdout } = execaSync(process.execPath, [...command, file], {
@@ -67,7 +67,7 @@ test.each(Object.entries(runners))(
     const results = read(stdout)
     expect(results).toHaveLength(20)
     expect(results.filter(([title, error]) => title.startsWith('wrong') === (error === undefined))).toEqual([])
-    // A wrong test must fail by its expectation, and not because it hangs or has a bug.
+    // A "wrong" test must fail because of its expectation, not because it hangs or has a bug.
     expect(
       results.filter(([, error = '']) => /TypeError|Exceeded timeout|Test timed out|not settled/.test(error)),
     ).toEqual([])

@@ -1,4 +1,4 @@
-// Tests as a user writes them, for any test runner. Those whose titles begin with "wrong" must fail.
+// Tests written the way a user would write them, for any test runner. Tests whose titles start with "wrong" must fail.
 import assert from 'node:assert/strict'
 import { createMessages } from 'grapevine-rx/messages'
 import { createPresence } from 'grapevine-rx/presence'
@@ -9,7 +9,7 @@ import { firstValueFrom, timer } from 'rxjs'
 export interface Runner {
   readonly test: (title: string, run: () => Promise<void>) => void
   readonly expectEqual: (actual: unknown, expected: unknown) => void
-  /** Replaces all timers that the runner can replace. */
+  /** Mocks all the timers that the runner can mock. */
   readonly mockTimers: () => void
   readonly restoreTimers: () => void
 }
