@@ -77,7 +77,7 @@ describe('a feed for a busy presence topic', () => {
     fc.assert(fc.property(fc.array(burst, { minLength: 1 }), isUnaffected), { numRuns: 40 })
   })
 
-  test.each(['the presence', 'a wrapper with lists of its own'])(
+  test.each(['a presence instance', 'a wrapper with its own lists'])(
     'filters the first 32 changes of a burst immediately and defers the rest, given %s',
     (source) => {
       const { cluster, gossip, presence } = startServer()
@@ -92,7 +92,7 @@ describe('a feed for a busy presence topic', () => {
           [Symbol.iterator]: () => items.values(),
         }
       }
-      const from = source === 'the presence' ? presence : { ...presence, list }
+      const from = source === 'a presence instance' ? presence : { ...presence, list }
       const select = jest.fn((meta: number) => meta)
       const leaving = presence.track('hall', 'leaving', 1)
       const { states } = openPage(clusterFeed(gossip, { presence: { ...room, from, select } }))

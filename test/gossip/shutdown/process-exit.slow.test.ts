@@ -111,7 +111,7 @@ const isLinuxCi = process.platform === 'linux' && 'CI' in process.env
 const testWithNamespace = isLinuxCi || succeeds('unshare', ...namespaceFlags, 'true') ? test : test.skip
 
 testWithNamespace.each(['worker', 'nest-worker'])(
-  'as process 1, the %s cleans up and exits at a SIGTERM before ready() (needs PID namespaces)',
+  'as PID 1, the %s cleans up and exits on a SIGTERM before ready() (needs PID namespaces)',
   async (program) => {
     const parent = startProcess('unshare', [
       ...namespaceFlags,

@@ -110,7 +110,7 @@ describe.each<[string, (name: string) => Transport | Promise<Transport>]>([
   ['TCP', () => nssocketTransport()],
   ['TLS', certified],
   ['a custom transport', custom],
-  ['a wrapper around TCP', () => wrapped(nssocketTransport())],
+  ['a wrapped TCP transport', () => wrapped(nssocketTransport())],
 ])('when gossip runs over %s, a channel', (_, transportOf) => {
   const open = async () => {
     const port = await reservePorts()
@@ -163,8 +163,8 @@ test('a failing channel rejects a write made while its diagnostic is being emitt
 
 test.each<[string, Partial<GossipOptions>, Diagnostic['kind'], string]>([
   ['no key', {}, 'other-key', 'the sender uses no key'],
-  ['another key', { encryptionKeys: [generateKey()] }, 'other-key', 'the sender uses the key'],
-  ['another cluster', { encryptionKeys, cluster: 'other' }, 'refused-message', 'different clusters'],
+  ['a different key', { encryptionKeys: [generateKey()] }, 'other-key', 'the sender uses the key'],
+  ['a different cluster name', { encryptionKeys, cluster: 'other' }, 'refused-message', 'different clusters'],
   ['a name that "admit" rejects', { encryptionKeys, name: 'mallory' }, 'not-admitted', '"admit"'],
 ])('a dialer with %s is rejected, and both nodes report why', async (_, options, kind, why) => {
   const a = await start('a', options)
@@ -219,7 +219,7 @@ test.each([
 })
 
 test.each([
-  ['has a line break', 'a\nb'],
+  ['contains a line break', 'a\nb'],
   ['is too long', 'a'.repeat(766)],
 ])("a hello is rejected if the sender's name %s", async (_, from) => {
   const b = await start('b')
@@ -272,8 +272,8 @@ test('a channel survives enabling encryption and rotating the key, and is only r
 
 test.each<[string, () => Promise<TlsCredentials>, RegExp]>([
   ['an expired certificate', () => authority.issue('b', -2), /expired/],
-  ['the certificate of another node', () => authority.issue('c'), /certificate is for c/],
-  ['a certificate of another authority', async () => (await makeAuthority()).issue('b'), /failed verification/],
+  ["another node's certificate", () => authority.issue('c'), /certificate is for c/],
+  ['a certificate from another CA', async () => (await makeAuthority()).issue('b'), /failed verification/],
 ])('switching to %s closes the open channel and blocks new ones both ways [slow]', async (_, issue, why) => {
   const tls = new BehaviorSubject(await authority.issue('b'))
   const a = await start('a', {}, await certified('a'))
@@ -307,8 +307,8 @@ test("opening channels without encryptionKeys fails if they would bypass the tra
 })
 
 test.each<[string, () => Transport, number]>([
-  ['once beside a custom transport', custom, 1],
-  ['never beside a wrapper around TCP', () => wrapped(nssocketTransport()), 0],
+  ['once with a custom transport', custom, 1],
+  ['zero times with a wrapped TCP transport', () => wrapped(nssocketTransport()), 0],
 ])('a node with two services reports "extra-port" %s', async (_, transportOf, count) => {
   const port = await reservePorts()
   const { open, diagnostics } = await start('a', { port }, transportOf())

@@ -64,21 +64,11 @@ const cutAndBlock: Fault = (network) => {
 describe.each([1, 80])('with %i ms of latency,', (latencyMs) => {
   test.each<[string, string[], Fault, string]>([
     ['a cut link', ['a', 'b', 'c'], cut, 'through c'],
-    [
-      'a link that loses all on the way there',
-      ['a', 'b', 'c'],
-      (net) => net.setLink('a', 'b', { loss: 1 }),
-      'through c',
-    ],
-    [
-      'a link that loses all on the way back',
-      ['a', 'b', 'c'],
-      (net) => net.setLink('b', 'a', { loss: 1 }),
-      'through c',
-    ],
+    ['total outbound packet loss', ['a', 'b', 'c'], (net) => net.setLink('a', 'b', { loss: 1 }), 'through c'],
+    ['total inbound packet loss', ['a', 'b', 'c'], (net) => net.setLink('b', 'a', { loss: 1 }), 'through c'],
     ['a blocked port', ['a', 'b', 'c'], (net) => net.blockInbound('b'), 'messages are being sent'],
-    ['a blocked port in a cluster of two', ['a', 'b'], (net) => net.blockInbound('b'), 'that the peer opens'],
-    ['a port that refuses', ['a', 'b'], (net) => net.blockInbound('b', 'reject'), 'that the peer opens'],
+    ['a blocked port in a two-node cluster', ['a', 'b'], (net) => net.blockInbound('b'), 'that the peer opens'],
+    ['a port that refuses connections', ['a', 'b'], (net) => net.blockInbound('b', 'reject'), 'that the peer opens'],
     ['a blocked port and a cut link', ['a', 'b', 'c'], cutAndBlock, 'through c'],
   ])('a channel routes around %s, reports it, and later goes direct again [slow]', (_, names, fault, way) => {
     const { cluster, network, a, reach, reported } = startCluster(names, { link: { latencyMs } })
@@ -102,7 +92,7 @@ describe.each([1, 80])('with %i ms of latency,', (latencyMs) => {
     ['crashes', (cluster, relay) => cluster.crash(relay)],
     ['leaves', (cluster, relay) => cluster.leave(relay)],
     ['is paused', (cluster, relay) => cluster.pause(relay)],
-    ['is cut off from the dialler', ({ network }, relay) => network.cut('a', relay)],
+    ['is cut off from the dialer', ({ network }, relay) => network.cut('a', relay)],
     ['is cut off from the peer', ({ network }, relay) => network.cut('b', relay)],
   ])('the next channel uses another relay if the first relay %s [slow]', (_, fault) => {
     const { cluster, network, reach, reported } = startCluster(['a', 'b', 'c', 'd'], { link: { latencyMs } })
@@ -138,8 +128,8 @@ test.each<[string, (cluster: SimulatedCluster) => void, number]>([
 )
 
 test.each<[string, (applicant: { name: string; address: string }, at: string) => boolean]>([
-  ['the peer refuses the address of the dialler', ({ address }, at) => at !== 'b' || address !== 'a'],
-  ['the dialler refuses the address of the peer', ({ address }, at) => at !== 'a' || address !== 'b'],
+  ["the peer rejects the dialer's address", ({ address }, at) => at !== 'b' || address !== 'a'],
+  ["the dialer rejects the peer's address", ({ address }, at) => at !== 'a' || address !== 'b'],
 ])('a relay doesn\'t bypass "admit" when %s', (_, admits) => {
   const cluster = new SimulatedCluster()
   const start = (name: string) => cluster.start(name, { options: { admit: (applicant) => admits(applicant, name) } })

@@ -11,9 +11,9 @@ beforeEach(() => {
 afterEach(() => cluster.stop())
 
 test.each<[string, Admit, string[]?]>([
-  ['refuses it', ({ name }) => name !== 'b'],
-  ['refuses it in a cluster with a key', ({ name }) => name !== 'b', [generateKey()]],
-  ['answers with a promise', ({ name }) => name !== 'b' || (Promise.resolve(false) as unknown as boolean)],
+  ['rejects it', ({ name }) => name !== 'b'],
+  ['rejects it in an encrypted cluster', ({ name }) => name !== 'b', [generateKey()]],
+  ['returns a promise', ({ name }) => name !== 'b' || (Promise.resolve(false) as unknown as boolean)],
   ['throws', ({ name }) => (name === 'b' ? (JSON.parse('') as boolean) : true)],
 ])('a node can\'t join if "admit" %s, and both sides report why [slow]', async (...[, admit, encryptionKeys]) => {
   const a = await cluster.start('a', { admit, encryptionKeys })

@@ -3,7 +3,7 @@ import { attacker, names, Scene } from './scene.js'
 
 const attacks: readonly (readonly [string, (scene: Scene) => void])[] = [
   [
-    'asks a question, and reads all values in the answer',
+    'sends a digest to read values from the reply',
     (scene) => {
       const type = 'digest'
       const sender = { name: 'x', address: attacker, generation: scene.sender('a').generation }
@@ -11,7 +11,7 @@ const attacks: readonly (readonly [string, (scene: Scene) => void])[] = [
     },
   ],
   [
-    'announces peers that do not exist',
+    'announces fake peers',
     (scene) => {
       for (let i = 0; i < 50; i++) {
         const invented = { ...scene.sender('b'), name: `invented-${i}`, address: { host: 'victim', port: i + 1 } }
@@ -19,9 +19,9 @@ const attacks: readonly (readonly [string, (scene: Scene) => void])[] = [
       }
     },
   ],
-  ['forges a heartbeat, which makes the peer seem to restart', (scene) => scene.forge('c', { heartbeat: 1_000_000 })],
+  ['forges a heartbeat to make a peer appear to restart', (scene) => scene.forge('c', { heartbeat: 1_000_000 })],
   [
-    'forges the address of a peer, to get its messages',
+    "forges a peer's address to intercept its messages",
     (scene) => {
       for (let i = 0; i < 20; i++) {
         scene.say({
@@ -35,7 +35,7 @@ const attacks: readonly (readonly [string, (scene: Scene) => void])[] = [
       }
     },
   ],
-  ['forges a goodbye', (scene) => scene.forge('b', { status: 'left' })],
+  ['forges a leave message', (scene) => scene.forge('b', { status: 'left' })],
   [
     'forges a write',
     (scene) => {
@@ -48,7 +48,7 @@ const attacks: readonly (readonly [string, (scene: Scene) => void])[] = [
 
 describe.each(attacks)('an attacker on the network who %s', (_, attack) => {
   test.each([
-    ['succeeds without keys: the control', undefined, false],
+    ['succeeds without keys (control case)', undefined, false],
     ['fails with a key', [generateKey()], true],
   ])('%s', (_case, keys, isUnharmed) => {
     const scene = new Scene(keys)
@@ -60,7 +60,7 @@ describe.each(attacks)('an attacker on the network who %s', (_, attack) => {
 })
 
 test.each([
-  ['stops nodes without keys: the control', undefined, false],
+  ['succeeds without keys (control case)', undefined, false],
   ['fails with a key', [generateKey()], true],
 ])(
   'an attacker who claims a newer generation of every node to force a name conflict %s [slow]',

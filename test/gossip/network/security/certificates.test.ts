@@ -96,10 +96,14 @@ test('a node whose "ca" holds only an intermediate certificate reports that the 
 describe('a joining node is rejected, and both sides report why, if it presents', () => {
   test.each<[string, () => Promise<TlsCredentials>, RegExp]>([
     ['an expired certificate', () => authority.issue('b', -2), /expired at .*, and the local time is 20/],
-    ['one that is not valid yet', () => authority.issue('b', 2), /not valid before .*, and the local time is 20/],
-    ['one for another name', () => authority.issue('c'), /for c/],
     [
-      'one of another authority',
+      "a certificate that isn't valid yet",
+      () => authority.issue('b', 2),
+      /not valid before .*, and the local time is 20/,
+    ],
+    ['a certificate for another name', () => authority.issue('c'), /for c/],
+    [
+      'a certificate from another CA',
       async () => ({ ...(await (await makeAuthority()).issue('b')), ca: a!.ca }),
       /failed verification/,
     ],
@@ -157,7 +161,7 @@ test('a seed with an expired certificate is rejected, and both sides report why 
 
 test.each([
   ['its own', 0, -2],
-  ['that of its seed', -2, 0],
+  ["its seed's", -2, 0],
 ])(
   "a node doesn't bootstrap a new cluster while %s certificate is being rejected [slow]",
   async (_, seedDays, ownDays) => {
@@ -228,13 +232,13 @@ test('renewing a certificate at runtime takes effect without any node being decl
 
 test.each<[string, () => object, string]>([
   ['a certificate without its private key', () => ({ ca: a!.ca, cert: a!.cert }), 'needs "key"'],
-  ['the private key of another one', () => ({ ...a!, key: b!.key }), 'does not match "cert"'],
+  ["another certificate's private key", () => ({ ...a!, key: b!.key }), 'does not match "cert"'],
   [
-    'a file name as the authority',
+    'a file name passed as "ca"',
     () => ({ ...a!, ca: 'ca.pem' }),
     `"ca" is not a PEM certificate; pass the file's contents`,
   ],
-  ['something else than PEM', () => ({ ...a!, cert: 'a.pem' }), '"cert" is not a PEM certificate'],
+  ['a "cert" that is not PEM', () => ({ ...a!, cert: 'a.pem' }), '"cert" is not a PEM certificate'],
 ])('nssocketTransport throws a ConfigError for %s', (_, credentials, message) => {
   expect(() => nssocketTransport({ tls: credentials() as TlsCredentials })).toThrow(ConfigError)
   expect(() => nssocketTransport({ tls: credentials() as TlsCredentials })).toThrow(message)

@@ -11,17 +11,21 @@ test('readKeys accepts "plain" and a key with a trailing newline', () => {
 })
 
 test.each<[string, unknown, string]>([
-  ['a key outside a list', key, `must be a list of keys, not string; ${advice}`],
+  ["a key that isn't in a list", key, `must be a list of keys, not string; ${advice}`],
   ['an empty list', [], `is empty; ${advice}, or use ["plain"] to send unencrypted messages`],
 ])('readKeys rejects %s and suggests a fix', (_, keys, message) => {
   expect(readKeys(keys)).toEqual(left(message))
 })
 
 test.each<[string, unknown, string]>([
-  ['an unset variable', undefined, 'a key must be a string, not undefined; is the environment variable set?'],
+  [
+    'an unset environment variable',
+    undefined,
+    'a key must be a string, not undefined; is the environment variable set?',
+  ],
   ['null', null, 'a key must be a string, not null'],
   ['a short key', `${key.slice(4)}\n`, wrongLength(40)],
-  ['two joined keys', key + key, wrongLength(88)],
+  ['two concatenated keys', key + key, wrongLength(88)],
   ['a passphrase', 'correct horse battery staple', wrongLength(28)],
 ])('readKeys rejects a list containing %s, without quoting the entry', (_, entry, message) => {
   expect(readKeys([key, entry])).toEqual(left(`has an invalid key at index 1: ${message}`))

@@ -76,15 +76,15 @@ test("an attacker who reflects a duplicate process's probes can't make it take o
 })
 
 describe.each([
-  ['succeeds without keys: the control', undefined, true],
+  ['succeeds without keys (control case)', undefined, true],
   ['fails with a key', [key], false],
 ])("redirecting a peer's traffic to an isolated node with the same cluster name %s", (_, keys, isReached) => {
-  test.each(['runs', 'has crashed', 'has failed'])('while the peer %s [slow]', (state) => {
+  test.each(['is running', 'has crashed', 'has failed'])('while the peer %s [slow]', (state) => {
     const { cluster } = new Scene(keys)
     // Even without keys, nodes ignore a different name at a crashed peer's address, so reuse the peer's name.
-    const name = nameOf(state === 'runs' ? 'z' : 'b')
+    const name = nameOf(state === 'is running' ? 'z' : 'b')
     const separate = cluster.start('z', { seeds: [], options: { name } })
-    if (state === 'runs')
+    if (state === 'is running')
       cluster.restart('b') // forces the other nodes to reconnect
     else cluster.crash('b')
     if (state === 'has failed') cluster.advanceBy(5000)

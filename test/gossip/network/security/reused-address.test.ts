@@ -31,12 +31,12 @@ const orders = (options: Options) => {
 }
 
 describe.each<[string, Options, Options, RegExp]>([
-  ['another name', {}, {}, /it belongs to cluster billing, not orders; check "cluster" and "seeds"/],
+  ['only a different name', {}, {}, /it belongs to cluster billing, not orders; check "cluster" and "seeds"/],
   ['the same key', { encryptionKeys: [key] }, { encryptionKeys: [key] }, /it belongs to cluster billing, not orders/],
-  ['another key', { encryptionKeys: [key] }, { encryptionKeys: [otherKey] }, /the same "encryptionKeys"/],
+  ['a different key', { encryptionKeys: [key] }, { encryptionKeys: [otherKey] }, /the same "encryptionKeys"/],
   ['no key', { encryptionKeys: [key] }, {}, /the same "encryptionKeys"/],
-  ['the only key', {}, { encryptionKeys: [key] }, /the same "encryptionKeys"/],
-  ['"admit"', {}, { admit: () => false }, /check the "admit" option/],
+  ['a key (ours has none)', {}, { encryptionKeys: [key] }, /the same "encryptionKeys"/],
+  ['an "admit" that rejects everyone', {}, { admit: () => false }, /check the "admit" option/],
 ])('a foreign cluster with %s', (_, ours, theirs, advice) => {
   const billing = { seeds: [], options: { cluster: 'billing', encryptionKeys: undefined, ...theirs } }
 

@@ -25,8 +25,8 @@ const startNode = async (
 
 describe('an eavesdropper', () => {
   test.each([
-    ['reads everything without keys: the control', undefined],
-    ['finds neither names nor values with a key', [generateKey()]],
+    ['can read everything without keys (control case)', undefined],
+    ["can't read names or values when the nodes use a key", [generateKey()]],
   ])('%s', async (_case, keys) => {
     const options = { encryptionKeys: keys }
     const first = await startNode({ ...options, name })
@@ -99,9 +99,9 @@ describe('with mismatched keys,', () => {
   })
 
   test.each([
-    ['other keys', [oneKey], [otherKey]],
-    ['a key on one side only', [oneKey], undefined],
-    ['a key on the other side only', undefined, [otherKey]],
+    ['different keys', [oneKey], [otherKey]],
+    ['only the seed has a key', [oneKey], undefined],
+    ['only the joining node has a key', undefined, [otherKey]],
   ])('nodes reject each other and both report why (%s)', async (_case, keys, otherKeys) => {
     const seed = await startNode({ encryptionKeys: keys })
     const refused = next(seed.diagnostics$, ({ kind }) => kind === 'other-key')

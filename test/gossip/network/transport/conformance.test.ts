@@ -34,8 +34,8 @@ describe.each<[string, () => Transport, Keyring | undefined]>([
   ['TCP', () => nssocketTransport(), undefined],
   ['TCP with a key', () => nssocketTransport(), keyring],
   ['TLS', () => nssocketTransport({ tls }), undefined],
-  ['the network in memory', () => memory.transport(), undefined],
-  ['the network in memory with a key', () => memory.transport(), keyring],
+  ['the in-memory network', () => memory.transport(), undefined],
+  ['the in-memory network with a key', () => memory.transport(), keyring],
 ])('%s', (_, create, keys) => {
   const sessions = testSessions(jsonCodec(), keys)
   const listening = async (bind: Address = { host, port: 0 }) => {

@@ -143,8 +143,8 @@ describe('an unreachable peer', () => {
 
   test.each([
     ['port 0', { host: '127.0.0.1', port: 0 }],
-    ['a port beyond the last', { host: '127.0.0.1', port: 99_999 }],
-    ['a host that is none', { host: 'no host', port: 9000 }],
+    ['an out-of-range port', { host: '127.0.0.1', port: 99_999 }],
+    ['an invalid host name', { host: 'no host', port: 9000 }],
     ['an empty host', { host: '', port: 9000 }],
   ])('with %s is reported, and send does not throw', async (_what, address) => {
     const node = await listening()

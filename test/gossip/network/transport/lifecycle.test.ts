@@ -124,11 +124,11 @@ describe('closing the TCP transport', () => {
     await node.transport.close()
     await told
   })
+})
 
-  test("isn't needed to see a send() before listen() reported", async () => {
-    const transport = nssocketTransport()
-    const told = next(transport.problems$)
-    transport.send({ host: '127.0.0.1', port: 9000 }, message(1))
-    expect(await told).toMatchObject({ kind: 'unreachable', detail: 'sent before listening' })
-  })
+test('send() before listen() reports a problem instead of throwing', async () => {
+  const transport = nssocketTransport()
+  const told = next(transport.problems$)
+  transport.send({ host: '127.0.0.1', port: 9000 }, message(1))
+  expect(await told).toMatchObject({ kind: 'unreachable', detail: 'sent before listening' })
 })

@@ -17,18 +17,30 @@ describe('nssocketTransport rejects', () => {
   const name = 'nssocketTransport'
   test.each<[string, unknown, string]>([
     ['an unknown option', { longerMs: 5 }, `${name} has no option "longerMs"; did you mean "lingerMs"?`],
-    ['one that is like none', { nagle: true }, `${name} has no option "nagle"`],
-    ['a name that every object has', { toString: 1 }, `${name} has no option "toString"`],
-    ['a name that no object should have', JSON.parse('{"__proto__":1}'), `${name} has no option "__proto__"`],
-    ['a text', { lingerMs: '1' }, `option "lingerMs" must be a whole number from 1 to 2147483647, not "1"`],
-    ['NaN', { lingerMs: NaN }, `option "lingerMs" must be a whole number from 1 to 2147483647, not NaN`],
-    ['null', { lingerMs: null }, `option "lingerMs" must be a whole number from 1 to 2147483647, not null`],
-    ['a number for a function', { lookup: 1 }, `option "lookup" must be a function, not 1`],
-    ['what is no function', { random: null }, `option "random" must be a function, not null`],
-    ['a function for a number', { lingerMs: Math.max }, 'to 2147483647, not the function max'],
-    ['one without a name', { lingerMs: [() => 1][0] }, 'to 2147483647, not a function'],
-    ['null in place of options', null, `the options for ${name} must be an object, not null`],
-    ['a text in place of options', 'fast', `the options for ${name} must be an object, not a string`],
+    ['an unknown option with no close match', { nagle: true }, `${name} has no option "nagle"`],
+    ['an option named toString', { toString: 1 }, `${name} has no option "toString"`],
+    ['an option named __proto__', JSON.parse('{"__proto__":1}'), `${name} has no option "__proto__"`],
+    [
+      'a string for a numeric option',
+      { lingerMs: '1' },
+      `option "lingerMs" must be a whole number from 1 to 2147483647, not "1"`,
+    ],
+    [
+      'NaN for a numeric option',
+      { lingerMs: NaN },
+      `option "lingerMs" must be a whole number from 1 to 2147483647, not NaN`,
+    ],
+    [
+      'null for a numeric option',
+      { lingerMs: null },
+      `option "lingerMs" must be a whole number from 1 to 2147483647, not null`,
+    ],
+    ['a number for a function option', { lookup: 1 }, `option "lookup" must be a function, not 1`],
+    ['null for a function option', { random: null }, `option "random" must be a function, not null`],
+    ['a named function for a numeric option', { lingerMs: Math.max }, 'to 2147483647, not the function max'],
+    ['an anonymous function for a numeric option', { lingerMs: [() => 1][0] }, 'to 2147483647, not a function'],
+    ['null instead of an options object', null, `the options for ${name} must be an object, not null`],
+    ['a string instead of an options object', 'fast', `the options for ${name} must be an object, not a string`],
   ])('%s', (_, options, message) => {
     expect(() => nssocketTransport(options as never)).toThrow(ConfigError)
     expect(() => nssocketTransport(options as never)).toThrow(message)

@@ -27,7 +27,7 @@ describe('jsonBytes returns the encoded size', () => {
   it.each([
     ['quotes and backslashes', '"\\'],
     ['control characters', '\u0000\u001f\b\t\n\f\r'],
-    ['two, three and four bytes', 'é漢👩'],
+    ['two-, three- and four-byte characters', 'é漢👩'],
     ['lone surrogates', '\ud800a\udc00'],
     ['a surrogate at the end', 'a\ud83d'],
     ['line separators and DEL, which are not escaped', '\u2028\u2029\u007f'],
