@@ -80,8 +80,13 @@ describe('a shared map with a file', () => {
   })
 
   it.each([
-    ['does not bring a deleted value back after two hours', 225, { stays: 1 }, 0],
-    ['reports a deleted value that returns after two hours and 30,000 deletions', 30_000, { stays: 1, deleted: 1 }, 1],
+    ["doesn't bring back a deleted value from a two-hour-old file", 225, { stays: 1 }, 0],
+    [
+      'reports map-outdated if an old file restores a value after 30,000 later deletions',
+      30_000,
+      { stays: 1, deleted: 1 },
+      1,
+    ],
   ])('%s', async (_, deletions, content, reports) => {
     const a = deployment.join('a')
     a.set('stays', 1)

@@ -21,21 +21,21 @@ describe('an address', () => {
   })
 
   it.each([
-    ['nothing', ''],
+    ['no characters', ''],
     ['no port', 'host'],
-    ['no digits', 'host:'],
+    ['an empty port', 'host:'],
     ['no host', ':80'],
-    ['no host in brackets', '[]:80'],
+    ['empty brackets', '[]:80'],
     ['a port out of range', 'host:65536'],
-    ['a port with a sign', 'host:-1'],
-    ['a port with a fraction', 'host:1.5'],
+    ['a negative port', 'host:-1'],
+    ['a fractional port', 'host:1.5'],
     ['an IPv6 host without brackets', '::1:9000'],
-    ['a name in brackets', '[host]:80'],
-    ['white space', 'ho st:80'],
+    ['a hostname in brackets', '[host]:80'],
+    ['whitespace', 'ho st:80'],
     ['a trailing newline', 'host:80\n'],
     ['a path', 'host/x:80'],
     ['a host that is too long', `${'x'.repeat(254)}:80`],
-    ['a very long text', 'x'.repeat(100_000)],
+    ['100,000 characters', 'x'.repeat(100_000)],
   ])('with %s is invalid', (_, text) => {
     expect(parseAddress(text)).toBeUndefined()
   })

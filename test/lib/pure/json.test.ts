@@ -28,10 +28,10 @@ describe('copyJson', () => {
   it.each<[string, unknown]>([
     ['null', null],
     ['a nested value', { a: [1, 'x', { b: [] }], c: false }],
-    ['an object without prototype', Object.assign(Object.create(null) as object, { a: 1 })],
-    ['objects of another realm', runInNewContext('({ a: [{ b: 1 }] })')],
+    ['an object without a prototype', Object.assign(Object.create(null) as object, { a: 1 })],
+    ['objects from another realm', runInNewContext('({ a: [{ b: 1 }] })')],
     ['a key called __proto__', JSON.parse('{"__proto__":1}')],
-    ['the same part twice', [cycle.none ?? [], []]],
+    ['two equal elements', [cycle.none ?? [], []]],
   ])('accepts %s', (_, value) => {
     expect(jsonFault(value, 5)).toBeUndefined()
   })
@@ -45,15 +45,15 @@ describe('copyJson', () => {
     ['-Infinity', -Infinity, '-Infinity'],
     ['a date', new Date(0), 'a built-in object'],
     ['a map', { m: new Map() }, 'the value.m is a built-in object'],
-    ['a date of another realm', runInNewContext('new Date(0)'), 'a built-in object'],
+    ['a date from another realm', runInNewContext('new Date(0)'), 'a built-in object'],
     ['an error', new RangeError('no'), 'a built-in object'],
     ['a subclass of a built-in', new (class extends Set {})(), 'a built-in object'],
     ['an inherited accessor', runInNewContext('new (class extends class { get a() {} } {})()'), 'has accessors'],
     ['an instance with toJSON', runInNewContext('new (class { toJSON() {} })()'), 'has a toJSON method'],
-    ['an object that inherits', Object.create({ a: 1 }), 'a built-in object'],
+    ['an object with inherited properties', Object.create({ a: 1 }), 'a built-in object'],
     ['a toJSON method', { toJSON: () => 1 }, 'toJSON'],
-    ['a toJSON method of an array', [Object.assign([1], { toJSON: () => 1 })], 'the value[0] has a toJSON method'],
-    ['a hole', hole, 'the value[1] is of type undefined'],
+    ['an array with a toJSON method', [Object.assign([1], { toJSON: () => 1 })], 'the value[0] has a toJSON method'],
+    ['a sparse array', hole, 'the value[1] is of type undefined'],
     ['a cycle', cycle, 'deeper than 5'],
   ])('rejects %s with a descriptive error', (_, value, words) => {
     expect(jsonFault(value, 5)).toContain(words)
@@ -118,25 +118,30 @@ describe('isWithinDepth', () => {
 
 describe('jsonEqual', () => {
   it.each<[string, Json, Json, boolean]>([
-    ['keys in another order', { a: 1, b: [2] }, { b: [2], a: 1 }, true],
+    ['objects with reordered keys', { a: 1, b: [2] }, { b: [2], a: 1 }, true],
     ['objects with an extra key', { a: 1 }, { a: 1, b: 2 }, false],
     ['objects with a missing key', { a: 1, b: 2 }, { a: 1 }, false],
-    ['another key', { a: null }, { b: null }, false],
-    ['elements in another order', [1, 2], [2, 1], false],
+    ['objects with different keys', { a: null }, { b: null }, false],
+    ['arrays with reordered elements', [1, 2], [2, 1], false],
     ['arrays of different lengths', [1], [1, 2], false],
     ['an array and an object', ['x'], { 0: 'x' }, false],
     ['an empty array and an empty object', [], {}, false],
     ['null and an object', null, {}, false],
-    ['a number and its text', 1, '1', false],
+    ['a number and a numeric string', 1, '1', false],
     ['zero and negative zero', [0], [-0], true],
     ['an own and an inherited key', { toString: null }, { a: null }, false],
-    ['valueOf', { valueOf: 1 }, { valueOf: 1 }, true],
-    ['another valueOf', { valueOf: 1 }, { valueOf: 2 }, false],
-    ['toString', { toString: 'a' }, { toString: 'b' }, false],
-    ['constructor', { constructor: { name: 'x' } }, { constructor: { name: 'x' } }, true],
-    ['__proto__', JSON.parse('{"__proto__":1}') as Json, JSON.parse('{"__proto__":1}') as Json, true],
-    ['another __proto__', JSON.parse('{"__proto__":1}') as Json, JSON.parse('{"__proto__":2}') as Json, false],
-    ['__proto__ and no key', JSON.parse('{"__proto__":{}}') as Json, JSON.parse('{"a":{}}') as Json, false],
+    ['equal valueOf properties', { valueOf: 1 }, { valueOf: 1 }, true],
+    ['different valueOf properties', { valueOf: 1 }, { valueOf: 2 }, false],
+    ['different toString properties', { toString: 'a' }, { toString: 'b' }, false],
+    ['equal constructor properties', { constructor: { name: 'x' } }, { constructor: { name: 'x' } }, true],
+    ['equal __proto__ keys', JSON.parse('{"__proto__":1}') as Json, JSON.parse('{"__proto__":1}') as Json, true],
+    ['different __proto__ values', JSON.parse('{"__proto__":1}') as Json, JSON.parse('{"__proto__":2}') as Json, false],
+    [
+      'a __proto__ key and an ordinary key',
+      JSON.parse('{"__proto__":{}}') as Json,
+      JSON.parse('{"a":{}}') as Json,
+      false,
+    ],
   ])('compares %s', (_, a, b, equal) => {
     expect([jsonEqual(a, b), jsonEqual(b, a)]).toEqual([equal, equal])
     expect(jsonEqual([{ a }], [{ a: b }])).toBe(equal)

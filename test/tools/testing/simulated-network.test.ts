@@ -289,7 +289,7 @@ describe('a simulated partition', () => {
       'ab ac bc de df ef',
     ],
     [
-      'three',
+      'three groups',
       [
         ['a', 'b'],
         ['c', 'd'],
@@ -297,10 +297,10 @@ describe('a simulated partition', () => {
       ],
       'ab cd ef',
     ],
-    ['one alone, the rest unnamed', [['c']], 'ab ad ae af bd be bf de df ef'],
-    ['everybody alone', hosts.map((host) => [host]), ''],
-    ['nothing said', [], 'ab ac ad ae af bc bd be bf cd ce cf de df ef'],
-    ['the unnamed keep together', [['a', 'b'], ['c']], 'ab de df ef'],
+    ['one isolated host and the rest unlisted', [['c']], 'ab ad ae af bd be bf de df ef'],
+    ['every host isolated', hosts.map((host) => [host]), ''],
+    ['no groups', [], 'ab ac ad ae af bc bd be bf cd ce cf de df ef'],
+    ['two groups and several unlisted hosts', [['a', 'b'], ['c']], 'ab de df ef'],
   ] as const)('connects the right hosts with %s', (_, groups, connected) => {
     const { network } = make({}, hosts)
     network.partition(...groups)
@@ -560,8 +560,8 @@ describe('the simulated accept queue', () => {
 
 describe('a closed simulated socket with 30 s of unsent data', () => {
   it.each([
-    { when: 'the other end answers', closing: ['a'] },
-    { when: 'the other end is closed, too', closing: ['a', 'b'] },
+    { when: 'the other end responds', closing: ['a'] },
+    { when: 'the other end is closed too', closing: ['a', 'b'] },
   ])('frees the link when $when', ({ closing }) => {
     const { scheduler, network, ends, send, connect } = make({ bytesPerSecond: 10_000 })
     connect('ab')

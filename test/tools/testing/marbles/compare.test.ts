@@ -88,24 +88,24 @@ failures of b: expected "g" but received { peer: 'a:7000' } at 0s
   })
 
   test.each([
-    ['never came', '-f', [], '"f" at 1s never came'],
-    ['too early', '--f', [next(1999, a)], '"f" was expected at 2s but arrived at 1.999s, too early'],
-    ['too late', '--f', [next(3000, a)], '"f" was expected at 2s or up to 999ms later but arrived at 3s, too late'],
+    ['a missing event', '-f', [], '"f" at 1s never came'],
+    ['an early event', '--f', [next(1999, a)], '"f" was expected at 2s but arrived at 1.999s, too early'],
+    ['a late event', '--f', [next(3000, a)], '"f" was expected at 2s or up to 999ms later but arrived at 3s, too late'],
     [
-      'too many',
+      'an extra event',
       '-f',
       [next(1000, a), next(1200, c)],
       "{ peer: 'c:7000' } arrived at 1.2s but nothing more was expected",
     ],
     [
-      'an end',
+      'an unexpected completion',
       '-f',
       [next(1000, a), { atMs: 2000, kind: 'complete', value: undefined } as const],
       'the completion arrived at 2s',
     ],
-    ['no end', '-f|', [next(1000, a)], 'the completion at 2s never came'],
+    ['a missing completion', '-f|', [next(1000, a)], 'the completion at 2s never came'],
     [
-      'an error',
+      'an unexpected error',
       '-f',
       [{ atMs: 1000, kind: 'error', value: 'boom' } as const],
       'expected "f" but received the error \'boom\' at 1s',
@@ -122,32 +122,36 @@ failures of b: expected "g" but received { peer: 'a:7000' } at 0s
 
 describe('marble value matching', () => {
   test.each([
-    ['an object with more in it', { peer: 'a' }, { peer: 'a', phi: 9 }, true],
-    ['another value in it', { peer: 'a' }, { peer: 'b' }, false],
-    ['one that is missing', { peer: 'a' }, {}, false],
-    ['deeper', { at: { host: 'a' } }, { at: { host: 'a', port: 1 } }, true],
-    ['lists agree altogether', [1, 2], [1, 2, 3], false],
-    ['a list is no object', { length: 2 }, [1, 2], false],
-    ['equal lists', [1, { a: 1 }], [1, { a: 1, b: 2 }], true],
-    ['equal maps', new Map([['a', { x: 1 }]]), new Map([['a', { x: 1, y: 2 }]]), true],
-    ['a larger map', new Map([['a', 1]]), new Map([['a', 1], ['b', 2]]), false], // prettier-ignore
-    ['equal sets', new Set(['a']), new Set(['a']), true],
-    ['a matcher of the test runner', { phi: expect.any(Number) as unknown }, { phi: 9 }, true],
-    ['a matcher that refuses', { phi: expect.any(Number) as unknown }, { phi: '9' }, false],
-    ['nothing for something', undefined, 1, false],
+    ['accepts an object with extra properties', { peer: 'a' }, { peer: 'a', phi: 9 }, true],
+    ['rejects a different property value', { peer: 'a' }, { peer: 'b' }, false],
+    ['rejects a missing property', { peer: 'a' }, {}, false],
+    ['accepts extra properties in a nested object', { at: { host: 'a' } }, { at: { host: 'a', port: 1 } }, true],
+    ['rejects an array with extra elements', [1, 2], [1, 2, 3], false],
+    ['rejects an array in place of an object', { length: 2 }, [1, 2], false],
+    ['accepts extra properties in an array element', [1, { a: 1 }], [1, { a: 1, b: 2 }], true],
+    ['accepts extra properties in a Map value', new Map([['a', { x: 1 }]]), new Map([['a', { x: 1, y: 2 }]]), true],
+    ['rejects a Map with extra entries', new Map([['a', 1]]), new Map([['a', 1], ['b', 2]]), false], // prettier-ignore
+    ['accepts an equal Set', new Set(['a']), new Set(['a']), true],
+    ['accepts a value that passes an asymmetric matcher', { phi: expect.any(Number) as unknown }, { phi: 9 }, true],
+    ['rejects a value that fails an asymmetric matcher', { phi: expect.any(Number) as unknown }, { phi: '9' }, false],
+    ['rejects a value when undefined is expected', undefined, 1, false],
   ])('in partial mode %s', (_, expected, received, alike) => {
     expect(matches(expected, received, 'partial')).toBe(alike)
   })
 
   test.each([
-    ['a further property', {}, { a: 1 }],
-    ['a further property that is undefined', {}, { a: undefined }],
-    ['another property that is undefined', { a: undefined }, { b: undefined }],
-    ['a further property in a list', [{}], [{ a: 1 }]],
-    ['a further property in a map', new Map([['a', {}]]), SortedMap.empty().with('a', { b: 1 })],
+    ['an extra property', {}, { a: 1 }],
+    ['an extra undefined property', {}, { a: undefined }],
+    ['a different undefined property', { a: undefined }, { b: undefined }],
+    ['an extra property in an array element', [{}], [{ a: 1 }]],
+    ['an extra property in a Map value', new Map([['a', {}]]), SortedMap.empty().with('a', { b: 1 })],
     ['a map in place of an object', {}, new Map([['a', 1]])],
-    ['an error with another code', Object.assign(new Error(), { code: 1 }), Object.assign(new Error(), { code: 2 })],
-    ['an error of another class', new Error('broken'), new TypeError('broken')],
+    [
+      'an error with a different code',
+      Object.assign(new Error(), { code: 1 }),
+      Object.assign(new Error(), { code: 2 }),
+    ],
+    ['an error of a different class', new Error('broken'), new TypeError('broken')],
   ])('accepts %s in partial mode, but not in exact mode', (_, expected, received) => {
     expect(matches(expected, received, 'partial')).toBe(true)
     expect(matches(expected, received, 'exact')).toBe(false)
@@ -184,7 +188,7 @@ describe.each<[string, (content: string) => unknown]>([
   ['Set', (content) => new Set(content)],
   ['Map with an object as its key', (content) => new Map([[{ content }, 1]])],
   ['Set of objects', (content) => new Set([{ content }])],
-  ['map of entries$', (content) => SortedMap.empty().with('key', content)],
+  ['entries$ snapshot', (content) => SortedMap.empty().with('key', content)],
   ['presence list', (content) => new List(SortedMap.empty().with('ada', content), (meta) => [meta])],
 ])('an expected %s', (_, make) => {
   test('matches an equal value, but not one that merely starts the same way', () => {

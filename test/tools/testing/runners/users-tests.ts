@@ -53,7 +53,7 @@ const testsWith = ({ expectEqual }: Runner): Record<string, () => Promise<void>>
     const { cluster, price$ } = startShop()
     expectEqual(await cluster.settle(price$), 43)
   },
-  'wrong hope for a response of a crashed node': async () => {
+  'wrong expectation of a response from a crashed node': async () => {
     const { cluster, price$ } = startShop()
     cluster.crash('a')
     await cluster.settle(price$)
@@ -65,7 +65,7 @@ const testsWith = ({ expectEqual }: Runner): Record<string, () => Promise<void>>
     presence.track('cellar', 'bob', {})
     expectEqual(await cluster.settle(presence.list$('kitchen')), presence.list('cellar'))
   },
-  'wrong entries of a shared map': async () => {
+  'wrong shared map entries': async () => {
     const { cluster, a } = startShop()
     const flags = createSharedMap(a, 'flags')
     flags.set('beta', true)
