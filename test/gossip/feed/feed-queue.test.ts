@@ -86,12 +86,14 @@ test("FeedQueue doesn't make keep-alives wait behind slow changes", async () => 
   await advanceBy(9900)
   for (const task of tasks(4, 'c', 10)) queue.add('changes', task)
   await advanceBy(200)
+  // One string per turn: `c` is a change (10 ms), and `k` is a keep-alive (1 ms).
   expect(turns).toEqual(['ck', 'ckkkkk', 'ckkkkk', 'c'])
 })
 
 test('FeedQueue runs up to 20 ms of snapshots per second immediately, and defers the rest to later turns', async () => {
   const { queue, turns, task, tasks, advanceBy } = start()
   for (const snapshot of tasks(4, 's', 10)) queue.admit(snapshot)
+  // One string per turn: each `s` is a snapshot (10 ms).
   expect(turns).toEqual(['ss'])
   await advanceBy(1000)
   expect(turns.splice(0)).toEqual(['ss', 's', 's'])
@@ -110,6 +112,8 @@ test('while a client connects on every turn, FeedQueue alternates between yieldi
   accept()
   hooks.beforeTurn = accept
   await advanceBy(1)
+  // Commas separate turns, and each `s` is a snapshot (20 ms). In an empty turn, the queue yields while the server
+  // accepts a client (10 ms). The last two snapshots run without yielding, because no more clients are connecting.
   expect(turns.slice(1, 14).join()).toBe('s,,,,,sss,,,,,sss,s,s')
 })
 

@@ -49,8 +49,9 @@ const make = async () => {
     queue[place]!.connection.write(Buffer.from('salt'))
     scheduler.advanceBy(10)
   }
-  const closed = (): boolean[] => queue.map(({ isClosed }) => isClosed)
-  return { scheduler, network, peer, dials, queue, attempt, timeOut, answer, closed }
+  /** Returns the state of each connection in `queue`, oldest first. */
+  const states = () => queue.map(({ isClosed }) => (isClosed ? 'closed' : 'open'))
+  return { scheduler, network, peer, dials, queue, attempt, timeOut, answer, states }
 }
 
 test('DirectDials gives each concurrent attempt its own connection', async () => {
@@ -60,17 +61,20 @@ test('DirectDials gives each concurrent attempt its own connection', async () =>
   answer(1)
   expect(peer.emptied).not.toHaveBeenCalled()
   answer(0)
-  expect(attempts.map(({ results }) => results)).toEqual([[1], [0]])
+  expect(attempts.map(({ results }) => ({ gotConnection: results }))).toEqual([
+    { gotConnection: [1] },
+    { gotConnection: [0] },
+  ])
   expect(peer.emptied).toHaveBeenCalled()
 })
 
 test('a dial attempt reuses the queued connection of an attempt that timed out', async () => {
-  const { attempt, timeOut, answer, closed } = await make()
+  const { attempt, timeOut, answer, states } = await make()
   timeOut(1)
   const { results, accepted } = attempt()
   expect(accepted).toHaveBeenCalled()
   answer(0)
-  expect([results, closed()]).toEqual([[0], [false]])
+  expect({ gotConnection: results, states: states() }).toEqual({ gotConnection: [0], states: ['open'] })
 })
 
 test("new dial attempts wait behind an overdue connection, and only dial once it's answered", async () => {
@@ -80,33 +84,48 @@ test("new dial attempts wait behind an overdue connection, and only dial once it
   scheduler.advanceBy(1000)
   expect(queue).toHaveLength(1)
   for (const place of [0, 1, 2]) answer(place)
-  expect(attempts.map(({ results }) => results)).toEqual([[0], [1], [2]])
+  expect(attempts.map(({ results }) => ({ gotConnection: results }))).toEqual([
+    { gotConnection: [0] },
+    { gotConnection: [1] },
+    { gotConnection: [2] },
+  ])
 })
 
 test('DirectDials redials a live peer after 10, 20 and 40 s, and an answer closes older stuck connections', async () => {
-  const { queue, attempt, timeOut, answer, closed } = await make()
-  const queuedAfter = (attempts: number): number => {
+  const { scheduler, queue, attempt, timeOut, answer, states } = await make()
+  const queuedAfter = (attempts: number) => {
     timeOut(attempts)
-    return queue.length
+    return { elapsedS: scheduler.now() / 1000, queued: queue.length }
   }
-  expect([2, 1, 3, 1, 7, 1].map(queuedAfter)).toEqual([1, 2, 2, 3, 3, 4])
+  // Each attempt times out after 5 s, so the redials happen at 10, 30 and 70 s.
+  expect([2, 1, 3, 1, 7, 1].map(queuedAfter)).toEqual([
+    { elapsedS: 10, queued: 1 },
+    { elapsedS: 15, queued: 2 },
+    { elapsedS: 30, queued: 2 },
+    { elapsedS: 35, queued: 3 },
+    { elapsedS: 70, queued: 3 },
+    { elapsedS: 75, queued: 4 },
+  ])
   const { results } = attempt()
   answer(2)
-  expect([results, closed()]).toEqual([[2], [true, true, false, false]])
+  expect({ gotConnection: results, states: states() }).toEqual({
+    gotConnection: [2],
+    states: ['closed', 'closed', 'open', 'open'],
+  })
 })
 
 test('DirectDials opens only one connection to a failed peer, and closes it after 120 s', async () => {
-  const { scheduler, peer, timeOut, closed } = await make()
+  const { scheduler, peer, timeOut, states } = await make()
   peer.isAlive.mockReturnValue(false)
   timeOut(23)
-  expect(closed()).toEqual([false])
+  expect(states()).toEqual(['open'])
   scheduler.advanceBy(5010)
-  expect(closed()).toEqual([true])
+  expect(states()).toEqual(['closed'])
   expect(peer.emptied).toHaveBeenCalled()
 })
 
 test('a connection answered between two dial attempts goes to the next attempt, asynchronously', async () => {
-  const { scheduler, peer, attempt, timeOut, answer, closed } = await make()
+  const { scheduler, peer, attempt, timeOut, answer, states } = await make()
   timeOut(1)
   answer(0)
   expect(peer.answered).toHaveBeenCalledTimes(1)
@@ -114,15 +133,15 @@ test('a connection answered between two dial attempts goes to the next attempt, 
   const { results } = attempt()
   expect(results).toEqual([])
   scheduler.advanceBy(5000)
-  expect([results, closed()]).toEqual([[0], [false]])
+  expect({ gotConnection: results, states: states() }).toEqual({ gotConnection: [0], states: ['open'] })
 })
 
 test('DirectDials closes an answered connection that no attempt claims within 2 s', async () => {
-  const { scheduler, timeOut, answer, closed } = await make()
+  const { scheduler, timeOut, answer, states } = await make()
   timeOut(1)
   answer(0)
   scheduler.advanceBy(2000)
-  expect(closed()).toEqual([true])
+  expect(states()).toEqual(['closed'])
 })
 
 test("a dial attempt isn't given an answered connection that the peer has since closed", async () => {
@@ -154,13 +173,13 @@ test("DirectDials cancels a connection that hasn't been accepted when its attemp
 })
 
 test('after close(), DirectDials closes its connection as soon as the last attempt gives up', async () => {
-  const { scheduler, dials, attempt, timeOut, closed } = await make()
+  const { scheduler, dials, attempt, timeOut, states } = await make()
   timeOut(1)
   const { giveUp } = attempt()
   dials.close()
   scheduler.advanceBy(10)
-  expect(closed()).toEqual([false])
+  expect(states()).toEqual(['open'])
   giveUp()
   scheduler.advanceBy(10)
-  expect(closed()).toEqual([true])
+  expect(states()).toEqual(['closed'])
 })
