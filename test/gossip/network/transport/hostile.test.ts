@@ -186,10 +186,14 @@ describe('an unterminated last line', () => {
     const node = await listening()
     const told: unknown[] = []
     node.transport.received$.subscribe((received) => told.push(received))
+    const problems: unknown[] = []
+    node.transport.problems$.subscribe((one) => problems.push(one))
     const raw = await rawClient(node.address)
     raw.socket.end(lineOf(message(1)))
     await raw.closed
+    await node.transport.close()
     expect(told).toHaveLength(1)
+    expect(problems).toEqual([])
   })
 })
 
