@@ -190,8 +190,8 @@ describe('a Gossiper with the "legacy" option', () => {
   const key = generateKey()
 
   test.each<[string, Partial<GossiperOptions>]>([
-    ['keys', { encryptionKeys: [key] }],
-    ['a stream of keys, which could drop "plain" later', { encryptionKeys: of([key, 'plain']) }],
+    ['encryption keys', { encryptionKeys: [key] }],
+    ['an Observable of keys, which could drop "plain" later', { encryptionKeys: of([key, 'plain']) }],
     ['"admit"', { admit: () => false }],
   ])('fails to start when combined with %s', async (_, options) => {
     const started = start(await create({ legacy: true, ...options }))

@@ -14,10 +14,10 @@ export interface Ended {
 }
 
 /**
- * Runs a script of the old package unchanged, in a process of its own: until it ends, or has said enough.
+ * Runs an unmodified npm `grapevine` script in a child process, until it exits or `isEnough` accepts its output.
  *
- * @param args What `node` is called with.
- * @param timeoutMs The script is ended after this time; what it said until then tells what was missing.
+ * @param args The command-line arguments for `node`.
+ * @param timeoutMs How long to wait before killing the script. Its output so far is still returned.
  */
 export const runOld = async (
   args: readonly string[],

@@ -15,10 +15,10 @@ export interface Incident {
 }
 
 /**
- * Runs `size` nodes, at least 6. The first six have messages, jobs and shared maps. One node hangs for a while, one crashes,
- * one loses its link to the inspected node, and one begins to drain.
+ * Simulates an incident in a cluster of `size` nodes (at least 6), of which the first six use messages, jobs and shared
+ * maps. One node hangs for a while, one crashes, one loses its link to the inspected node, and one starts draining.
  *
- * @param phaseMs The time between these steps. The whole run takes four phases.
+ * @param phaseMs The time between faults. The whole run takes four phases.
  */
 export const afterIncident = async (size: number, phaseMs: number): Promise<Incident> => {
   // Large clusters gossip less often, to save CPU time. Small ones encode their messages, because only encoded messages

@@ -87,7 +87,7 @@ test.each<[string, Action, string[]]>([
     ['caller CLIENT rows', '  service SERVER rows', '    service INTERNAL query', '    service INTERNAL query'],
   ],
   [
-    'a broadcast with headers of its own',
+    'a broadcast with custom headers',
     'broadcast',
     ['caller PRODUCER send chat', '  service CONSUMER process chat', '    service INTERNAL query for acme'],
   ],
@@ -97,7 +97,7 @@ test.each<[string, Action, string[]]>([
     ['caller CLIENT price', '  service SERVER price', '    service INTERNAL query'],
   ],
   [
-    'a call that ends with an RpcException',
+    'a call that throws an RpcException',
     'failingNestCall',
     ['caller CLIENT buy, failed: HANDLER_FAILED, exception', '  service SERVER buy, failed: RPC_EXCEPTION, exception'],
   ],

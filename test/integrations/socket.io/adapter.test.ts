@@ -138,11 +138,11 @@ describe('cluster-wide socket operations', () => {
   }
 
   test.each([
-    ['all', () => ioOf(a), [a, b, c], []],
-    ['those in a room', () => ioOf(a).in('some'), [a, c], [b]],
-    ['one by its id', () => ioOf(a).in(sockets[b]!.id), [b], [a, c]],
-    ['local ones', () => ioOf(a).local, [a], [b, c]],
-  ])('socketsJoin and socketsLeave apply to the selected sockets: %s [slow]', async (_, select, selected, others) => {
+    ['all sockets', () => ioOf(a), [a, b, c], []],
+    ['the sockets in a room', () => ioOf(a).in('some'), [a, c], [b]],
+    ['one socket by ID', () => ioOf(a).in(sockets[b]!.id), [b], [a, c]],
+    ['local sockets', () => ioOf(a).local, [a], [b, c]],
+  ])('socketsJoin and socketsLeave can target %s [slow]', async (_, select, selected, others) => {
     for (const i of [a, c]) await sockets[i]!.join('some')
     for (const socket of sockets) await socket.join('old')
     select().socketsJoin('new')

@@ -12,7 +12,7 @@ const start = (options: SiteOptions = {}) => {
 
 const tooDeep: unknown = JSON.parse('['.repeat(1001) + ']'.repeat(1001))
 const excesses = [
-  ['deep', tooDeep],
+  ['deeply nested', tooDeep],
   ['large', 'x'.repeat(10_000)],
 ] as const
 
@@ -111,8 +111,8 @@ const long = 'r'.repeat(200)
 
 test.each([
   ['a long name and its hash', long, shorten(long)],
-  ['long names that are equal in UTF-8', `${long}\ud800`, `${long}\ufffd`],
-  ['names that are equal in JSON', undefined as never, null as never],
+  ['long names with the same UTF-8 encoding', `${long}\ud800`, `${long}\ufffd`],
+  ['names with the same JSON encoding', undefined as never, null as never],
 ])('%s are treated as different rooms', async (_, room, similar) => {
   const [a, b, c] = await start()
   const clients = [await site.connect(c, [room]), await site.connect(a, [similar]), await site.connect(b, [similar])]

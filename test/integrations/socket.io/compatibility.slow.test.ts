@@ -6,10 +6,15 @@ import { Server } from 'socket.io'
 const msgpack: unknown = jest.requireActual('socket.io-msgpack-parser')
 
 test.each([
-  ['a Date is reported with msgpack', msgpack, { at: [new Date(0)] }, ['a Date']],
-  ['Infinity is reported with msgpack', msgpack, { limit: Infinity }, ['Infinity']],
-  ['JSON and binary data are not reported with msgpack', msgpack, [1, null, Buffer.from([1])], []],
-  ['a Date is not reported with the default parser', undefined, new Date(0), []],
+  ['with the msgpack parser, emitting a Date reports value-converted', msgpack, { at: [new Date(0)] }, ['a Date']],
+  ['with the msgpack parser, emitting Infinity reports value-converted', msgpack, { limit: Infinity }, ['Infinity']],
+  [
+    "with the msgpack parser, emitting JSON and binary data doesn't report value-converted",
+    msgpack,
+    [1, null, Buffer.from([1])],
+    [],
+  ],
+  ["with the default parser, emitting a Date doesn't report value-converted", undefined, new Date(0), []],
 ])('%s', (_, parser, value, expected) => {
   const cluster = new SimulatedCluster()
   const gossip = cluster.start('a')

@@ -194,9 +194,9 @@ const compare = async (options: SiteOptions, steps: readonly Step[]): Promise<vo
 
 test.each<[string, SiteOptions]>([
   ['by default', {}],
-  ['with routing by room', { routeByRoom: true }],
+  ['with routeByRoom', { routeByRoom: true }],
   ['with recovery', { recovery: {} }],
-  ['with recovery and routing by room', { recovery: {}, routeByRoom: true }],
+  ['with recovery and routeByRoom', { recovery: {}, routeByRoom: true }],
 ])(
   'a cluster whose servers join and leave behaves like one server with the in-memory adapter, %s',
   async (_, options) => {

@@ -13,8 +13,8 @@ const start = async (options: SiteOptions = {}) => {
 }
 
 describe.each([
-  ['without routing', false],
-  ['with routing by room', true],
+  ['without routeByRoom', false],
+  ['with routeByRoom', true],
 ])('Socket.IO recovery %s:', (_, routeByRoom) => {
   test.each(['a', 'b'] as const)(
     'a client of server a keeps its ID, rooms and data and gets missed events when it reconnects to %s',
@@ -203,8 +203,8 @@ describe.each([
   })
 
   test.each([
-    ['recovers if that server can wait for the pause', 25_000, [true, [1]]],
-    ['is not recovered if that server has left during the pause', 1000, [false, []]],
+    ['recovers as long as the sender waits out the pause', 25_000, [true, [1]]],
+    ["doesn't recover once the sender has left during the pause", 1000, [false, []]],
   ])(
     "if a short-lived server emits while a client's server is paused, the client %s",
     async (_, timeoutMs, expected) => {
@@ -447,7 +447,7 @@ describe('a Socket.IO client recovers its session', () => {
     expect(await site.reconnect(client, b)).toBe(true)
   })
 
-  test("if its old server pauses after the new server's sync but before the session lookup", async () => {
+  test("if its old server pauses after the new server's sync but before its search for the session", async () => {
     const { client, b } = await start()
     site.cluster.network.setLink('a', 'b', { latencyMs: 100 })
     client.drop()
@@ -523,7 +523,7 @@ describe('a Socket.IO client recovers its session', () => {
     for (const [from, to] of ['ab', 'ba']) site.cluster.network.setLink(from!, to!, { latencyMs: 100 })
     moving.drop()
     moving.reconnect(b)
-    await site.advance(450) // wait until the sync and the session lookup are done
+    await site.advance(450) // wait until the sync and the search for the session are done
     const startMs = site.cluster.scheduler.now()
     await site.settle(a.gossipAdapter.close())
     const roundTrips = (site.cluster.scheduler.now() - startMs) / 200
@@ -628,16 +628,16 @@ describe("a Socket.IO client doesn't recover its session", () => {
   test.each<[string, (servers: Awaited<ReturnType<typeof start>>) => unknown]>([
     ['after maxDisconnectionDuration', () => site.advance(3100)],
     [
-      'after maxDisconnectionDuration, although its session has moved',
+      'after maxDisconnectionDuration, even if the session was handed over',
       ({ a }) => {
         void site.shutDown(a)
         return site.advance(3100)
       },
     ],
     ['if its server has crashed', () => site.cluster.crash('a')],
-    ['if it was removed from a room meanwhile', ({ c }) => c.socketsLeave('room')],
-    ['if it was added to a room meanwhile', ({ c }) => c.in('room').socketsJoin('other')],
-    ['if it was disconnected meanwhile', ({ c }) => c.in('room').disconnectSockets()],
+    ['if it was removed from a room while offline', ({ c }) => c.socketsLeave('room')],
+    ['if it was added to a room while offline', ({ c }) => c.in('room').socketsJoin('other')],
+    ['if disconnectSockets targeted it while it was offline', ({ c }) => c.in('room').disconnectSockets()],
     ['with an unknown offset', ({ client }) => Object.assign(client.socket, { _lastOffset: 'other' })],
   ])('%s', async (_, happen) => {
     const servers = await start({ recovery: { maxDisconnectionDuration: 3000 } })

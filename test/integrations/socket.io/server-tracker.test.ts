@@ -18,7 +18,7 @@ test.each([
   ['whose last event has arrived', 0, { lastId: 'BBBBBBBB2', ageMs: 0 }],
   ['whose last event has not arrived', 1, { lastId: 'BBBBBBBB3', ageMs: 0 }],
   ['whose last event is unknown', 1, { ageMs: 0 }],
-  ['that left before this one served', 0, { lastId: 'BBBBBBBB3', ageMs: 1 }],
+  ['that left before this one started serving', 0, { lastId: 'BBBBBBBB3', ageMs: 1 }],
 ])('ServerTracker, told twice about a departed server %s, emits %i loss(es)', (_, losses, departure) => {
   const { tracker, onLoss } = start()
   tracker.recordGone(b, { hasFailed: true })

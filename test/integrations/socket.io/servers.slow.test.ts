@@ -194,7 +194,7 @@ test('clients on remote and local servers receive the same serialized value', as
   expect(value[0]).toBeInstanceOf(Date)
 })
 
-test('the adapter honours toJSON on arrays and bigints', async () => {
+test('the adapter honors toJSON on arrays and bigints', async () => {
   const [a, b] = await start()
   const clients = [await site.connect(a), await site.connect(b)]
   // Applications often patch this in so they can serialize database IDs.

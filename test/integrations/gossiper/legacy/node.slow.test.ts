@@ -191,13 +191,13 @@ test("LegacyNode ignores peers whose names aren't dialable addresses", () => {
 })
 
 test.each([
-  ['no JSON', '["msg",{'],
-  ['another event', '["other",{"type":2,"updates":[]}]'],
-  ['another type', '["msg",{"type":3}]'],
-  ['a version out of bounds', '["msg",{"type":1,"request_digest":{"a:1":1e999},"updates":[]}]'],
-  ['an update that is cut', '["msg",{"type":2,"updates":[["a:1","key",1]]}]'],
+  ['invalid JSON', '["msg",{'],
+  ['an unknown event name', '["other",{"type":2,"updates":[]}]'],
+  ['an unknown message type', '["msg",{"type":3}]'],
+  ['an out-of-range version', '["msg",{"type":1,"request_digest":{"a:1":1e999},"updates":[]}]'],
+  ['a truncated update', '["msg",{"type":2,"updates":[["a:1","key",1]]}]'],
   [
-    'a value that nests too deeply',
+    'a value nested too deeply',
     `["msg",{"type":2,"updates":[["a:1","key",${'['.repeat(600)}${']'.repeat(600)},1,null]]}]`,
   ],
 ])('the legacy decoder rejects a line with %s', (_, line) => {

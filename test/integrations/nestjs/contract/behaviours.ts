@@ -1,4 +1,4 @@
-// The behaviours expected of a NestJS transport. Jest can't load NestJS 12, so `main.ts` runs each `observe` function
+// The behaviors expected of a NestJS transport. Jest can't load NestJS 12, so `main.ts` runs each `observe` function
 // in a child process, and Jest compares the result with `expected`.
 import type { ClientProxy } from '@nestjs/microservices'
 import { firstValueFrom, lastValueFrom, type Observable, take } from 'rxjs'
@@ -72,11 +72,11 @@ const noHandler = { error: { name: 'RequestError', code: 'NO_HANDLER' } }
 const numbers = (length: number): number[] => Array.from({ length }, (_, i) => i)
 
 export const behaviours: Readonly<Record<string, Behaviour>> = {
-  'matches a pattern that is an object, in any order of its keys': {
+  'matches an object pattern regardless of key order': {
     observe: sending({ version: 1, cmd: 'sum' }, [1, 2, 3]),
     expected: [6],
   },
-  'gives falsy responses to the caller': {
+  'delivers falsy responses to the caller': {
     observe: sending('each', [0, '', false, null]),
     expected: [0, '', false, null],
   },
@@ -87,39 +87,39 @@ export const behaviours: Readonly<Record<string, Behaviour>> = {
     observe: sending('guarded', 'guest'),
     expected: [{ error: { status: 'error', message: 'Forbidden resource' } }],
   },
-  'converts a payload as JSON does': { observe: emitting('note', new Order()), expected: [orderInJson] },
-  'converts a response as JSON does': {
+  'serializes a payload as JSON': { observe: emitting('note', new Order()), expected: [orderInJson] },
+  'serializes a response as JSON': {
     observe: sending('receipt'),
     expected: [{ paidAt: '1970-01-01T00:00:00.000Z' }],
   },
-  'fails a call whose payload has no JSON': {
+  "fails a call whose payload can't be serialized": {
     observe: sending('each', [1n]),
     expected: [{ error: { name: 'TypeError' } }],
   },
-  'fails a call whose response has no JSON': { observe: sending('bigint'), expected: [internalError] },
-  'gives the caller the earlier values, and then the object of an RpcException': {
+  "fails a call whose response can't be serialized": { observe: sending('bigint'), expected: [internalError] },
+  "delivers a stream's earlier values, then the RpcException's error object": {
     observe: sending('partial', { code: 'SOLD_OUT', since: new Date(0), text: 'x'.repeat(20_000) }),
     expected: [1, 2, { error: { code: 'SOLD_OUT', since: orderInJson.placedAt, text: 'x'.repeat(20_000) } }],
   },
-  'gives the caller the text of an RpcException': {
+  "delivers an RpcException's message to the caller": {
     observe: sending('partial', 'sold out'),
     expected: [1, 2, { error: { status: 'error', message: 'sold out' } }],
   },
-  'hides any other error': { observe: sending('bug'), expected: [internalError] },
-  'answers although an exception filter throws': { observe: sending('broken-filter'), expected: [internalError] },
-  'delivers a stream of 20,000 rows of 500 bytes': {
+  "hides the details of errors that aren't RpcExceptions": { observe: sending('bug'), expected: [internalError] },
+  'still responds if an exception filter throws': { observe: sending('broken-filter'), expected: [internalError] },
+  'streams 20,000 500-byte rows in order': {
     observe: async ({ client, outcomeOf }) => {
       const rows = (await outcomeOf(client.send('rows', 20_000))) as { id: number }[]
       return { count: rows.length, isInOrder: rows.every(({ id }, i) => id === i) }
     },
     expected: { count: 20_000, isInOrder: true },
   },
-  'fails a call that has no handler, and lets an @EventPattern answer one': {
+  'fails a call that has no handler, and lets an @EventPattern handle a call': {
     observe: (setup) => Promise.all([sending('unknown')(setup), sending('note')(setup)]),
     expected: [[{ error: 'There is no matching message handler defined in the remote service.' }], []],
     except: { NATS: [[{ error: { name: 'Error' } }], []], gossip: [[noHandler], [noHandler]] },
   },
-  'fails the open calls of a client that closes, and connects again for the next one': {
+  'fails pending calls when the client closes, and reconnects for the next call': {
     observe: async ({ client, noted, outcomeOf, until }) => {
       const open = outcomeOf(client.send('never', {}))
       await until(() => noted.length > 0)
@@ -128,7 +128,7 @@ export const behaviours: Readonly<Record<string, Behaviour>> = {
     },
     expected: [[{ error: { name: 'Error' } }], [1]],
   },
-  'cancels the Observable of a handler whose caller has gone, but lets an interceptor see the end of a promise': {
+  "cancels a handler's Observable when the caller disconnects, but lets an async handler's interceptor complete": {
     observe: async ({ client, noted, outcomeOf, until }) => {
       for (const pattern of ['transfer', 'statements']) void outcomeOf(client.send(pattern, {}))
       await until(() => noted.length === 2)
@@ -139,11 +139,11 @@ export const behaviours: Readonly<Record<string, Behaviour>> = {
     expected: ['called', 'called', 'cancelled', 'commit'],
     except: { NATS: null },
   },
-  'gives an event to each @EventPattern, although one throws': {
+  'delivers an event to every matching @EventPattern, even if one throws': {
     observe: async (setup) => [...((await emitting('ordered', 'tea', 2)(setup)) as string[])].sort(),
     expected: ['failing: tea', 'intercepted: tea'],
   },
-  'gives an event to a @MessagePattern': { observe: emitting('mail', 'ada'), expected: ['mail: ada'] },
+  'delivers an event to a @MessagePattern handler': { observe: emitting('mail', 'ada'), expected: ['mail: ada'] },
   'logs an event that has no handler': {
     observe: async (setup) => {
       setup.client.emit('unknown', {})
@@ -153,7 +153,7 @@ export const behaviours: Readonly<Record<string, Behaviour>> = {
     expected: 1,
     except: { NATS: 0 },
   },
-  'delivers in order the events that follow connect()': {
+  'delivers events in order once connect() has resolved': {
     observe: async ({ newClient, noted, until }) => {
       const client = await newClient()
       await client.connect()
@@ -163,7 +163,7 @@ export const behaviours: Readonly<Record<string, Behaviour>> = {
     },
     expected: numbers(100),
   },
-  'answers after startAllMicroservices(), without listen() or init()': {
+  'handles calls after startAllMicroservices(), without listen() or init()': {
     observe: async ({ service, startService, newClient, outcomeOf }) => {
       await service.close()
       await startService({ isWorker: true })
@@ -171,7 +171,7 @@ export const behaviours: Readonly<Record<string, Behaviour>> = {
     },
     expected: [1],
   },
-  'carries the metadata of calls and events': {
+  'passes metadata along with calls and events': {
     observe: async (setup) => {
       const { client, noted, outcomeOf } = setup
       await outcomeOf(client.send('metadata', {}))
@@ -184,7 +184,7 @@ export const behaviours: Readonly<Record<string, Behaviour>> = {
     },
     expected: ['none', { tenant: 'acme' }, { tenant: 'acme' }],
   },
-  'has a status and takes listeners on both sides': {
+  'exposes status and on() on both the server and the client': {
     observe: async ({ service, client, outcomeOf }) => {
       service.on('error', () => undefined)
       client.on('error' as never, (() => undefined) as never)
@@ -192,7 +192,7 @@ export const behaviours: Readonly<Record<string, Behaviour>> = {
     },
     expected: ['connected', 'connected'],
   },
-  'matches wildcards in events, and tells the handler the pattern of the sender': {
+  "matches events against wildcards, and passes the sender's pattern to the handler": {
     observe: async (setup) => {
       for (const pattern of ['user.1.created', 'user.1.2.created', 'audit', 'audit.login.failed']) {
         await lastValueFrom(setup.client.emit(pattern, {}), { defaultValue: undefined })
@@ -202,13 +202,13 @@ export const behaviours: Readonly<Record<string, Behaviour>> = {
     expected: ['user.*.created: user.1.created', 'audit.>: audit.login.failed', 'end'],
     except: { TCP: null },
   },
-  'matches wildcards in calls, and prefers the exact pattern': {
+  'matches calls against wildcards, but prefers an exact pattern': {
     observe: ({ client, outcomeOf }) =>
       Promise.all(['time.eu', 'time.utc'].map((zone) => outcomeOf(client.send(zone, {})))),
     expected: [['any zone'], ['UTC']],
     except: { TCP: null },
   },
-  'gives an event to each replica without a queue, and to one replica of each queue': {
+  'delivers an event to one replica per queue, and to every replica that has no queue': {
     observe: async ({ client, noted, startService, until }) => {
       const queues = ['billing', 'billing', 'billing', 'mail', 'mail']
       const replicas = await Promise.all([{}, ...queues.map((queue) => ({ queue }))].map(startService))
@@ -228,7 +228,7 @@ export const behaviours: Readonly<Record<string, Behaviour>> = {
     ],
     except: { TCP: null },
   },
-  'lets a handler name its own queue': {
+  'lets a handler specify its own queue': {
     observe: async ({ client, noted, startService, until }) => {
       const replica = await startService({})
       for (const i of numbers(20)) client.emit('report', i)

@@ -52,7 +52,7 @@ describe.each(transports)('the %s transport for NestJS', (transport) => {
   for (const [title, { expected, except = {} }] of Object.entries(behaviours)) {
     const differs = transport in except
     if (except[transport] === null) continue
-    it(differs ? `has a known difference from "${title}"` : title, async () => {
+    it(differs ? `differs as expected from the usual behavior: "${title}"` : title, async () => {
       expect(await observe(title)).toEqual(differs ? except[transport] : expected)
     })
   }

@@ -1,4 +1,4 @@
-// A child process that runs behaviours on a real transport when `contract.slow.test.ts` asks. Its argument is the NATS
+// A child process that runs `behaviours` on a real transport when `contract.slow.test.ts` asks. Its argument is the NATS
 // server's port.
 import { until } from '../../../support/polling.js'
 import { logged, moduleOf, nodeBeside, outcomeOf, quiet, startSeed } from '../scenarios/support.js'
@@ -27,7 +27,7 @@ interface Network {
   readonly newClient: () => Promise<ClientProxy>
 }
 
-/** Callbacks that close the applications and clients started for the current behaviour. */
+/** Callbacks that close the applications and clients started for the current test. */
 const closers: (() => unknown)[] = []
 let lastId = 0
 
