@@ -1,4 +1,4 @@
-// The times and the messages that the guides give for default options.
+// Checks the timings and messages that the guides quote for the default options.
 import { createGossip, nssocketTransport } from 'grapevine-rx'
 import { createJobs } from 'grapevine-rx/jobs'
 import { SimulatedCluster } from 'grapevine-rx/testing'
@@ -16,7 +16,7 @@ const startCluster = (size: number): SimulatedCluster => {
   return cluster
 }
 
-describe.each([3, 30])('among %i nodes', (size) => {
+describe.each([3, 30])('with %i nodes and default options', (size) => {
   const timeUntilAllReport = (fault: (cluster: SimulatedCluster) => void): number | undefined => {
     const cluster = startCluster(size)
     const others = cluster.names.filter((name) => name !== 'n1').map((name) => cluster.gossip(name))
@@ -24,16 +24,16 @@ describe.each([3, 30])('among %i nodes', (size) => {
     return cluster.runUntil(() => others.every(({ peers }) => peers.get('n1:7000')?.status === 'failed'), 30_000, 10)
   }
 
-  test('all report a crashed process within 1.5 s', () => {
+  test('every peer marks a crashed process as failed within 1.5 s', () => {
     expect(timeUntilAllReport((cluster) => cluster.crash('n1'))).toBeLessThan(1500)
   })
 
-  test('all report a vanished machine within 6.5 s', () => {
+  test('every peer marks an unreachable machine as failed within 6.5 s', () => {
     expect(timeUntilAllReport((cluster) => cluster.network.partition(['n1']))).toBeLessThan(6500)
   })
 })
 
-test('leave waits 25 s for work that never ends, and reports it', () => {
+test('leave() waits 25 s for work that never finishes, then reports leave-timeout', () => {
   const cluster = startCluster(2)
   const gossip = cluster.gossip('n1')
   const kinds: string[] = []
@@ -44,7 +44,7 @@ test('leave waits 25 s for work that never ends, and reports it', () => {
   expect(kinds).toEqual(['leave-timeout'])
 })
 
-test('a request times out after 10 s, and waits 3 s for a peer that gossip does not list', async () => {
+test('a request times out after 10 s, or fails with UNAVAILABLE after 3 s if the peer is unknown', async () => {
   const { cluster, a, b } = startThree()
   b.answer('wait', () => NEVER)
   const failureOf = (peer: string) => {
@@ -58,7 +58,7 @@ test('a request times out after 10 s, and waits 3 s for a peer that gossip does 
   ])
 })
 
-test('a run of a job starts within 0.4 s after its time', () => {
+test('a job starts within 0.4 s of its scheduled time', () => {
   const cluster = startCluster(3)
   const delaysMs: number[] = []
   for (const name of cluster.names) {
@@ -71,7 +71,10 @@ test('a run of a job starts within 0.4 s after its time', () => {
   for (const delayMs of delaysMs) expect(Math.abs(delayMs - 200)).toBeLessThanOrEqual(200)
 })
 
-/** What a node with a certificate reports about a seed without one. The simulation has no TLS. */
+/**
+ * Returns the diagnostic that a TLS node reports when its seed doesn't use TLS. Uses real sockets, since the simulation
+ * has no TLS.
+ */
 const failedHandshake = async (): Promise<string> => {
   await using seed = createGossip({ cluster: 'b' })
   await seed.start()
@@ -82,7 +85,7 @@ const failedHandshake = async (): Promise<string> => {
   return (await reported).message
 }
 
-test('nodes that cannot meet report each symptom that the troubleshooting guide quotes', async () => {
+test('nodes that fail to connect report every message quoted in the troubleshooting guide', async () => {
   const cluster = new SimulatedCluster()
   const nodes = {
     seed: { cluster: 'b', seeds: ['seed:7000'] },

@@ -4,7 +4,7 @@ import { startNode } from '../support/processes.js'
 
 const root = join(__dirname, '../..')
 
-/** What each example must have said; the machine may be slow, so nothing here is about time. */
+/** The expected output of each example. Nothing here checks timing, because the machine may be slow. */
 const said: Record<string, readonly RegExp[]> = {
   quickstart: [/^ada: bob joined$/m, /^bob: ada's load is 0\.3$/m, /^bob: ada left$/m],
   'io-ts-and-fp-ts': [
@@ -22,7 +22,7 @@ const said: Record<string, readonly RegExp[]> = {
     /^writer: rejected: .*load/m,
     /^reader: load 1$/m,
     /^reader: the stream has completed, .*: 1$/m,
-    /^(?![^]*load 0\.9)/, // overwritten before it could leave
+    /^(?![^]*load 0\.9)/, // overwritten before it could be sent
   ],
   grapevine1: [
     /^peer-1: updater set somekey to "somevalue"$/m,
@@ -40,7 +40,7 @@ const said: Record<string, readonly RegExp[]> = {
 }
 
 test.concurrent.each(Object.entries(said))(
-  'example %s',
+  'the %s example prints the expected output and exits cleanly',
   async (name, lines) => {
     const example = startNode([...sourceFlags, join('examples', `${name}.ts`)], { cwd: root, timeout: 150_000 })
     const { exitCode } = await example.exited

@@ -14,7 +14,7 @@ afterAll(() => rmSync(folder, { recursive: true }))
 const run = (file: string, ...args: string[]) =>
   runNode([...sourceFlags, join('examples/fleet', file), ...args], { cwd: root, timeout: 150_000 })
 
-test('the gateway of the fleet requeues the jobs of a killed worker, in a real run and in its replay', async () => {
+test("the fleet example's gateway requeues a killed worker's jobs, both live and in a replay", async () => {
   const recordingPath = join(folder, 'incident.jsonl')
   const { stdout } = await run('record-incident.ts', recordingPath)
   const requeued = stdout.match(/(?<=requeues )\w+/g)

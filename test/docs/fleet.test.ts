@@ -12,7 +12,10 @@ const work = (worker: Gossip<Values>, job: string, seconds: number) =>
   lease$(job, timer(0, 1000).pipe(take(seconds + 1)), 60_000).subscribe(worker.sink())
 
 describe.each([1, 2, 3, 4, 5])("the job board's startup check (seed %i)", (seed) => {
-  /** Ada runs `invoice` for 15 s and `report` for 6 s, bob crashes with `video`, and the gateway starts after 5 s. */
+  /**
+   * Returns the jobs that `check$` finds. Ada runs `invoice` for 15 s and `report` for 6 s, Bob crashes while running
+   * `video`, and the gateway starts after 5 s.
+   */
   const foundBy = (check$: (gateway: Gossip<Values>, ada: Gossip<Values>) => Observable<string>) => {
     const found: string[] = []
     withCluster({ ...setup, seed }, ({ cluster, timeline, expectStream }) => {
@@ -48,7 +51,7 @@ describe.each([1, 2, 3, 4, 5])("the job board's startup check (seed %i)", (seed)
   })
 })
 
-test('an offer moves on when its worker crashes, and is withdrawn once the job has a lease', () => {
+test('a job offer moves to another worker after a crash, and is withdrawn once the job has a lease', () => {
   withCluster({ ...setup, nodes: ['gateway'] }, ({ cluster, timeline, expectStream }) => {
     const gateway = cluster.gossip('gateway')
     cluster.start('ada', { options: { roles: ['worker'] } })
@@ -74,7 +77,7 @@ test('a worker keeps receiving an offer until the gateway sees a lease', () => {
   })
 })
 
-test('a job is lost only when the last worker that holds its lease has crashed', () => {
+test('lostJobs$ reports a job only after the last worker holding its lease has crashed', () => {
   const cluster = new SimulatedCluster({ options: { schema }, link: { latencyMs: 20 } })
   const [gateway, ada, bob] = cluster.startMany(['gateway', 'ada', 'bob'])
   const lost: string[] = []

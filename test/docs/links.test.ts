@@ -1,6 +1,8 @@
 import { anchors, codeSpans, exists, foldersIn, isGenerated, links, pages, read, rowsUnder, target } from './support.js'
 
-/** Code spans that name a file or folder of this repository; `NAME` stands for any name. */
+/**
+ * Returns the inline code spans that name a file or folder in this repository. Skips paths with the `NAME` placeholder.
+ */
 const paths = (markdown: string): string[] =>
   codeSpans(markdown).filter((span) =>
     /^(?!.*NAME)(?:src|test|docs|examples|scripts|bench)\/[\w./-]+$|^\.[\w-]+\/run$/.test(span),
@@ -9,7 +11,7 @@ const paths = (markdown: string): string[] =>
 describe.each(pages)('%s', (page) => {
   const markdown = read(page)
 
-  it('has links that lead somewhere in a fresh clone', () => {
+  it('has no broken links in a fresh clone', () => {
     const broken = links(markdown).filter((link) => {
       const to = target(page, link)
       if (to === undefined) return false
@@ -19,11 +21,11 @@ describe.each(pages)('%s', (page) => {
     expect(broken).toEqual([])
   })
 
-  it('names files that exist', () => {
+  it('mentions only files that exist', () => {
     expect(paths(markdown).filter((path) => !isGenerated(path) && !exists(path))).toEqual([])
   })
 
-  it('names commands that exist', () => {
+  it('mentions only commands that exist', () => {
     const { scripts } = JSON.parse(read('package.json')) as { scripts: Record<string, string> }
     const named = [...markdown.matchAll(/npm run ([\w:-]+)/g)].map(([, script = '']) => script)
     expect(named.filter((script) => scripts[script] === undefined)).toEqual([])
@@ -37,13 +39,13 @@ describe.each(pages)('%s', (page) => {
 
 const linkedFrom = (page: string): string[] => links(read(page)).flatMap((link) => target(page, link)?.path ?? [])
 
-test('every page in docs is in the index for users or in the index of the internals', () => {
+test('every page in docs is listed in the user index or the internals index', () => {
   const indexes = ['docs/README.md', 'docs/internals/README.md']
   const listed = [...indexes, ...indexes.flatMap(linkedFrom)]
   expect(pages.filter((page) => page.startsWith('docs/') && !listed.includes(page))).toEqual([])
 })
 
-test('a page of the package links only to files of the package', () => {
+test('pages shipped in the package link only to files that are also shipped', () => {
   const packedSources = ['examples/caches/recipes.ts', 'examples/io-ts-and-fp-ts.ts', 'src/gossip/core/protocol.ts']
   const isPacked = (path: string) =>
     /^(docs\/(?!(internals|site)\/)|(README|SECURITY|CHANGELOG)\.md$|LICENSE$)/.test(path) ||
@@ -54,7 +56,7 @@ test('a page of the package links only to files of the package', () => {
 
 const manifest = JSON.parse(read('package.json')) as { version: string; exports: object }
 
-test('each command that installs the package names the current tarball, and its page links to the guide on that', () => {
+test('install commands name the current tarball, and their pages link to the install guide', () => {
   const guide = 'docs/guides/install.md'
   const installedBy = (page: string) => read(page).match(/(?<=(?:npm install|cp) [^`\n]*)grapevine-rx[^\s`]*/g) ?? []
   const installing = pages.filter((page) => page !== guide && installedBy(page).length > 0)
@@ -62,14 +64,14 @@ test('each command that installs the package names the current tarball, and its 
   expect(installing.filter((page) => !linkedFrom(page).includes(guide))).toEqual([])
 })
 
-test('docs/reference/api.md lists each entry point', () => {
+test('docs/reference/api.md lists every entry point', () => {
   const listed = rowsUnder(read('docs/reference/api.md'), /^entry point$/i).map(([name]) => name)
   const paths = Object.keys(manifest.exports).filter((path) => path !== './package.json')
   expect(listed).toEqual(paths.map((path) => path.replace('.', 'grapevine-rx')))
 })
 
 describe('docs/internals/architecture.md', () => {
-  it('has every folder of the core', () => {
+  it('lists every folder in src/gossip/core', () => {
     const named = rowsUnder(read('docs/internals/architecture.md'), /^folder/).map(([folder]) => folder)
     expect(named).toEqual(expect.arrayContaining(foldersIn('src/gossip/core')))
   })

@@ -1,7 +1,7 @@
 import { transformSync } from '@swc/core'
 import { compileFunction } from 'node:vm'
 
-/** Runs a module of TypeScript with these imports and globals, and returns its exports. */
+/** Runs a TypeScript module with the given imports and globals, and returns its exports. */
 export const load = (
   source: string,
   imports: Record<string, unknown>,

@@ -1,7 +1,7 @@
 import { transformSync } from '@swc/core'
 import { buildSync } from 'esbuild'
 
-/** Bundles a program with the library. NestJS needs the metadata of decorators, which esbuild does not emit. */
+/** Bundles a NestJS program with the library. SWC runs first, because esbuild doesn't emit decorator metadata. */
 export const buildNestProgram = (source: string, resolveDir: string, outfile: string): void => {
   const parser = { syntax: 'typescript', decorators: true } as const
   const transform = { legacyDecorator: true, decoratorMetadata: true }

@@ -28,5 +28,5 @@ export const start = (
   return program
 }
 
-/** Leaves out the lines that a program prints as `severity: message`, because a busy machine may cause some. */
+/** Strips the library's warnings from a program's output, because a busy machine can trigger them. */
 export const withoutDiagnostics = (output: string): string => output.replace(/^grapevine-rx warning .*\n/gm, '')

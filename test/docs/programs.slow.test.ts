@@ -1,4 +1,4 @@
-// Runs the whole programs of the pages as a reader would, each in a process of its own. Only their ports are replaced.
+// Runs the complete programs in the docs as a reader would, each in its own process, but on test ports.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
@@ -20,7 +20,7 @@ import { blockWith, codeSpans, read, root } from './support.js'
 
 afterEach(closeAll)
 
-test('two processes of the README see each other and their values, its command lists them, and one reports the end of the other', async () => {
+test('README: two processes share values, the CLI lists them, and one notices when the other exits', async () => {
   const port = await reservePorts()
   const ports = `${port}-${port + 9}`
   const program = blockWith('README.md', '// first-program.mjs')
@@ -39,7 +39,7 @@ test('two processes of the README see each other and their values, its command l
   await ada.prints(blockWith('README.md', 'bob: failed'))
 })
 
-test('the server of the Docker guide becomes ready, names no member in its metrics, and loses no request at SIGTERM', async () => {
+test('Docker guide: the server becomes ready, keeps member names out of metrics, and drops no requests on SIGTERM', async () => {
   const port = await reservePorts()
   const env = { GOSSIP_KEY: generateKey(), INSPECTOR_TOKEN: generateKey(), GOSSIP_SEEDS: `127.0.0.1:${port}` }
   const startServer = (name: string, gossipPort: number, httpPort: number) => {
@@ -65,7 +65,7 @@ test('the server of the Docker guide becomes ready, names no member in its metri
   const metrics = await (await fetch(`http://127.0.0.1:${port + 1}/metrics`, { headers })).text()
   expect(metrics).toContain('grapevine_members{status="alive"} 2')
   expect(metrics).not.toContain('pod-')
-  // Like Kubernetes, this load balancer sends requests to a pod for another second after its readiness check has failed.
+  // Like Kubernetes, keep sending requests to the pod for another second after its readiness check fails.
   const load = startLoad(port + 5)
   const ended = bob.end('SIGTERM')
   while ((await fetch(`http://127.0.0.1:${port + 3}/health/ready`)).ok);
@@ -78,7 +78,7 @@ test('the server of the Docker guide becomes ready, names no member in its metri
   await ada.prints('pod-bob left')
 })
 
-/** Saves the PM2 recipe for a PM2 of its own. */
+/** Writes the PM2 recipe to a temporary folder, and returns controls for an isolated PM2 instance. */
 const preparePm2 = (port: number, gossipPorts: string) => {
   const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-pm2-'))
   const code = blockWith('docs/guides/networks.md', '// app.mjs')
@@ -95,7 +95,10 @@ const preparePm2 = (port: number, gossipPorts: string) => {
   return { pm2, start, kill }
 }
 
-/** Starts two processes of the PM2 recipe, and lets `run` reload them. Resolves to the way in which a peer saw the old ones end. */
+/**
+ * Starts two processes of the PM2 recipe and calls `run`, which can reload them. Resolves with the `left` and `failed`
+ * events that a peer saw.
+ */
 const underPm2 = async (flags: string[], run: (port: number, reload: () => Promise<unknown>) => Promise<unknown>) => {
   const port = await reservePorts()
   const { pm2, start, kill } = preparePm2(port, `${port + 1}-${port + 6}`)
@@ -114,7 +117,7 @@ const underPm2 = async (flags: string[], run: (port: number, reload: () => Promi
   }
 }
 
-test('the server of the PM2 recipe loses no request in a reload, closes no idle connection early, and leaves', async () => {
+test('PM2 recipe: a reload drops no requests, closes no idle connections early, and old processes leave', async () => {
   const [, flags = ''] = /`pm2 start app.mjs -i 8 (.*?)`/.exec(read('docs/guides/networks.md')) ?? []
   const ends = await underPm2(flags.split(' '), async (port, reload) => {
     const load = startLoad(port)
@@ -128,11 +131,11 @@ test('the server of the PM2 recipe loses no request in a reload, closes no idle 
   expect(ends).toEqual(['left', 'left'])
 }, 120_000)
 
-test('with the defaults of PM2, idle processes leave before they are killed', async () => {
+test("PM2 recipe: with PM2's defaults, idle processes leave the cluster before they are killed", async () => {
   expect(await underPm2([], (_, reload) => reload())).toEqual(['left', 'left'])
 }, 120_000)
 
-test('the program of the PM2 recipe exits if its start fails', async () => {
+test('PM2 recipe: the process exits with code 1 if the node fails to start', async () => {
   const blocker = createGossip({ cluster: 'other' })
   await blocker.start()
   const { pm2, start, kill } = preparePm2(0, `${blocker.address.port}`)
@@ -147,7 +150,7 @@ test('the program of the PM2 recipe exits if its start fails', async () => {
   }
 })
 
-/** Sends a request every 4 s on one connection, until the server closes it. */
+/** Sends a request every 4 s on one connection until the server closes it, and returns the last response. */
 const lastResponseOfSlowClient = async (port: number): Promise<string | undefined> => {
   const socket = connect(port, '127.0.0.1')
   const requests = timer(0, 4000).subscribe(() => socket.write('GET / HTTP/1.1\r\nHost: shop\r\n\r\n'))

@@ -15,11 +15,11 @@ interface Vectors {
 const vectors = JSON.parse(read('test/gossip/network/wire/vectors/wire-v1.json')) as Vectors
 const texts = vectors.accepted.map(({ text }) => JSON.parse(text) as Record<string, unknown>)
 
-/** The names in `[name, "host:port", ...]`, as docs and sources write a tuple. */
+/** Returns the field names in a tuple written as `[name, "host:port", ...]`, the form used in the docs and source. */
 const namesIn = (tuple: string): string[] => [...tuple.matchAll(/\w+/g)].map(([name]) => name)
 
 describe('the wire format in docs/internals/protocol.md', () => {
-  it('has the properties of every type of message, as the vectors have them', () => {
+  it('lists the same properties for each message type as the test vectors', () => {
     const common = rowsUnder(wire, /^property$/).map(([name = '']) => name)
     const own = rowsUnder(wire, /^t$/).map(([type = '', property = '']) => `${type}.${property}`)
     const written = new Set(
@@ -36,7 +36,7 @@ describe('the wire format in docs/internals/protocol.md', () => {
   it.each([
     ['row', /`(\[shared, .*?\])`/],
     ['delta', /`(\[name, .*?\])`/],
-  ])('has the parts of a %s in their order', (what, tuple) => {
+  ])('lists the fields of a %s in the same order as the source', (what, tuple) => {
     const inSource = namesIn(tuple.exec(read('src/gossip/network/wire/peer-state.ts'))?.[1] ?? '')
     expect(inSource.length).toBeGreaterThan(1)
     const section = wire.slice(wire.toLowerCase().indexOf(`### ${what}`))
@@ -45,17 +45,17 @@ describe('the wire format in docs/internals/protocol.md', () => {
     expect(rowsUnder(table, /^part$/).map(([part]) => part)).toEqual(inSource)
   })
 
-  it('has every number of a status', () => {
+  it('lists the numeric code of every status', () => {
     expect(wire).toContain('0 alive, 1 failed, 2 left')
   })
 
-  it('has the version that the code speaks', () => {
+  it('states the protocol version that the code uses', () => {
     const [, version] = protocolVersions
     expect(page).toContain(`## The wire format, version ${version}`)
     expect(texts.every(({ v }) => v === version)).toBe(true)
   })
 
-  it('says how long the texts of a refusal may be', () => {
+  it("states the same length limit for a refusal's text fields as the decoder enforces", () => {
     const bytes = Number(/of at most ([\d,]+) bytes, and may be empty/.exec(wire)?.[1]?.replace(',', ''))
     const { decode } = jsonCodec()
     const refusal = { v: 1, c: 'demo', t: 'refusal', s: ['a', 'a:1', 1], reason: 'cluster', received: '' }
@@ -63,14 +63,14 @@ describe('the wire format in docs/internals/protocol.md', () => {
     expect([read('x'.repeat(bytes)), read('x'.repeat(bytes + 1)), read('\u2028')]).toEqual(['Right', 'Left', 'Left'])
   })
 
-  it('shows a frame that a decoder reads', () => {
+  it('is illustrated by a frame in how-a-write-travels.md that decodes correctly', () => {
     const line = /```text\n(\["grapevine".*)\n```/.exec(read('docs/internals/how-a-write-travels.md'))?.[1] ?? ''
     const message = pipe(fromLine(line), chain(jsonCodec().decode))
     expect(message).toMatchObject({ _tag: 'Right', right: { type: 'rumor', deltas: [{ name: 'ada', toVersion: 7 }] } })
   })
 })
 
-describe('numbers in docs/internals/protocol.md', () => {
+describe('docs/internals/protocol.md', () => {
   const constants: readonly (readonly [file: string, name: string, words: RegExp])[] = [
     ['src/gossip/core/state/evidence/phi.ts', 'minDeviationShare', /deviation is at least (\S+) x mean/],
     ['src/gossip/core/state/peers/phi-of-peer.ts', 'unreachablePhi', /refused or timed out\s*\| (\d+), each/],
@@ -91,7 +91,7 @@ describe('numbers in docs/internals/protocol.md', () => {
     ['src/lib/pure/pacing.ts', 'maxRemembered', /remembered as reported\s*\| (\d+);/],
   ]
 
-  it.each(constants)('%s: %s', (file, name, words) => {
+  it.each(constants)('matches the constant in %s named %s', (file, name, words) => {
     const value = new RegExp(`const ${name} = ([\\d._]+)`).exec(read(file))?.[1]
     expect(value).toBeDefined()
     expect(words.exec(page)?.[1]).toBe(value)

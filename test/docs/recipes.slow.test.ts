@@ -1,4 +1,4 @@
-// People copy recipes, so no input of a client may end the process of one.
+// People copy recipes into their apps, so client input must not be able to crash one.
 import { once } from 'node:events'
 import { createServer, type ServerResponse } from 'node:http'
 import { type AddressInfo, connect } from 'node:net'
@@ -14,10 +14,10 @@ import { firstMessageOf } from '../integrations/inspector/first-message.js'
 import { load } from './load.js'
 import { blocksOf, blockWith, pages, read } from './support.js'
 
-/** Jest cannot load NestJS, and the methods under test need none of its decorators. */
+/** A no-op decorator. Jest can't load NestJS, and the methods under test don't need its decorators. */
 const decorator = () => () => undefined
 
-/** A presence that has room for a few entries only. */
+/** Creates a presence instance with room for only a few entries. */
 const smallPresence = (): Presence =>
   createPresence(new SimulatedCluster({ options: { limits: { maxKeysPerPeer: 16 } } }).start('a'))
 
@@ -27,15 +27,15 @@ const listen = async () => {
   return { server, port: (server.address() as AddressInfo).port }
 }
 
-test('each recipe handles the errors of the streams that can fail, which RxJS would throw as uncaught', () => {
-  // A call of such a stream, at most one pipe, and then a subscription that has no observer with `error`.
+test('every recipe handles errors from streams that can fail, since RxJS would throw them as uncaught', () => {
+  // Matches a call that returns such a stream, at most one `pipe`, and then a `subscribe` without an observer object.
   const call = /(?:\.request|\.requestAny|\.stream|\.streamAny|\bclusterFeed)(?:<.*?>)?\(/.source
   const unhandled = new RegExp(`${call}.*(?:\\n +\\.pipe\\(.*)?\\s*\\.subscribe\\((?!\\{)`)
   const blocks = pages.flatMap(blocksOf).filter(({ code }) => unhandled.test(code))
   expect(blocks.map(({ page, line }) => `${page}:${line}`)).toEqual([])
 })
 
-/** The controller of the guide to browsers. Its timer runs in the time of the cluster. */
+/** Creates the browser guide's controller, with its timer running on the cluster's virtual clock. */
 const feedController = (graceMs: number) => {
   const cluster = new SimulatedCluster()
   const imports = {
@@ -55,10 +55,10 @@ const feedController = (graceMs: number) => {
   return { cluster, presence, controller }
 }
 
-test('with the feed of the guide to browsers, a silent user leaves within a minute, and one who reconnects never does', async () => {
+test('browser guide: the feed drops a silent user within about a minute, but keeps one who reconnects', async () => {
   const { cluster, presence, controller } = feedController(10_000)
   const { server, port } = await listen()
-  /** The client neither reads nor closes its connection. */
+  /** Connects a client that never reads from or closes its connection. */
   const connectAs = async (id: string): Promise<ServerResponse> => {
     connect(port, '127.0.0.1').unref().write('GET / HTTP/1.1\r\nHost: shop\r\n\r\n')
     const [, response] = (await once(server, 'request')) as [unknown, ServerResponse]
@@ -85,7 +85,7 @@ test('with the feed of the guide to browsers, a silent user leaves within a minu
   }
 })
 
-test('the feed of the guide to browsers lists its user, ignores odd URLs, and leaves no entry if a room is refused', async () => {
+test('browser guide: the feed lists its user, ignores odd URLs, and cleans up if a room is rejected', async () => {
   const { presence, controller } = feedController(0)
   const { server, port } = await listen()
   const firstMessage = async (url: string, rooms = ['lobby']) => {
@@ -110,12 +110,12 @@ test('the feed of the guide to browsers lists its user, ignores odd URLs, and le
   }
 })
 
-test('no recipe writes server-sent events without the bound of sendEvents', () => {
+test('no recipe writes server-sent events directly, bypassing the buffer limit in sendEvents', () => {
   const blocks = pages.flatMap(blocksOf).filter(({ code }) => /@Sse\(|text\/event-stream/.test(code))
   expect(blocks.map(({ page, line }) => `${page}:${line}`)).toEqual([])
 })
 
-test('the chat gateway of the example disconnects clients with invalid credentials, and too many clients', async () => {
+test('the example chat gateway disconnects clients that have invalid credentials or exceed its capacity', async () => {
   const folder = 'examples/nest-and-angular/server'
   const imports = {
     '@nestjs/common': { createParamDecorator: decorator, Logger: { warn: () => undefined } },
@@ -152,7 +152,7 @@ test('the chat gateway of the example disconnects clients with invalid credentia
   }
 })
 
-test('the cursors of the ownership guide meet on one owner, have two in a partition, and return after a crash', async () => {
+test('ownership guide: cursors share one owner, split during a partition, and recover after a crash', async () => {
   const { createCursors } = load(blockWith('docs/guides/ownership.md', 'createCursors'), {
     'grapevine-rx/messages': messages,
   }) as {

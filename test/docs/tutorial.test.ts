@@ -1,4 +1,4 @@
-// Keeps the tutorial in step with examples/fleet. scripts/check-tutorial.mjs builds and runs it.
+// Keeps the tutorial in sync with examples/fleet. It's built and run by scripts/check-tutorial.mjs.
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -15,7 +15,7 @@ test.each(appFiles)('the tutorial quotes examples/fleet/%s exactly', (path) => {
   expect(quotes).toEqual([read(`examples/fleet/${path}`)])
 })
 
-test('each diff applies to the files that the reader has by then', () => {
+test('every diff in the tutorial applies cleanly to the files from the earlier steps', () => {
   const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-tutorial-'))
   try {
     expect(() => fileBlocks.forEach((block) => saveBlock(folder, block))).not.toThrow()
@@ -24,12 +24,12 @@ test('each diff applies to the files that the reader has by then', () => {
   }
 })
 
-test('the index lists the tutorial first', () => {
+test('the docs index lists the tutorial first, in reading order', () => {
   const listed = links(read('docs/README.md')).map((link) => `docs/${link}`)
   expect(listed.slice(0, readingOrder.length)).toEqual(readingOrder)
 })
 
-test('the README and the tutorial take at most 11,000 words, including code', () => {
+test('the README and the tutorial total at most 11,000 words, including code', () => {
   const words = ['README.md', ...readingOrder].flatMap((page) => read(page).trim().split(/\s+/))
   expect(words.length).toBeLessThanOrEqual(11_000)
 })

@@ -1,4 +1,4 @@
-// A page that lists the updates of its feed.
+// An Angular app that shows the updates it receives from the feed.
 import '@angular/compiler'
 import { Component, provideZonelessChangeDetection } from '@angular/core'
 import { toSignal } from '@angular/core/rxjs-interop'

@@ -13,7 +13,7 @@ import { buildNestProgram } from '../nest-program.js'
 import { blockWith, root } from '../support.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-nginx-'))
-/** The default is 60 s. */
+/** nginx's `proxy_read_timeout`, shortened from the default of 60 s. */
 const readTimeoutMs = 15_000
 let browser: Browser
 
@@ -54,7 +54,7 @@ const startNginx = async (port: number, serverPort: number): Promise<void> => {
 }
 
 test.concurrent.each(['Express', 'Fastify'])(
-  'on %s behind nginx, the controller of the README serves a page through a quiet time, ten loads, "back" and a restart',
+  'on %s behind nginx, the README\'s controller serves a browser through idling, page loads, "back" and a restart',
   async (platform) => {
     await using worker = createGossip({ cluster: 'nginx' })
     for (const key of ['lease:a', 'lease:b']) worker.set(key, 1)
@@ -66,7 +66,7 @@ test.concurrent.each(['Express', 'Fastify'])(
     await Promise.all([server.prints('listening'), startNginx(port, port + 1)])
     const page = await browser.newPage()
     const shows = (text: string) => page.getByText(text, { exact: true }).waitFor()
-    // The page itself asks, so this also needs a free connection to the site.
+    // Fetch from inside the browser, which also proves that it still has a free connection to the site.
     const feeds = () => page.evaluate<{ open: number }>(`fetch('/feeds').then((response) => response.json())`)
     const initial = 'lease:a set, lease:b set'
 
@@ -86,7 +86,7 @@ test.concurrent.each(['Express', 'Fastify'])(
     }
     expect((await feeds()).open).toBe(1)
 
-    // Only a page from the back-forward cache still knows this lease.
+    // Expire a lease. A fresh page load would never see it, so it shows whether "back" used the back-forward cache.
     worker.set('lease:a', 1, { ttlMs: 0 })
     const afterBack = `${initial}, lease:a expired`
     await shows(`open, ${afterBack}`)

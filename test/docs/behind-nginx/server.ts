@@ -1,4 +1,4 @@
-// The application around the controller of the README.
+// The NestJS app that hosts the README's controller.
 import 'reflect-metadata'
 import { Controller, Get, Inject, Module, Res, type Type } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'

@@ -1,4 +1,5 @@
-// Checks what the page says about backups and the table on PostgreSQL. The tests in test/features/storage use its pools and its rights.
+// Checks what the database guide says about backups and the table, against a real PostgreSQL server. Its connection
+// pools and privileges are covered in test/features/storage.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -19,12 +20,12 @@ const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-backup-'))
 const { admin, connectionString } = usePostgres()
 
 let node: Awaited<ReturnType<typeof start>>
-/** The id of each run that has started. */
+/** The ids of the job runs that have started. */
 let runs: string[]
 
 const start = async () => {
   const gossip = createGossip({ cluster: 'shop', host: '127.0.0.1', port: 0 })
-  // The refused rows are expected, and would otherwise be printed.
+  // Some tests expect rows to be rejected. Subscribing keeps those diagnostics from being printed.
   gossip.diagnostics$.subscribe()
   const store = postgresStore(poolOfGuide('pg', connectionString))
   const flags = createSharedMap(gossip, 'flags', { store })
@@ -59,7 +60,7 @@ afterEach(async () => {
 afterAll(() => rmSync(folder, { recursive: true }))
 
 test.each(['the same', 'a new'])(
-  'a backup in %s database has the earlier writes and runs, and no later ones',
+  'restoring a backup into %s database brings back earlier writes and job runs, but not later ones',
   async (target) => {
     await runShell('pg_dump')
     await Promise.all([node.write('checkout', 'newer'), node.runOnce('invoices')])
@@ -75,7 +76,7 @@ test.each(['the same', 'a new'])(
   },
 )
 
-test('a process that runs during a restore saves its newer entries again', async () => {
+test('a process left running during a restore writes its newer entries back to the database', async () => {
   await runShell('pg_dump')
   await Promise.all([node.write('checkout', 'newer'), node.write('search', 'newer')])
   await runShell('psql')
@@ -90,28 +91,28 @@ test('a process that runs during a restore saves its newer entries again', async
   expect(Object.fromEntries(node.flags.entries())).toEqual({ checkout: 'newer', search: 'newer' })
 })
 
-test('the page lists the columns of the table', async () => {
+test("the database guide lists the table's columns", async () => {
   const listed = rowsUnder(read(page), /^column$/).flatMap(([names = '']) => names.split(', '))
   expect((await admin.query('TABLE grapevine.rows')).fields.map(({ name }) => name)).toEqual(listed)
 })
 
-test('a write or a job whose row violates a constraint fails with its name', async () => {
+test("a write or job whose row violates a constraint rejects with the constraint's name", async () => {
   await admin.query(`ALTER TABLE grapevine.rows ADD CONSTRAINT censor CHECK (id || meta NOT LIKE '%forbidden%')`)
   await expect(node.runOnce('forbidden')).rejects.toThrow('"censor"')
   await expect(node.write('checkout', 'forbidden')).rejects.toThrow('"censor"')
   expect(runs).toEqual(['import'])
 })
 
-test('a deleted value leaves the table with the next save', async () => {
+test('a deleted value is removed from the table on the next save', async () => {
   expect(await countRowsWith('backed up')).toBe(1)
   node.flags.delete('checkout')
   await node.flags.replicated()
   expect(await countRowsWith('backed up')).toBe(0)
 })
 
-test('the statement of the page deletes only the rows of jobs that expired more than a day ago', async () => {
+test("the guide's DELETE statement removes only job rows that expired more than a day ago", async () => {
   const dayMs = 86_400_000
-  await node.write('binary', '\0') // the JSON operators of PostgreSQL refuse this row
+  await node.write('binary', '\0') // PostgreSQL's JSON operators reject this row
   await node.jobs.once('old', () => undefined, { keepMs: dayMs })
   await node.jobs.once('recent', () => undefined, { keepMs: 2.5 * dayMs })
   const inThreeDays = blockWith(page, 'DELETE').replace('now()', "now() + interval '3 days'")

@@ -8,7 +8,7 @@ const page = 'docs/guides/deploys.md'
 
 afterEach(closeAll)
 
-test('the users of the deploys guide see no error while a worker is replaced, and one when it is killed', async () => {
+test('deploys guide: users see no errors while a worker is replaced, but do when it is killed', async () => {
   const port = await reservePorts()
   const code = blockWith(page, '// app.mjs').replaceAll('7820-7829', `${port}-${port + 9}`)
   const startApp = async (role: string, name: string, httpPort: number) => {
@@ -28,7 +28,7 @@ test('the users of the deploys guide see no error while a worker is replaced, an
   expect(await oldWorker.end('SIGINT')).toEqual({ exitCode: 0 })
   await oldWorker.prints('worker-old is stopped\n')
   expect(withoutDiagnostics(oldWorker.output)).toContain(blockWith(page, 'worker-old is draining'))
-  // This request takes as long as any that the users began before it, so they have printed each error of the deploy.
+  // This request finishes after any that the users sent earlier, so by then they've printed any errors from the deploy.
   expect(await (await fetch(`http://127.0.0.1:${port + 10}`)).text()).toBe('invoice from worker-new')
   await users.prints('invoice from worker-new\n')
   expect(users.output).toBe(blockWith(page, 'invoice from worker-old'))
@@ -46,7 +46,7 @@ interface Manifest {
   readonly spec: { readonly selector: Labels; readonly template?: { readonly metadata: { readonly labels: Labels } } }
 }
 
-test('the seeds of the manifests stand for the pods of both Deployments, and users reach only the api', () => {
+test("in the guide's manifests, the seed Service selects both Deployments and the public one selects only the API", () => {
   const manifests = parseAllDocuments(blockWith(page, '# invoices.yaml')).map((document) => document.toJS() as Manifest)
   const deployments = manifests.filter(({ kind }) => kind === 'Deployment')
   const behind = (service: string) => {

@@ -18,7 +18,7 @@ const saveReply = (reply: string): void => save('offers.mjs', codeOf('offers.mjs
 const startWithSqlite = (...args: string[]) =>
   startProcess(nodeWithSqlite(), ['--disable-warning=ExperimentalWarning', ...args], { cwd: project.folder })
 
-/** Bundles the sources as a package, because the slow tests run without a build. */
+/** Bundles the sources into a package, because the slow tests run without a build. */
 const installLibrary = (outdir: string): void => {
   const features = ['jobs', 'nestjs', 'shared-map', 'storage', 'testing']
   buildSync({
@@ -48,7 +48,7 @@ describe.each(watchers)('$title', (watcher) => {
     ['in memory', ''],
     ['with a store', connectionString],
   ])(
-    'restarts a job and a map %s without a warning',
+    'restarts an app with a job and a shared map (%s) without warnings',
     async (_, databaseUrl) => {
       const { warnings } = await watchRestarts(project.folder, watcher, { kind: 'library', databaseUrl }, 1)
       expect(warnings).toEqual([])
@@ -57,7 +57,7 @@ describe.each(watchers)('$title', (watcher) => {
   )
 })
 
-test('the tests of the guide pass in parallel, beside a server that offers the same product', async () => {
+test("the development guide's tests pass in parallel while a dev server offers the same product", async () => {
   const port = await reservePorts()
   save('main.mjs', codeOf('main.mjs').replace('3000', `${port}`))
   const server = startWithSqlite('main.mjs')
@@ -69,11 +69,11 @@ test('the tests of the guide pass in parallel, beside a server that offers the s
   const { stdout } = await runNode(['--test', '--test-concurrency=3'], { cwd: project.folder })
   expect(stdout).toContain('pass 3')
   expect(await server.end('SIGTERM')).toEqual({ exitCode: 0 })
-  // The server runs on the real clock, so its job prints a mail if it is due during the test.
+  // The server uses the real clock, so ignore any mail that its job prints if it comes due during the test.
   expect(server.output.replace(/^\[( 'tea' )?\] mail@\S+\n/gm, '')).toBe('ready\n')
 }, 120_000)
 
-test('after each of twelve reloads under Vite, the new code serves and all old nodes have stopped', async () => {
+test('after each of 12 Vite reloads, the new code serves requests and all the old nodes have stopped', async () => {
   const port = await reservePorts()
   save('cluster.ts')
   const vite = startWithSqlite('node_modules/vite/bin/vite.js', '--port', `${port}`)

@@ -9,7 +9,7 @@ const page = 'docs/guides/getting-started.md'
 
 afterEach(closeAll)
 
-test('the nodes of the first cluster share their values, and tell a leave from a crash', async () => {
+test('getting started guide: nodes share their values and can tell a leave from a crash', async () => {
   const port = await reservePorts()
   const onOwnPorts = (text: string) => blockWith(page, text).replaceAll('7820-7829', `${port}-${port + 9}`)
   const startNode = async (name: string) => {

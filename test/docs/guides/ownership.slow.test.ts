@@ -1,4 +1,4 @@
-// Runs the page's recipe for a stock on simulated nodes, with a real PostgreSQL.
+// Runs the ownership guide's inventory recipe on simulated nodes, against a real PostgreSQL server.
 import type { Gossip } from 'grapevine-rx'
 import * as messages from 'grapevine-rx/messages'
 import { SimulatedCluster } from 'grapevine-rx/testing'
@@ -27,7 +27,7 @@ afterEach(async () => {
   await pool.end()
 })
 
-/** Starts three shops. `commits$` emits the name of a node between a commit and its response. */
+/** Starts three shops. `commits$` emits a node's name after it commits an order and before it responds. */
 const startShops = () => {
   const cluster = new SimulatedCluster()
   const commits$ = new rxjs.Subject<string>()
@@ -52,7 +52,7 @@ const readTables = async () => {
   return { ids: orders.rows.map(({ id }) => id).sort(), available: stock.rows[0]!.available }
 }
 
-test('two owners of one product sell exactly its stock, although both get each order', async () => {
+test("a product isn't oversold when a partition gives it two owners and both receive every order", async () => {
   const { cluster, commits$, order, owner, second, third } = startShops()
   const committers = new Set<string>()
   commits$.subscribe((name) => committers.add(name))
@@ -70,7 +70,7 @@ test('two owners of one product sell exactly its stock, although both get each o
   expect(await readTables()).toEqual({ ids: placed.sort(), available: 0 })
 })
 
-test('an order counts once if its owner crashes between the commit and the response', async () => {
+test('an order is counted once if the owner crashes between committing and responding', async () => {
   const { cluster, commits$, order, owner, second, third } = startShops()
   const committers: string[] = []
   commits$.subscribe((name) => {
@@ -84,7 +84,7 @@ test('an order counts once if its owner crashes between the commit and the respo
   expect(await readTables()).toEqual({ ids: ['all'], available: 0 })
 })
 
-test('an order that was sold out leaves no row, and succeeds once there is new stock', async () => {
+test('an order rejected as sold out leaves no row, and succeeds after a restock', async () => {
   const { cluster, order, third } = startShops()
   advancing = cluster.autoAdvance()
 

@@ -13,7 +13,7 @@ afterEach(closeAll)
 
 const program = blockWith(page, '// room.mjs')
 
-/** Starts the program of the page. Its node takes one of the ten ports from `firstPort`. */
+/** Starts the guide's server. Its node binds to one of the ten ports starting at `firstPort`. */
 const startServer = async (firstPort: number, httpPort: number, source = program) => {
   const code = source.replaceAll('7820-7829', `${firstPort}-${firstPort + 9}`)
   const server = start(code, [`${httpPort}`])
@@ -21,7 +21,7 @@ const startServer = async (firstPort: number, httpPort: number, source = program
   return server
 }
 
-/** Keeps a request open and collects its response, as `curl -N` does, but without the comments that keep it alive. */
+/** Keeps a request open and collects the response, like `curl -N`, but strips the keep-alive comments. */
 const connect = async (port: number, path: string) => {
   const request = get({ host: '127.0.0.1', port, path, agent: false })
   cleanUp(() => request.destroy())
@@ -32,14 +32,14 @@ const connect = async (port: number, path: string) => {
     status: response.statusCode,
     closed: new Promise((resolve) => response.on('close', resolve)),
     close: () => request.destroy(),
-    /** Resolves with the whole response so far, once it contains this text. */
+    /** Waits until the response contains `text`, then resolves with everything received so far. */
     receives: (text: string) => firstValueFrom(text$.pipe(filter((all) => all.includes(text)))),
   }
 }
 
 const event = (kind: 'online' | 'offline', user: string) => `data: {"${kind}":"${user}"}\n\n`
 
-test('a user of the presence guide goes offline when his server crashes, and stays online through a deploy', async () => {
+test('presence guide: a user goes offline when their server crashes, but stays online through a deploy', async () => {
   const port = await reservePorts()
   const firstHttpPort = port + 10
   const secondHttpPort = port + 11
@@ -62,7 +62,7 @@ test('a user of the presence guide goes offline when his server crashes, and sta
   const [exit] = await Promise.all([leaving.end('SIGINT'), bob.closed.then(() => connect(firstHttpPort, '/?user=bob'))])
   expect(exit).toEqual({ exitCode: 0 })
 
-  // The grace period of this visitor ends after that of Bob's old entry.
+  // This visitor's grace period ends after the one for Bob's old entry, so any offline event for Bob would come first.
   const visitor = await connect(firstHttpPort, '/?user=cem')
   visitor.close()
   const visit = event('online', 'cem') + event('offline', 'cem')
@@ -70,7 +70,7 @@ test('a user of the presence guide goes offline when his server crashes, and sta
   expect(await first.end('SIGINT')).toEqual({ exitCode: 0 })
 }, 120_000)
 
-test('the server of the presence guide refuses long names, survives odd URLs, and lets no name forge an event', async () => {
+test('presence guide: the server rejects long names, survives odd URLs and prevents event injection', async () => {
   const port = await reservePorts()
   const httpPort = port + 10
   await startServer(port, httpPort)
@@ -83,7 +83,7 @@ test('the server of the presence guide refuses long names, survives odd URLs, an
   expect(await forger.receives('\n\n')).toBe(event('online', String.raw`a\n\ndata:b`))
 }, 120_000)
 
-/** The program also answers each path that begins with `/page` with the HTML of the guide. */
+/** The guide's server, extended to serve the guide's HTML on any path that starts with `/page`. */
 const programWithPage = program.replace(
   'const query =',
   `if (request.url === '/favicon.ico') return response.end()
@@ -92,7 +92,7 @@ const programWithPage = program.replace(
   $&`,
 )
 
-test('the page of the presence guide loads eight times in one tab, and reconnects after "back"', async () => {
+test('presence guide: the web page loads eight times in one tab, and reconnects after navigating back', async () => {
   const port = await reservePorts()
   const httpPort = port + 10
   await startServer(port, httpPort, programWithPage)
@@ -110,7 +110,7 @@ test('the page of the presence guide loads eight times in one tab, and reconnect
   await bob.receives(event('offline', 'ada') + event('online', 'ada'))
 }, 120_000)
 
-test('with the timer of the presence guide, a silent user leaves, and one with an EventSource stays', async () => {
+test('presence guide: the timeout takes a silent user offline, while an EventSource client stays online', async () => {
   const port = await reservePorts()
   const plainHttpPort = port + 10
   const timedHttpPort = port + 11
@@ -124,7 +124,7 @@ test('with the timer of the presence guide, a silent user leaves, and one with a
   await tab.goto(`http://127.0.0.1:${timedHttpPort}/page`)
   await bob.receives('ada')
 
-  // This client never closes its connection, and its grace period ends after that of Ada's first entry.
+  // This client never closes its connection. Its grace period ends after the one for Ada's first entry.
   await connect(timedHttpPort, '/?user=cem')
   await tab.getByText('ada, bob, cem').waitFor()
   const arrivals = ['bob', 'ada', 'cem'].map((user) => event('online', user)).join('')

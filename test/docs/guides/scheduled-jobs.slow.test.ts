@@ -9,10 +9,10 @@ afterEach(closeAll)
 
 const runIdsIn = (text: string): string[] => text.match(/report@[\dT:.-]+Z/g) ?? []
 
-/** The block of the page that contains this text, with the id of a real run. */
+/** Returns the guide's code block that contains `text`, with a real run id substituted. */
 const printed = (text: string, runId = '') => blockWith(page, text).replace(/report@[\dT:.-]+Z/g, runId)
 
-test('one process of the jobs guide sends the report, and the other repeats it after a crash and finishes it at Ctrl-C', async () => {
+test('jobs guide: one process sends the report, and if it crashes, the other retries and finishes despite Ctrl-C', async () => {
   const port = await reservePorts()
   const code = blockWith(page, '// report.mjs')
     .replaceAll('7820-7829', `${port}-${port + 9}`)
@@ -27,7 +27,7 @@ test('one process of the jobs guide sends the report, and the other repeats it a
   const ada = await startProcess('ada')
   expect(ada.output).toContain(blockWith(page, 'ada is ready'))
 
-  // The crash needs a run that has only just begun, after one that has ended.
+  // Wait for one run to finish and the next to start, so that the crash interrupts a run.
   const sentCount = bob.output.match(/^sent /gm)?.length ?? 0
   await bob.prints(new RegExp(`(^sent [^]*){${sentCount + 1}}^sending .*\n`, 'm'))
   expect(ada.output).not.toContain('sending')

@@ -12,7 +12,7 @@ const withPorts = (port: number) => (text: string) =>
     ports === '3000' ? `${port + 10}` : `${port}-${port + 9}`,
   )
 
-test('the gateway of the services guide balances over its workers, and answers each request after one is killed', async () => {
+test('services guide: the gateway balances requests across workers, and answers them all after one is killed', async () => {
   const port = await reservePorts()
   const onOwnPorts = withPorts(port)
   const order = async (...ids: number[]) => {
@@ -22,7 +22,7 @@ test('the gateway of the services guide balances over its workers, and answers e
   }
 
   const gateway = start(onOwnPorts('// gateway.mjs'), [], {}, { 'balancer.mjs': blockWith(page, '// balancer.mjs') })
-  const lists = () => gateway.output.match(/^workers: .*\n/gm)?.join('') // a busy machine may cause warnings
+  const lists = () => gateway.output.match(/^workers: .*\n/gm)?.join('') // ignores warnings from a busy machine
   await gateway.prints('workers: none\n')
   const ada = start(onOwnPorts('// worker.mjs'), ['ada', `${port + 11}`])
   await gateway.prints('workers: ada\n')
@@ -41,7 +41,7 @@ test('the gateway of the services guide balances over its workers, and answers e
   expect(await gateway.end('SIGINT')).toEqual({ exitCode: 0 })
 }, 120_000)
 
-test('the gateway of the services guide passes on the status of a worker', async () => {
+test("services guide: the gateway forwards a worker's HTTP status", async () => {
   const port = await reservePorts()
   const onOwnPorts = withPorts(port)
   const gateway = start(onOwnPorts('// gateway.mjs'), [], {}, { 'balancer.mjs': blockWith(page, '// balancer.mjs') })

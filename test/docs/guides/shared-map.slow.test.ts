@@ -9,7 +9,7 @@ const page = 'docs/guides/shared-map.md'
 
 afterEach(closeAll)
 
-test('the flag of the shared map guide reaches both services, outlives their replacement, and ends with the last of them', async () => {
+test('shared map guide: the flag reaches both services, survives a rolling restart, and resets when all stop', async () => {
   const port = await reservePorts()
   const onOwnPorts = (text: string) => blockWith(page, text).replaceAll('7820-7829', `${port}-${port + 9}`)
   const off = blockWith(page, 'the new checkout is off')

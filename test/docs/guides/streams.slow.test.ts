@@ -5,7 +5,7 @@ import { blockWith } from '../support.js'
 
 afterEach(closeAll)
 
-test('a node that watches the protocol, as in the streams guide, avoids a frozen peer', async () => {
+test('streams guide: a node that watches phi$ avoids a frozen peer', async () => {
   const port = await reservePorts()
   const node = `
     import { createGossip } from 'grapevine-rx'
@@ -17,12 +17,12 @@ test('a node that watches the protocol, as in the streams guide, avoids a frozen
   const gateway = start(node + blockWith('docs/guides/streams.md', 'phi$'), ['gateway'])
   const worker = start(node, ['ada'])
   for (const text of ['ada joined', 'my heartbeat is', 'sent a digest']) await gateway.prints(text)
-  // After a crash, the failure could come before the next sample of phi.
+  // Freeze the worker instead of killing it, because a crash could be detected before phi is next sampled.
   worker.kill('SIGSTOP')
   await expect(gateway.prints('avoid: ada')).resolves.toContain('avoid: ada')
 }, 120_000)
 
-test('the worker of the recipe for a lease stops when it has blocked beyond its lease', async () => {
+test('lease recipe: a worker abandons its job after blocking for longer than its lease', async () => {
   const recipe = blockWith('docs/guides/recipes.md', '// run-with-lease.mts').replace('10_000', '2000')
   const program = `
     import { createGossip } from 'grapevine-rx'

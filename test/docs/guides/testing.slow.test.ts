@@ -12,12 +12,12 @@ const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-docs-'))
 
 beforeAll(() => {
   symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'))
-  writeFileSync(join(folder, 'package.json'), '{ "jest": { "transform": {} } }') // Babel would compile the whole bundle
+  writeFileSync(join(folder, 'package.json'), '{ "jest": { "transform": {} } }') // stops Babel from compiling the whole bundle
   writeFileSync(join(folder, 'prices.mjs'), blockWith(page, '// prices.mjs'))
 })
 afterAll(() => rmSync(folder, { recursive: true }))
 
-/** Runs a test of the service with the command of the page. */
+/** Runs `code` as the service's test file, using the command from the guide. */
 const run = (code: string) => {
   buildSync({
     stdin: { contents: code, resolveDir: folder },
@@ -33,13 +33,13 @@ const run = (code: string) => {
   return { exitCode, output: stripVTControlCharacters(stderr).replace(/^ +/gm, '') }
 }
 
-test('the test of the testing guide passes, and ends by itself', () => {
+test('testing guide: the example test passes and Jest exits on its own', () => {
   const { exitCode, output } = run(testFile)
   expect(output).toContain(blockWith(page, '1 passed'))
   expect(exitCode).toBe(0)
 }, 120_000)
 
-test('with a partition in place of the crash, the test of the testing guide finds the repeated reports', () => {
+test('testing guide: the example test catches duplicate reports when the crash is replaced by a partition', () => {
   const { exitCode, output } = run(testFile.replace("cluster.crash('ada')", blockWith(page, 'partition(')))
   expect(output).toContain(blockWith(page, 'number of calls'))
   expect(exitCode).toBe(1)

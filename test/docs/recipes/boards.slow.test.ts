@@ -1,4 +1,4 @@
-// Runs the sharded boards of the ownership guide.
+// Runs the ownership guide's sharded boards recipe.
 import type { Gossip } from 'grapevine-rx'
 import { interval, type Observable } from 'rxjs'
 import { blockWith } from '../support.js'
@@ -14,7 +14,7 @@ interface Recipe {
 const recipe = blockWith('docs/guides/ownership.md', '// boards.mts')
 const boards = Array.from({ length: 12 }, (_, i) => `board-${i}`)
 
-/** Users draw 200 strokes a second, through each process that is ready and does not hang. */
+/** Starts the replicas and draws 200 strokes per second, each through a random process that is ready and not hung. */
 const start = async (code = recipe) => {
   const replicas = await startReplicas(code, ({ createBoards }: Recipe, gossip) => createBoards(gossip))
   const { cluster } = replicas
@@ -32,7 +32,7 @@ const start = async (code = recipe) => {
   const drawing = interval(5, cluster.scheduler).subscribe(draw)
   await cluster.advanceByAsync(1000)
 
-  /** Ends the drawing, and gives the confirmed strokes that the owners of their boards lack. */
+  /** Stops drawing, and returns the confirmed strokes that are missing from their boards. */
   const lostStrokes = async () => {
     drawing.unsubscribe()
     await cluster.advanceByAsync(5000)
@@ -45,7 +45,9 @@ const start = async (code = recipe) => {
   return { replicas, cluster, confirmed, errors, hanging, lostStrokes, boardsOf }
 }
 
-/** A leaving node gets strokes for a while, because the news that it drains is slow. */
+/**
+ * Runs two deploys over a slow network, so a leaving node keeps receiving strokes until peers learn that it's draining.
+ */
 const deployTwice = async (code: string) => {
   const run = await start(code)
   run.cluster.network.setLinks({ latencyMs: 20, jitterMs: 30 })
@@ -53,24 +55,24 @@ const deployTwice = async (code: string) => {
   return run
 }
 
-test('two deploys lose no stroke, and fail no request', async () => {
+test("two rolling deploys don't lose any strokes or fail any requests", async () => {
   const { replicas, confirmed, errors, lostStrokes } = await deployTwice(recipe)
   expect([await lostStrokes(), errors]).toEqual([[], []])
   expect(confirmed.length).toBeGreaterThan(1000)
   expect(replicas.diagnostics.filter(({ severity }) => severity !== 'info')).toEqual([])
 })
 
-test('without the handover, the same deploys lose strokes', async () => {
+test('rolling deploys lose strokes if the handover is removed from the recipe', async () => {
   const { lostStrokes } = await deployTwice(recipe.replace(/gossip\.delayLeave.*/, ''))
   expect(await lostStrokes()).not.toEqual([])
 })
 
-test('a crash loses the boards of that process, and no other stroke', async () => {
+test("a crash loses only the strokes on the crashed process's boards", async () => {
   const { replicas, cluster, confirmed, lostStrokes, boardsOf } = await start()
   const owned = boardsOf('a')
   const before = confirmed.filter(({ board }) => owned.includes(board))
   replicas.crash('a')
-  // The last responses of the crashed process are still on their way.
+  // The crashed process's last responses are still in flight.
   await cluster.advanceByAsync(10)
   const onCrashed = confirmed.filter(({ board }) => owned.includes(board))
   await cluster.advanceByAsync(3000)
@@ -79,7 +81,7 @@ test('a crash loses the boards of that process, and no other stroke', async () =
   expect(confirmed.filter(({ board }) => owned.includes(board)).length).toBeGreaterThan(onCrashed.length + 10)
 })
 
-test('a pause in which the peers take the boards over loses no stroke', async () => {
+test('no strokes are lost when a process pauses long enough for peers to take over its boards', async () => {
   const { replicas, cluster, hanging, lostStrokes, boardsOf } = await start()
   const owned = boardsOf('a')
   hanging.add('a')
@@ -91,7 +93,7 @@ test('a pause in which the peers take the boards over loses no stroke', async ()
   expect(boardsOf('a')).toEqual(owned)
 })
 
-test('the strokes from both sides of a partition merge', async () => {
+test('strokes from both sides of a partition are merged after it heals', async () => {
   const { cluster, lostStrokes, boardsOf } = await start()
   cluster.network.partition(['a'])
   await cluster.advanceByAsync(12_000)
@@ -101,7 +103,7 @@ test('the strokes from both sides of a partition merge', async () => {
   expect(await lostStrokes()).toEqual([])
 })
 
-test('a node that leaves while a new owner hangs hands its boards to the next one', async () => {
+test('a leaving node hands its boards to the next owner in line if the new owner hangs', async () => {
   const { replicas, cluster, hanging, lostStrokes } = await start()
   hanging.add('b')
   cluster.pause('b')

@@ -20,7 +20,7 @@ const start = async () => {
   return { replicas, cluster, states, advanceTo }
 }
 
-test('the breaker stays open for 30 s although all replicas are replaced, and a ready replica knows it', async () => {
+test('the breaker stays open for 30 s while every replica is replaced, and new replicas see it once ready', async () => {
   const { replicas, states, advanceTo } = await start()
   await replicas.on('a').fail()
   for (const old of ['a', 'b', 'c']) {
@@ -35,7 +35,7 @@ test('the breaker stays open for 30 s although all replicas are replaced, and a 
   expect(await states()).toBe('closed,closed,closed')
 })
 
-test('the breaker stays open for 30 s although its opener crashes', async () => {
+test('the breaker stays open for 30 s even if the replica that opened it crashes', async () => {
   const { replicas, states, advanceTo } = await start()
   await replicas.on('a').fail()
   await advanceTo(100)
@@ -46,7 +46,7 @@ test('the breaker stays open for 30 s although its opener crashes', async () => 
   expect(await states()).toBe('closed,closed')
 })
 
-test('a replica that was paused while the breaker opened closes it at most 30 s after the pause', async () => {
+test('a replica that was paused when the breaker opened closes it within 30 s of resuming', async () => {
   const { replicas, states, advanceTo } = await start()
   await pause(replicas, 'c', 10_000, replicas.on('a').fail)
   await advanceTo(11_000)

@@ -10,7 +10,10 @@ interface Recipe {
   ) => { get(key: string): Promise<number>; invalidate(key: string): void }
 }
 
-/** The database has one price. Its answer takes 50 ms, and has the price from the start of the read. */
+/**
+ * Starts the replicas with a fake database that holds one price. A read takes 50 ms and returns the price as it was
+ * when the read started.
+ */
 const start = async () => {
   const database = { price: 1, reads: 0, isDown: false }
   const replicas = await startReplicas(recipe('cache.mts'), ({ createCache }: Recipe, gossip, time) =>
@@ -34,7 +37,7 @@ const start = async () => {
   return { replicas, cluster, database, raisePriceOn, pricesAfter }
 }
 
-test('each replica reads a record once, and again after a change', async () => {
+test('each replica reads a record from the database once, and again after it is invalidated', async () => {
   const { database, raisePriceOn, pricesAfter } = await start()
   await pricesAfter(0)
   expect([await pricesAfter(1000), database.reads]).toEqual([[1, 1, 1], 3])
@@ -42,7 +45,7 @@ test('each replica reads a record once, and again after a change', async () => {
   expect([await pricesAfter(100), database.reads]).toEqual([[2, 2, 2], 6])
 })
 
-test('a slow read that began before a change does not stay in the cache', async () => {
+test("a slow read that started before an invalidation isn't cached", async () => {
   const { replicas, cluster, raisePriceOn, pricesAfter } = await start()
   const slowRead = replicas.on('b').get('tea')
   await cluster.advanceByAsync(5)
@@ -51,7 +54,7 @@ test('a slow read that began before a change does not stay in the cache', async 
   expect(await pricesAfter(0)).toEqual([2, 2, 2])
 })
 
-test('a failed read does not stay in the cache', async () => {
+test("a failed read isn't cached", async () => {
   const { database, pricesAfter } = await start()
   database.isDown = true
   await expect(pricesAfter(0)).rejects.toThrow('down')
@@ -59,7 +62,7 @@ test('a failed read does not stay in the cache', async () => {
   expect(await pricesAfter(100)).toEqual([1, 1, 1])
 })
 
-test('in a deploy, no replica misses a change, from its first moment or from a replica that leaves', async () => {
+test('no invalidations are missed during a deploy, even by a starting replica or from a leaving one', async () => {
   const { replicas, cluster, database, raisePriceOn, pricesAfter } = await start()
   for (const old of ['a', 'b', 'c']) {
     const firstRead = replicas.start(`after-${old}`).get('tea')
@@ -72,14 +75,14 @@ test('in a deploy, no replica misses a change, from its first moment or from a r
   }
 })
 
-test('a replica that was paused drops its old copy when it continues', async () => {
+test('a paused replica drops its stale entry when it resumes', async () => {
   const { replicas, raisePriceOn, pricesAfter } = await start()
   await pricesAfter(0)
   await pause(replicas, 'c', 15_000, () => raisePriceOn('a'))
   expect(await pricesAfter(1000)).toEqual([2, 2, 2])
 })
 
-test('the gap after a crash drops the copies whose message was lost', async () => {
+test('the gap reported after a crash evicts entries whose invalidation was lost', async () => {
   const { replicas, cluster, raisePriceOn, pricesAfter } = await start()
   await pricesAfter(0)
   cluster.network.partition(['a'])
@@ -89,7 +92,7 @@ test('the gap after a crash drops the copies whose message was lost', async () =
   expect(await pricesAfter(35_000)).toEqual([2, 2])
 })
 
-test('a copy is at most a minute old if its change is never announced', async () => {
+test('a stale entry expires within a minute if it is never invalidated', async () => {
   const { database, pricesAfter } = await start()
   await pricesAfter(0)
   database.price = 2
@@ -97,7 +100,7 @@ test('a copy is at most a minute old if its change is never announced', async ()
   expect(await pricesAfter(5000)).toEqual([2, 2, 2])
 })
 
-test('a process whose node has stopped serves no old copy', async () => {
+test("a process doesn't serve stale entries after its node has stopped", async () => {
   const { replicas, cluster, raisePriceOn, pricesAfter } = await start()
   await pricesAfter(0)
   await cluster.settle(cluster.gossip('c').stop())

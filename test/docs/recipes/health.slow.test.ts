@@ -7,7 +7,7 @@ interface Recipe {
 }
 
 const start = async (code = recipe('health.mts')) => {
-  /** The peer of each lease that a replica saw expire. */
+  /** The peer's name for each lease expiry that any replica saw. */
   const alarms: string[] = []
   const replicas = await startReplicas(code, ({ holdHealth }: Recipe, gossip) => {
     gossip.updates$
@@ -21,7 +21,7 @@ const start = async (code = recipe('health.mts')) => {
   return { replicas, cluster: replicas.cluster, alarms }
 }
 
-test('a deploy raises no alarm, also if a process returns under its name', async () => {
+test("a deploy doesn't raise an alarm, even if a process comes back under the same name", async () => {
   const { replicas, cluster, alarms } = await start()
   await replicas.leave('b')
   replicas.start('b')
@@ -32,14 +32,14 @@ test('a deploy raises no alarm, also if a process returns under its name', async
   expect((await cluster.settle(cluster.gossip(cluster.names[0]!).values$('health'))).size).toBe(3)
 })
 
-test('without the deletion, a deploy raises an alarm for each replica', async () => {
+test("a deploy raises an alarm for every replica if the recipe doesn't delete its lease", async () => {
   const { replicas, cluster, alarms } = await start(recipe('health.mts').replace(/endWith\(.*/, ''))
   await replicas.deploy('new')
   await cluster.advanceByAsync(15_000)
   expect(new Set(alarms)).toEqual(new Set(['a:7000', 'b:7000', 'c:7000']))
 })
 
-test('a crash raises an alarm on both other replicas within 10 s, and ends the timer', async () => {
+test('a crash raises an alarm on both other replicas within 10 s, and stops the renewal timer', async () => {
   const { replicas, cluster, alarms } = await start()
   const renewals = replicas.on('a')
   replicas.crash('a')
@@ -47,7 +47,7 @@ test('a crash raises an alarm on both other replicas within 10 s, and ends the t
   expect([alarms, renewals.closed]).toEqual([['a:7000', 'a:7000'], true])
 })
 
-test('a crash during the drain is a failure without an alarm', async () => {
+test('a crash while draining marks the node as failed without raising an alarm', async () => {
   const { replicas, cluster, alarms } = await start()
   cluster.gossip('a').delayLeave('upload', NEVER)
   cluster.leave('a')
@@ -57,7 +57,7 @@ test('a crash during the drain is a failure without an alarm', async () => {
   expect([alarms, cluster.gossip('b').peers.get('a:7000')?.status]).toEqual([[], 'failed'])
 })
 
-test('a pause of 7 s raises no alarm', async () => {
+test("a 7 s pause doesn't raise an alarm", async () => {
   const { replicas, cluster, alarms } = await start()
   await pause(replicas, 'a', 7000)
   await cluster.advanceByAsync(15_000)

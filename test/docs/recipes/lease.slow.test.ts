@@ -11,10 +11,10 @@ interface Recipe {
 const code = recipe('run-with-lease.mts')
 
 const start = async () => {
-  /** The node of each report of a lost job. */
+  /** The reporting node's name for each lost job report. */
   const reporters: string[] = []
   const ends: ('completed' | 'stopped')[] = []
-  /** What the callers of `runWithLease` have got. */
+  /** The results that `runWithLease` returned to its callers. */
   const results: string[] = []
   const replicas = await startReplicas(code, ({ runWithLease }: Recipe, gossip, time) => {
     lostJobs$(gossip as unknown as Gossip<Values>).subscribe(() => reporters.push(gossip.name))
@@ -29,7 +29,7 @@ const start = async () => {
   return { replicas, cluster: replicas.cluster, ends, results, reporters: () => reporters.toSorted() }
 }
 
-test('in a deploy, each replica finishes its job before it leaves, and no job is lost', async () => {
+test('during a deploy, each replica finishes its job before leaving and no jobs are lost', async () => {
   const { replicas, cluster, ends, results, reporters } = await start()
   await replicas.deploy('new', undefined, () => replicas.on(cluster.names[0]!)(3, 8000))
   await cluster.advanceByAsync(15_000)
@@ -37,7 +37,7 @@ test('in a deploy, each replica finishes its job before it leaves, and no job is
   expect(results).toEqual(['done', 'done', 'done'])
 })
 
-test('both other replicas report the job of a crashed worker 10 s after its last progress', async () => {
+test("both other replicas report a crashed worker's job 10 s after its last progress update", async () => {
   const { replicas, cluster, reporters } = await start()
   replicas.on('a')(3, 1000, NEVER)
   await cluster.advanceByAsync(3500)
@@ -52,7 +52,7 @@ test.each([
   ['is stuck', NEVER, ['stopped'], 'abandoned'],
   ['fails', throwError(() => new Error('no paper')), [], 'Error: no paper'],
 ])(
-  'the lease of work that %s expires, and does not delay the end of its worker',
+  "when a job %s, its lease expires and doesn't keep the worker from leaving",
   async (_, after$, expectedEnds, result) => {
     const { replicas, cluster, ends, results, reporters } = await start()
     replicas.on('a')(1, 1000, after$)
@@ -63,7 +63,7 @@ test.each([
   },
 )
 
-test('a job survives a pause of 7 s', async () => {
+test('a job survives a 7 s pause', async () => {
   const { replicas, cluster, ends, reporters } = await start()
   replicas.on('a')(10, 1000)
   await cluster.advanceByAsync(1500)
@@ -72,7 +72,7 @@ test('a job survives a pause of 7 s', async () => {
   expect([ends, reporters()]).toEqual([['completed'], []])
 })
 
-test('after a pause beyond its lease, the worker stops, and each peer reports the job at most twice', async () => {
+test('a worker paused for longer than its lease abandons the job, and each peer reports it at most twice', async () => {
   const { replicas, cluster, ends, results, reporters } = await start()
   replicas.on('a')(100, 1000)
   await cluster.advanceByAsync(1500)

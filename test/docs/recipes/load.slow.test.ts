@@ -6,7 +6,7 @@ interface Recipe {
   readonly shareLoad: (gossip: Gossip, readLoad: () => number) => Observable<number>
 }
 
-/** Each replica begins with a load of 10. */
+/** Starts the replicas, each with a load of 10. */
 const start = async () => {
   const replicas = await startReplicas(recipe('load.mts'), ({ shareLoad }: Recipe, gossip) => {
     const app = { load: 10, isBroken: false, sum$: new BehaviorSubject(0) }
@@ -20,28 +20,28 @@ const start = async () => {
   return { replicas, cluster: replicas.cluster, sums: () => appsOf(replicas).map(({ sum$ }) => sum$.value) }
 }
 
-test('the sum follows a change of a load within a second', async () => {
+test("the sum reflects a change in one replica's load within about a second", async () => {
   const { replicas, cluster, sums } = await start()
   replicas.on('b').load = 100
   cluster.advanceBy(1010)
   expect(sums()).toEqual([120, 120, 120])
 })
 
-test('in a deploy, the sum has the loads of the running replicas', async () => {
+test('during a deploy, the sum includes exactly the running replicas', async () => {
   const { replicas, cluster, sums } = await start()
   await replicas.deploy('new', undefined, () => expect(sums()).toEqual([40, 40, 40, 40]))
   cluster.advanceBy(50)
   expect(sums()).toEqual([30, 30, 30])
 })
 
-test('the sum drops about a second after a crash', async () => {
+test("the sum drops a crashed replica's load within 1.5 s", async () => {
   const { replicas, cluster, sums } = await start()
   replicas.crash('a')
   cluster.advanceBy(1500)
   expect(sums()).toEqual([20, 20])
 })
 
-test('a replica that hangs counts until it is reported as failed, and again when it continues', async () => {
+test('the sum includes a hung replica until it is marked as failed, and again once it resumes', async () => {
   const { cluster, sums } = await start()
   cluster.pause('a')
   cluster.advanceBy(3000)
@@ -53,7 +53,7 @@ test('a replica that hangs counts until it is reported as failed, and again when
   expect(sums()).toEqual([30, 30, 30])
 })
 
-test('after an error of readLoad, the node reports it, and its last load leaves the sum within 10 s', async () => {
+test('if readLoad throws, the node reports the error and its last load drops out of the sum within 10 s', async () => {
   const { replicas, cluster, sums } = await start()
   replicas.on('b').isBroken = true
   cluster.advanceBy(10_100)

@@ -9,7 +9,7 @@ import { SimulatedDeployment } from '../../support/simulated-deployment.js'
 import { load } from '../load.js'
 import { blockWith } from '../support.js'
 
-/** The code of a file on the page of recipes. */
+/** Returns the code of the named file in the recipes guide. */
 export const recipe = (file: string): string => blockWith('docs/guides/recipes.md', `// ${file}\n`)
 
 /**
@@ -52,11 +52,11 @@ export const startReplicas = async <App>(
   return deployment
 }
 
-/** The applications of the running processes. */
+/** Returns the app of each running process. */
 export const appsOf = <App>(deployment: SimulatedDeployment<App>): App[] =>
   deployment.cluster.names.map((host) => deployment.on(host))
 
-/** Pauses a process for this long, and runs `during` at the start of the pause. */
+/** Pauses a process for `durationMs`, and calls `during` at the start of the pause. */
 export const pause = async <App>(
   { cluster }: SimulatedDeployment<App>,
   host: string,

@@ -10,7 +10,7 @@ const renewed = '192.168.1.8'
 const bridge = '172.18.0.1'
 const publicIp = '203.0.113.9'
 
-/** Sets the machine's addresses, and the source address of the route to the peer, if there is a route. */
+/** Mocks the machine's addresses and the source address of its route to the peer. Omit `routeFrom` for no route. */
 const machineHas = (addresses: readonly string[], routeFrom?: string): void => {
   jest.mocked(os.networkInterfaces).mockReturnValue({ eth0: addresses.map((address) => ({ address })) } as never)
   jest.mocked(sourceAddressesFor).mockResolvedValue(routeFrom === undefined ? [] : [routeFrom])
@@ -22,7 +22,10 @@ beforeEach(() => {
 })
 afterEach(() => cluster.stop())
 
-/** Starts a node with one peer. The returned function changes the machine, and returns the advertised host. */
+/**
+ * Starts a node with one peer. Returns a function that changes the machine's addresses and resolves with the host that
+ * the node then advertises.
+ */
 const startOn = async (addresses: readonly string[], peerHost = '192.168.1.1') => {
   machineHas(addresses, original)
   cluster.network.setDns(peerHost, ['peer'])
@@ -42,25 +45,25 @@ test("a node doesn't move to Docker's bridge during an outage, even if Docker st
   expect(await hostAfter([bridge])).toBe(original)
 })
 
-test('a node moves to a new address next to the bridge once the route starts there', async () => {
+test('a node on a machine with a Docker bridge moves to a new address once the route to its peer uses it', async () => {
   const hostAfter = await startOn([original, bridge])
   expect(await hostAfter([renewed, bridge])).toBe(original)
   expect(await hostAfter([renewed, bridge], renewed)).toBe(renewed)
 })
 
-test('a node that followed the default route returns when the route does', async () => {
+test('a node that followed the default route to another address moves back when the route does', async () => {
   const hostAfter = await startOn([original, publicIp])
   expect(await hostAfter([publicIp], publicIp)).toBe(publicIp)
   expect(await hostAfter([original, publicIp], publicIp)).toBe(publicIp)
   expect(await hostAfter([original, publicIp], original)).toBe(original)
 })
 
-test('a node with several other addresses waits out an outage', async () => {
+test('a node with several other addresses keeps its advertised address during an outage', async () => {
   const hostAfter = await startOn([original, publicIp, bridge])
   expect(await hostAfter([publicIp, bridge], publicIp)).toBe(original)
 })
 
-test('a node with several other addresses returns to one that it has advertised before', async () => {
+test('a node with several other addresses moves back to one that it advertised before', async () => {
   const hostAfter = await startOn([original, bridge])
   expect(await hostAfter([renewed, bridge], renewed)).toBe(renewed)
   expect(await hostAfter([original, renewed, bridge], renewed)).toBe(renewed)
@@ -68,22 +71,22 @@ test('a node with several other addresses returns to one that it has advertised 
   expect(await hostAfter([original, bridge], original)).toBe(original)
 })
 
-test('a node keeps its original address while the machine has it, wherever the route starts', async () => {
+test('a node keeps its original address while the machine has it, regardless of the route', async () => {
   const hostAfter = await startOn([original])
   expect(await hostAfter([original, renewed], renewed)).toBe(original)
 })
 
-test('a node whose peers advertise host names takes the only address left', async () => {
+test('a node whose peers advertise host names moves to the only remaining address', async () => {
   const hostAfter = await startOn([original, renewed], 'peer.internal')
   expect(await hostAfter([renewed])).toBe(renewed)
 })
 
-test('a node whose only peer is on the same machine takes the only address left', async () => {
+test('a node whose only peer is on the same machine moves to the only remaining address', async () => {
   const hostAfter = await startOn([original, bridge], original)
   expect(await hostAfter([bridge])).toBe(bridge)
 })
 
-test("a node doesn't move to an address with another IP version", async () => {
+test("a node doesn't move to an address with a different IP version", async () => {
   const hostAfter = await startOn([original])
   expect(await hostAfter(['fd12::7'], 'fd12::7')).toBe(original)
 })

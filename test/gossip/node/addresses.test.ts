@@ -9,10 +9,10 @@ beforeEach(() => {
 })
 afterEach(() => cluster.stop())
 
-/** An application that mutates an address that it received. */
+/** Tries to mutate an address, as a careless application might. */
 const redirect = (address: Address): unknown => Object.assign(address, { host: 'elsewhere', port: 1 })
 
-test('the application cannot mutate the addresses that the node uses', async () => {
+test("the application can't mutate the addresses that a node exposes", async () => {
   const a = cluster.make('a')
   const b = cluster.make('b', { seeds: ['a:9000'] })
   const told: Address[] = []
