@@ -7,7 +7,7 @@ import { hosts } from './support.js'
 
 const withKeys = { encryptionKeys: [generateKey()] }
 
-test('a write after 10 s of rest reaches its readers in one trip', () => {
+test('a write reaches all readers in a single one-way trip, even after 10 s of idle time', () => {
   const cluster = new SimulatedCluster({ link: { latencyMs: 20 }, options: withKeys })
   const [writer, ...readers] = cluster.startMany(hosts(20))
   cluster.advanceBy(15_000)
@@ -21,40 +21,43 @@ test('a write after 10 s of rest reaches its readers in one trip', () => {
   }
 })
 
-test.each([1, 2, 3])('writes are fast again 8 s after a cut that met new plain connections (seed %i)', (seed) => {
-  const cluster = new SimulatedCluster({ seed })
-  const readers = cluster.startMany(hosts(15))
-  cluster.advanceBy(1000)
-  const writer = cluster.start('writer')
-  cluster.advanceBy(200)
-  writer.set('before', 0)
-  cluster.advanceBy(300)
-  cluster.network.partition(['writer'])
-  writer.set('during', 0)
-  cluster.advanceBy(30_000)
-  cluster.network.heal()
-  cluster.advanceBy(8000)
-  for (const key of ['first', 'second', 'third']) {
-    writer.set(key, 0)
-    cluster.advanceBy(100)
-    expect(readers.filter((reader) => reader.value(writer.name, key) === undefined).length).toBe(0)
-    cluster.advanceBy(4000)
-  }
-})
+test.each([1, 2, 3])(
+  'writes are fast again 8 s after a partition that interrupted new unencrypted connections (seed %i)',
+  (seed) => {
+    const cluster = new SimulatedCluster({ seed })
+    const readers = cluster.startMany(hosts(15))
+    cluster.advanceBy(1000)
+    const writer = cluster.start('writer')
+    cluster.advanceBy(200)
+    writer.set('before', 0)
+    cluster.advanceBy(300)
+    cluster.network.partition(['writer'])
+    writer.set('during', 0)
+    cluster.advanceBy(30_000)
+    cluster.network.heal()
+    cluster.advanceBy(8000)
+    for (const key of ['first', 'second', 'third']) {
+      writer.set(key, 0)
+      cluster.advanceBy(100)
+      expect(readers.filter((reader) => reader.value(writer.name, key) === undefined).length).toBe(0)
+      cluster.advanceBy(4000)
+    }
+  },
+)
 
-test('a cluster at rest does not collect connections', () => {
+test("an idle cluster doesn't accumulate connections", () => {
   const size = 26
   const cluster = new SimulatedCluster({ link: { latencyMs: 1 } })
   cluster.startMany(hosts(size))
   cluster.advanceBy(7 * 60_000)
-  // A connection that stays open carries a digest within any 125 s, because its receiver would close it otherwise.
+  // Every open connection carries a digest at least once in 125 s, or the receiver would close it as idle.
   const links = new Set<string>()
   cluster.network.tap(({ type }, from, to) => type === 'digest' && links.add(`${from.host} ${to.host}`))
   cluster.advanceBy(125_000)
   expect(links.size / size).toBeLessThan(15)
 })
 
-test('a crowd joins through a seed whose queue takes longer than the timeout for an answer', () => {
+test('20 nodes can join through a seed whose backlog is longer than the reply timeout', () => {
   const cluster = new SimulatedCluster({ link: { latencyMs: 1 }, options: withKeys })
   cluster.start('seed')
   const core = new SimulatedCore(cluster.scheduler)
@@ -71,33 +74,37 @@ test('a crowd joins through a seed whose queue takes longer than the timeout for
   expect(cluster.runUntil(hasJoined, 25_000)).toBeDefined()
 })
 
-// On these links the handshake outlasts the time in which a woken reader distrusts what it reads.
-test.each([1, 2, 3, 4])('a woken reader takes no expired lease from a connection that has waited (seed %i)', (seed) => {
-  const cluster = new SimulatedCluster({ seed, link: { latencyMs: 200 }, options: withKeys })
-  const [reader, ...writers] = cluster.startMany(['reader', 'a', 'b', 'c'])
-  const shown: string[] = []
-  reader.updates$.subscribe(({ kind, peer }) => kind === 'set' && shown.push(peer))
-  cluster.advanceBy(20_000)
-  cluster.pause('reader')
-  cluster.resetConnections('reader')
-  cluster.advanceBy(500)
-  for (const writer of writers) writer.set('lease', 'mine', { ttlMs: 3000 })
-  cluster.advanceBy(40_000)
-  cluster.resume('reader')
-  cluster.advanceBy(15_000)
-  expect([shown, differences(cluster)]).toEqual([[], []])
-})
+// After a pause, a reader briefly distrusts the messages that it reads. On these slow links, the handshake outlasts
+// that period.
+test.each([1, 2, 3, 4])(
+  'a resumed reader ignores expired leases from connections opened during its pause (seed %i)',
+  (seed) => {
+    const cluster = new SimulatedCluster({ seed, link: { latencyMs: 200 }, options: withKeys })
+    const [reader, ...writers] = cluster.startMany(['reader', 'a', 'b', 'c'])
+    const shown: string[] = []
+    reader.updates$.subscribe(({ kind, peer }) => kind === 'set' && shown.push(peer))
+    cluster.advanceBy(20_000)
+    cluster.pause('reader')
+    cluster.resetConnections('reader')
+    cluster.advanceBy(500)
+    for (const writer of writers) writer.set('lease', 'mine', { ttlMs: 3000 })
+    cluster.advanceBy(40_000)
+    cluster.resume('reader')
+    cluster.advanceBy(15_000)
+    expect([shown, differences(cluster)]).toEqual([[], []])
+  },
+)
 
 describe.each([
   ['without encryption', {}],
   ['with keys', withKeys],
-])('%s, a new process takes the address of a vanished machine', (_, options) => {
+])('a new process at the address of a lost machine, %s,', (_, options) => {
   test.each([
     ['idle', 0, 100],
     ['idle', 0, 20_000],
     ['queued', 3000, 100],
     ['queued', 20_000, 3000],
-  ])('and replaces its %s connections within 25 s (hung for %i ms, off for %i ms)', (__, hungMs, offMs) => {
+  ])('converges within 25 s despite stale %s connections (hung %i ms, off %i ms)', (__, hungMs, offMs) => {
     const cluster = new SimulatedCluster({ link: { latencyMs: 2 }, options })
     const others = cluster.startMany(hosts(5))
     cluster.start('reused', { machine: 'machine' })

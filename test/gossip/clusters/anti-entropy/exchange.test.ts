@@ -3,7 +3,7 @@ import { generationAt } from '../../core/support/settings.js'
 import { deltasIn, from, RecordedCluster } from '../recorded-cluster.js'
 
 describe('the reply to a digest', () => {
-  /** A node with two writes, which knows one write of the peer p. */
+  /** Creates a node that has made two writes and has received one from peer p. */
   const responder = () => {
     const a = new RecordedCluster().add('a')
     a.gossip.set('load', 0.5)
@@ -12,7 +12,7 @@ describe('the reply to a digest', () => {
     return a
   }
 
-  it('has only the entries that the initiator lacks, also those of a third peer', () => {
+  it("contains only the entries that the initiator is missing, including a third node's", () => {
     const a = responder()
     const rows = [row({ name: 'a', generation: a.sender.generation, maxVersion: 1 }), row({ heartbeat: 4 })]
     const { exchange, deltas } = a.replyTo(rows, { exchange: 5 })
@@ -23,7 +23,7 @@ describe('the reply to a digest', () => {
     })
   })
 
-  it('requests an unknown peer or generation, and the node adds no peer yet', () => {
+  it('requests the state of an unknown peer or generation, without adding it yet', () => {
     const a = responder()
     const { rows } = a.replyTo([row({ name: 'unknown', maxVersion: 9 }), row({ generation: generationAt(1) })])
     expect(rows).toMatchObject([
@@ -36,7 +36,7 @@ describe('the reply to a digest', () => {
   it.each([
     [true, ['a', 'p']],
     [false, []],
-  ])('introduces the unlisted peers only if the digest is complete: %p', (complete, names) => {
+  ])('includes unlisted peers only if the digest is complete (complete: %p)', (complete, names) => {
     const { deltas } = responder().replyTo([row({ name: 'teller' })], { complete })
     expect(deltas.map(({ name }) => name).sort()).toEqual(names)
   })
@@ -50,8 +50,8 @@ describe('the reply to a digest', () => {
   })
 })
 
-describe('exchanges without rumors', () => {
-  /** a and c reach each other only through b. */
+describe('exchanges with rumors disabled', () => {
+  /** Creates a cluster in which a and c can only reach each other through b. */
   const chain = () => {
     const cluster = new RecordedCluster({ rumorFanout: 0, tombstoneGraceMs: 10_000 })
     cluster.network.cut('a', 'c')
@@ -59,7 +59,7 @@ describe('exchanges without rumors', () => {
     return { cluster, a, c }
   }
 
-  it('carry writes in both directions, also through a third node', () => {
+  it('carry writes in both directions through an intermediate node', () => {
     const { cluster, a, c } = chain()
     a.gossip.set('load', 0.5)
     c.gossip.set('role', 'api')
@@ -67,7 +67,7 @@ describe('exchanges without rumors', () => {
     expect([a.updatesOf('c'), c.updatesOf('a')]).toEqual([['set role@1'], ['set load@1']])
   })
 
-  it('replace a map by the empty one of a later generation [slow]', () => {
+  it("clear a peer's old values when it restarts with an empty map [slow]", () => {
     const { cluster, a, c } = chain()
     c.gossip.set('k', 1)
     cluster.until(() => a.updates.length > 0, 8000)
@@ -76,7 +76,7 @@ describe('exchanges without rumors', () => {
     expect([a.valuesOf('c'), a.eventsOf('c')]).toEqual([{}, ['joined', 'restarted']])
   })
 
-  it('carry a newer gc version, so that all nodes drop their tombstones [slow]', () => {
+  it('spread a newer gcVersion, so replicas drop their tombstones [slow]', () => {
     const { cluster, a, c } = chain()
     c.gossip.set('k', 1)
     c.gossip.delete('k')
@@ -87,7 +87,7 @@ describe('exchanges without rumors', () => {
   })
 })
 
-test('an exchange has two messages and no delta if only heartbeats have changed', () => {
+test('an exchange is just a digest and a reply, with no deltas, if only heartbeats have changed', () => {
   const cluster = new RecordedCluster()
   const [a, , c] = cluster.join('a', 'b', 'c')
   const { heartbeat } = c.state.own
@@ -97,7 +97,7 @@ test('an exchange has two messages and no delta if only heartbeats have changed'
   expect(a.state.peers.get('c')?.heartbeat).toBeGreaterThan(heartbeat)
 })
 
-test('a node prefers the address that a peer sends itself to a relayed one', () => {
+test("a peer's self-reported address overrides a relayed one, unless it's from an older generation", () => {
   const a = new RecordedCluster().add('a')
   a.tell(delta({ address: addressOf('relayed') }))
   const hostAfter = (host: string, generation: number) => {
@@ -115,7 +115,7 @@ test('a message that introduces two peers makes `peers$` emit once', () => {
   expect(sizes).toEqual([0, 2])
 })
 
-test('a restarted node uses other exchange numbers, so a late refusal for its predecessor cannot stop it', () => {
+test("a restarted node doesn't reuse exchange numbers, so a late refusal meant for its predecessor can't stop it", () => {
   const cluster = new RecordedCluster()
   const numbers: number[] = []
   cluster.network.tap((message, from) => {

@@ -6,8 +6,8 @@ import { from, RecordedCluster } from '../recorded-cluster.js'
 
 const limits = { maxMessageBytes: 2048, maxEntryBytes: 512 }
 
-describe('the size limit of messages (see chitchat 170)', () => {
-  it('holds for digests, rows and deltas together while all nodes write [slow]', () => {
+describe('the message size limit (see chitchat issue 170)', () => {
+  it('is respected by every message while all nodes are writing [slow]', () => {
     const cluster = new RecordedCluster(limits)
     const sent = cluster.recordMessages()
     const nodes = cluster.startMany(['a', 'b', 'c', 'd', 'e', 'f'])
@@ -20,7 +20,7 @@ describe('the size limit of messages (see chitchat 170)', () => {
     expect(largest).toBeGreaterThan(1024)
   })
 
-  it('holds for a full reply that includes a forgotten generation with a long name', () => {
+  it('is respected by a full reply that includes a forgotten generation with a long name', () => {
     const cluster = new RecordedCluster({ maxMessageBytes: 8192, maxEntryBytes: 2048, failedGraceMs: 1000 })
     const a = cluster.add('a')
     const former = { name: '漢'.repeat(255), address: { host: 'h'.repeat(250), port: 1 }, generation: generationAt(1) }
@@ -35,17 +35,17 @@ describe('the size limit of messages (see chitchat 170)', () => {
     }
   })
 
-  it('leaves at most half of a message to the digest', () => {
+  it('caps a digest at half of maxMessageBytes', () => {
     const cluster = new RecordedCluster(limits)
     cluster.add('a').tell(...Array.from({ length: 200 }, (_, i) => delta({ name: `p${i}` })))
     const digests = cluster.messagesWithin(1200).filter(({ message }) => message.type === 'digest')
     const largest = Math.max(...digests.map(({ message }) => messageBytes(message)))
     expect(largest).toBeLessThanOrEqual(2048 / 2)
-    expect(largest).toBeGreaterThan(2048 / 6) // encoded rows are shorter than their upper bound
+    expect(largest).toBeGreaterThan(2048 / 6) // encoded rows are smaller than their estimated maximum size
   })
 })
 
-test('a large entry blocks neither later entries nor other peers', () => {
+test("a large entry doesn't block later entries or other peers' entries", () => {
   const cluster = new RecordedCluster({ maxMessageBytes: 4096, maxEntryBytes: 1024, rumorFanout: 0 })
   const [a, b, c] = cluster.join('a', 'b', 'c')
   a.gossip.set('large', 'x'.repeat(900))
@@ -61,7 +61,7 @@ test.each([
   ['two rows', 22, 1024],
   ['one row', 100, 1400],
   ['one row, of the longest names', 255, 2048],
-])('if a digest holds %s, rounds alone introduce all nodes [slow]', (_, length, maxMessageBytes) => {
+])('nodes converge through gossip rounds alone when a digest only fits %s [slow]', (_, length, maxMessageBytes) => {
   const options = { maxMessageBytes, maxEntryBytes: 128, rumorFanout: 0 }
   const cluster = new RecordedCluster(options, { seed: 3, link: { latencyMs: 2 } })
   for (const host of hosts) cluster.start(host, { seeds: ['a', 'b'], options: { name: host.repeat(length) } })

@@ -21,13 +21,13 @@ test('with tiny digests, phi stays finite and a crash is detected', () => {
   for (const node of nodes.slice(0, -1)) expect(node.eventsOf('n29')).toContain('failed')
 })
 
-/** Room for about twenty rows in a digest. */
+/** Limits a digest to about twenty rows. */
 const options = { maxMessageBytes: 2048, maxEntryBytes: 512 }
 const largeSize = 64
-/** The time in which a new node must know all peers. It requests about twenty per round. */
+/** How long a new node may take to learn of all its peers. It requests about twenty per round. */
 const boundMs = 20_000
 
-test('a newcomer learns of more peers than a digest has rows for, with their maps', () => {
+test("a new node learns all peers and their values, even if they don't fit in one digest", () => {
   const { cluster, of, settlesWithin } = observed(options, { checked: false })
   const nodes = cluster.startMany(hosts(largeSize))
   nodes.forEach((node, i) => node.set('i', i))
@@ -43,7 +43,7 @@ test('a newcomer learns of more peers than a digest has rows for, with their map
   expect(of('failed')).toEqual([])
 })
 
-test('a newcomer knows all peers when it has joined, although they do not fit into its largest digest', async () => {
+test("a new node knows all peers when joined() resolves, even if they don't fit in its largest digest", async () => {
   // With the default limits, a digest overflows in the same way at 1,000 nodes.
   const cluster = new SimulatedCluster({ encode: true, settings: { maxMessageBytes: 6500, maxEntryBytes: 512 } })
   cluster.startMany(hosts(100))

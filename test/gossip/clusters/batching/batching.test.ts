@@ -2,24 +2,27 @@ import { timer } from 'rxjs'
 import type { Node } from '../support.js'
 import { publishing } from './publishing.js'
 
-describe('in a busy cluster', () => {
+describe('batching in a busy cluster', () => {
   test.each([
     ['6 nodes', { nodes: 6, keys: 10 }, 170, 30],
     ['16 nodes [slow]', { nodes: 16, keys: 20 }, 200, 25],
     ['40 nodes [slow]', { nodes: 40, keys: 1 }, 490, 9],
-  ])('a rewrite waits for at most two batches, and shares its messages, among %s', (_, load, maxMs, maxMessages) => {
-    const { observe } = publishing({ ...load, ttlMs: 3000 })
-    const seen = observe(2000)
-    expect(seen.maxDelayMs).toBeLessThanOrEqual(maxMs)
-    expect(seen.messagesPerSecond).toBeLessThan(maxMessages)
-    expect(seen.expiries).toBe(0)
-  })
+  ])(
+    'delays a rewrite by at most two batches and keeps the message rate low, with %s',
+    (_, load, maxMs, maxMessages) => {
+      const { observe } = publishing({ ...load, ttlMs: 3000 })
+      const seen = observe(2000)
+      expect(seen.maxDelayMs).toBeLessThanOrEqual(maxMs)
+      expect(seen.messagesPerSecond).toBeLessThan(maxMessages)
+      expect(seen.expiries).toBe(0)
+    },
+  )
 
-  test('an expiry does not make a value staler', () => {
+  test("doesn't delay values with a TTL more than values without one", () => {
     expect(publishing({ ttlMs: 3000 }).observe(1000).maxDelayMs).toBe(publishing().observe(1000).maxDelayMs)
   })
 
-  test('`maxBatchMs` bounds the time of a batch', () => {
+  test("limits each batch's delay to `maxBatchMs`", () => {
     const { observe, collectors } = publishing({ tuning: { maxBatchMs: 20 } })
     expect(observe(1000).maxDelayMs).toBeLessThanOrEqual(2 * 20 + 3)
     expect(collectors.size).toBeGreaterThan(0)
@@ -46,7 +49,7 @@ describe('in a busy cluster', () => {
     expect(reader.value(writer.name, key) === writer.get(key)).toBe(arrives)
   })
 
-  test('a writer that leaves delivers the rewrites that still wait', async () => {
+  test("delivers a writer's queued rewrites when it leaves", async () => {
     const { cluster, load, collectors } = publishing()
     const [writer, reader] = [...collectors.keys()].map((name) => cluster.gossip(name)) as [Node, Node]
     const values: unknown[] = []
@@ -65,13 +68,13 @@ test.each([
   ['if only one node changes its values', { writers: 1, keys: 40, ttlMs: 3000 }],
   ['if `maxBatchMs` is 0', { tuning: { maxBatchMs: 0 } }],
   ['if the old value is about to end', { ttlMs: 2050 }],
-])('no write waits %s', (_, load) => {
+])("writes aren't batched %s", (_, load) => {
   const { observe, collectors } = publishing(load)
-  expect(observe(1000).maxDelayMs).toBeLessThanOrEqual(3) // a pull renews the credit now and then
+  expect(observe(1000).maxDelayMs).toBeLessThanOrEqual(3) // allows for the occasional pull that renews flow control credit
   expect(collectors.size).toBe(0)
 })
 
-test('a sole writer batches its many renewals of equal values', () => {
+test('a lone writer batches frequent renewals of unchanged values', () => {
   const { cluster } = publishing({ writers: 0 })
   timer(0, 10, cluster.scheduler).subscribe((i) =>
     cluster.gossip('n0').set(`lease:${i % 100}`, 'mine', { ttlMs: 3000 }),
@@ -79,5 +82,5 @@ test('a sole writer batches its many renewals of equal values', () => {
   cluster.advanceBy(2000)
   const before = cluster.network.traffic.messages
   cluster.advanceBy(1000)
-  expect(cluster.network.traffic.messages - before).toBeLessThan(120) // pushes would take 500
+  expect(cluster.network.traffic.messages - before).toBeLessThan(120) // pushing each renewal would take 500 messages
 })

@@ -11,7 +11,7 @@ describe.each<[string, (cluster: SimulatedCluster, name: string) => unknown]>([
   test.each([
     ['leases', 3000],
     ['values without an expiry', undefined],
-  ])('%s take the next one', (_, ttlMs) => {
+  ])('%s keep flowing through the next collector', (_, ttlMs) => {
     const { cluster, names, collectors, observe } = publishing({ nodes: 12, ttlMs })
     const [collector = ''] = collectors.values()
     collectors.clear()
@@ -22,11 +22,11 @@ describe.each<[string, (cluster: SimulatedCluster, name: string) => unknown]>([
     )
     expect(seen.expiries).toBe(0)
     expect(seen.maxDelayMs).toBeLessThan(600)
-    expect(seen.messagesPerSecond).toBeLessThan(40) // pushes alone would take 55
+    expect(seen.messagesPerSecond).toBeLessThan(40) // without batching, it would be 55
   })
 })
 
-test('a writer pushes a last rewrite itself after three collectors have not returned it', () => {
+test('a writer pushes its last rewrite directly after three collectors fail to echo it back', () => {
   const { cluster, names, load } = publishing({ nodes: 12, tuning: { roundIntervalMs: 60_000 } })
   const { collectors } = new Ring(
     'n0',
@@ -40,11 +40,11 @@ test('a writer pushes a last rewrite itself after three collectors have not retu
   cluster.gossip(writer).set('load:0', 'last')
   cluster.advanceBy(3 * (80 + 250) - 1)
   expect(readValues()).not.toContain('last')
-  cluster.advanceBy(100) // the timeouts include some round trips
+  cluster.advanceBy(100) // the timeouts also allow for a few round trips
   expect(readValues()).toEqual(new Set(['last']))
 })
 
-test('a worker that renews between blocking steps keeps its lease beside a collector that hangs', () => {
+test('a worker that renews its lease between blocking steps keeps it when the collector hangs', () => {
   const { cluster, collectors } = publishing({ nodes: 8, tuning: { roundIntervalMs: 60_000 } })
   const [worker = '', gateway = ''] = collectors.keys()
   const kinds = new Set<string>()
@@ -61,7 +61,7 @@ test('a worker that renews between blocking steps keeps its lease beside a colle
   expect(kinds).toEqual(new Set(['set']))
 })
 
-describe('values that are meant to run out', () => {
+describe('values that are left to expire', () => {
   const banning = (ttlMs: number) => {
     const scene = publishing({ nodes: 10, writers: 0 })
     const { cluster } = scene
@@ -72,13 +72,13 @@ describe('values that are meant to run out', () => {
     return scene
   }
 
-  test('cost at most three times as many messages as lasting ones', () => {
+  test('cost less than three times as many messages as long-lived values', () => {
     const ending = banning(3000).observe(4000)
     expect(ending.expiries).toBe(20 * 9)
     expect(ending.messagesPerSecond).toBeLessThan(3 * banning(3_600_000).observe(4000).messagesPerSecond)
   })
 
-  test('do not keep a reader from asking for the first renewal of a lease', () => {
+  test("don't stop readers from asking the writer when a lease's first renewal is overdue", () => {
     const { cluster } = banning(3000)
     const askers = new Set<string>()
     cluster.gossip('n0').set('lease', 'mine', { ttlMs: 3000 })

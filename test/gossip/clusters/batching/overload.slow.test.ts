@@ -1,7 +1,7 @@
 import { SimulatedCore } from '../../../../src/tools/testing/node-time.js'
 import { publishing } from './publishing.js'
 
-test('several collectors replace one that its CPU limit makes too slow, and no lease expires', () => {
+test('a CPU-limited collector is replaced by several others, and no lease expires', () => {
   const { cluster, names, collectors, observe } = publishing({ nodes: 40, keys: 5, ttlMs: 3000 })
   expect(new Set(collectors.values()).size).toBe(1)
   for (const name of names) cluster.time(name).moveTo(new SimulatedCore(cluster.scheduler, 10))
@@ -14,7 +14,7 @@ test('several collectors replace one that its CPU limit makes too slow, and no l
 test.each([
   { nodes: 24, costMs: 1.4 },
   { nodes: 40, costMs: 0.9 },
-])('$nodes nodes recover after their machine was four times slower for 3 s', ({ nodes, costMs }) => {
+])('$nodes nodes recover after their machine runs four times slower for 3 s', ({ nodes, costMs }) => {
   const { cluster, names, observe } = publishing({ nodes, keys: 1, ttlMs: 3000 })
   const core = new SimulatedCore(cluster.scheduler, 4 * costMs)
   for (const name of names) cluster.time(name).moveTo(core)
@@ -26,7 +26,7 @@ test.each([
   expect(seen.expiries).toBe(0)
 })
 
-test('the timers of a node run while messages keep its core busy', () => {
+test('a node keeps emitting heartbeats while incoming messages saturate its CPU', () => {
   const { cluster } = publishing({ keys: 10, tuning: { maxBatchMs: 0 } })
   const heartbeats: unknown[] = []
   cluster.time('n0').moveTo(new SimulatedCore(cluster.scheduler, 15))

@@ -7,13 +7,16 @@ interface Load {
   readonly nodes?: number
   /** How many of the nodes write. */
   readonly writers?: number
-  /** Of each writer, which sets each key once a second. */
+  /** The number of keys per writer. Every key is set once a second. */
   readonly keys?: number
   readonly ttlMs?: number | undefined
   readonly tuning?: Tuning
 }
 
-/** A cluster whose nodes have been publishing values for 3 s. A value is the time of its write. The default load makes it busy. */
+/**
+ * Creates a cluster whose nodes have been publishing values for 3 s. Each value is the time at which it was written.
+ * The default load is high enough to trigger batching.
+ */
 export const publishing = ({ nodes = 6, writers = nodes, keys = 5, ttlMs, tuning }: Load = {}) => {
   const cluster = new SimulatedCluster({ options: { tuning } })
   const names = hosts(nodes)
@@ -31,14 +34,17 @@ export const publishing = ({ nodes = 6, writers = nodes, keys = 5, ttlMs, tuning
     }
   }
 
-  /** The collector of each writer's last hand-over. */
+  /** Maps each writer to the collector that it last submitted rewrites to. */
   const collectors = new Map<string, string>()
   cluster.network.tap((message, from, to) => {
     if (message.type === 'rumor' && message.via === to.host) collectors.set(from.host, to.host)
   })
   cluster.advanceBy(3000)
 
-  /** Lets time pass, and returns what some nodes have seen of each other's values. */
+  /**
+   * Advances time, and returns the delays, updates and expiries seen among the given nodes, plus the message rate per
+   * node.
+   */
   const observe = (forMs: number, among = names) => {
     const seen = { maxDelayMs: 0, updates: 0, expiries: 0 }
     const subscriptions = among.map((name) =>

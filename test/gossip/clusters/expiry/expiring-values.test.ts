@@ -4,8 +4,8 @@ import { RecordedCluster } from '../recorded-cluster.js'
 
 const day = 86_400_000
 
-describe('a value that expires', () => {
-  /** A node that gets the values of the peer p at the time 0. */
+describe('a value with a TTL', () => {
+  /** Creates a reader that logs each update with its time. The tests send it peer p's values at time 0. */
   const reader = (clockOffsetMs = 0) => {
     const cluster = new RecordedCluster()
     const a = cluster.add('a', { clockOffsetMs })
@@ -14,7 +14,7 @@ describe('a value that expires', () => {
     return { cluster, a, log }
   }
 
-  it('ends at its own deadline, on the exact millisecond', () => {
+  it('expires at its own deadline, to the millisecond', () => {
     const { cluster, a, log } = reader()
     a.tell(delta({ entries: [set(1, 'x', 1, 8), set(2, 'y', 2, 6), set(3, 'z', 3, 7)] }))
     cluster.advanceBy(100)
@@ -22,7 +22,7 @@ describe('a value that expires', () => {
     expect(a.updates.at(-1)).toMatchObject({ peer: 'p', previous: 1, version: 1 })
   })
 
-  it('gets a new deadline from a new write, and none from a write without expiry', () => {
+  it('gets a new deadline when rewritten with a TTL, and stops expiring when rewritten without one', () => {
     const { cluster, a, log } = reader()
     a.tell(delta({ entries: [set(1, 'longer', 1, 50), set(2, 'lasting', 1, 50)] }))
     cluster.advanceBy(40)
@@ -31,7 +31,7 @@ describe('a value that expires', () => {
     expect(log.slice(4)).toEqual(['90 expired longer'])
   })
 
-  it.each([day, -day])('keeps its deadline when the wall clock of the reader jumps by %i ms', (stepMs) => {
+  it.each([day, -day])("keeps its deadline when the reader's wall clock jumps by %i ms", (stepMs) => {
     const { cluster, a, log } = reader()
     a.tell(delta({ entries: [set(1, 'k', 1, 2000)] }))
     cluster.time('a').step(stepMs)
@@ -39,7 +39,7 @@ describe('a value that expires', () => {
     expect(log).toEqual(['0 set k', '2000 expired k'])
   })
 
-  it('ends although the timer for its deadline fires early', () => {
+  it('expires on time even if its timer fires early', () => {
     const { cluster, a } = reader()
     const time = cluster.time('a')
     const schedule = time.schedule.bind(time)
@@ -50,13 +50,13 @@ describe('a value that expires', () => {
     expect(cluster.until(() => a.updates.length === 2, 52, 1)).toBeGreaterThanOrEqual(50)
   })
 
-  it('shows its expiry on the wall clock of the reader', () => {
+  it("reports `expiresAt` in the reader's wall-clock time", () => {
     const { a } = reader(day)
     a.tell(delta({ entries: [set(1, 'k', 1, 10_000)] }))
     expect(a.updates[0]?.expiresAt).toBe(simulationEpochMs + day + 10_000)
   })
 
-  it('is relayed with its remaining time, and afterwards as a tombstone with the same version', () => {
+  it('is forwarded with its remaining TTL, then as a tombstone with the same version once expired', () => {
     const cluster = new RecordedCluster()
     const [a, b] = cluster.join('a', 'b')
     for (const { gossip } of [a, b]) gossip.set('k', 1, { ttlMs: 100 })
@@ -69,7 +69,7 @@ describe('a value that expires', () => {
     expect(sentAfter(70)).toMatchObject(Array(2).fill({ kind: 'expired', version: 1, value: null }))
   })
 
-  it('leaves its capacity to other values', () => {
+  it('frees its space for other values when it expires', () => {
     const cluster = new RecordedCluster({ maxStateBytes: 10_000 })
     const a = cluster.add('a')
     a.tell(delta({ entries: [set(1, 'k', 'x'.repeat(8000), 50)] }))
@@ -79,8 +79,8 @@ describe('a value that expires', () => {
   })
 })
 
-describe('an expiring value that is sent to a paused node', () => {
-  /** a sets a lease while b is paused. b then resumes, and reads what has waited in its sockets. */
+describe('a value with a TTL sent to a paused node', () => {
+  /** Sets a lease on a while b is paused, then resumes b so that it reads the messages buffered in its sockets. */
   const readAfterPause = (leaseMs: number) => {
     const cluster = new RecordedCluster()
     const [a, b] = cluster.join('a', 'b')
@@ -119,7 +119,7 @@ describe('an expiring value that is sent to a paused node', () => {
     expect(c.valuesOf('a')).toEqual({ lasting: 1, lease: 2 })
   })
 
-  it('arrives with the goodbye of its writer, like the other last writes', () => {
+  it('arrives along with the other final writes when its writer leaves', () => {
     const cluster = new RecordedCluster()
     const [a, b] = cluster.join('a', 'b')
     cluster.pause('b')
@@ -133,8 +133,8 @@ describe('an expiring value that is sent to a paused node', () => {
   })
 })
 
-// A deadline references its map, possibly for years.
-describe('a map with a pending expiry is cleared', () => {
+// A pending expiry holds a reference to its map, possibly for years, so the map must be emptied to free its memory.
+describe("a peer's map with a pending expiry is cleared", () => {
   const held = () => {
     const cluster = new RecordedCluster({ failedGraceMs: 5000 })
     const [a, b] = cluster.join('a', 'b')
@@ -148,7 +148,7 @@ describe('a map with a pending expiry is cleared', () => {
   it.each([
     ['restarts', 'restart'],
     ['is forgotten', 'crash'],
-  ] as const)('when its owner %s', (_, fault) => {
+  ] as const)('when the peer %s', (_, fault) => {
     const { cluster, map } = held()
     cluster[fault]('a')
     cluster.advanceBy(10_000)
@@ -156,8 +156,8 @@ describe('a map with a pending expiry is cleared', () => {
   })
 })
 
-describe('the expiry of a lease', () => {
-  it('follows a write that has waited in a stalled connection', () => {
+describe("a lease's expiry", () => {
+  it('reaches a reader that got the write late over a stalled connection', () => {
     const cluster = new RecordedCluster()
     const [reader, writer] = cluster.join('reader', 'writer')
     cluster.network.partition(['writer'])
@@ -169,7 +169,7 @@ describe('the expiry of a lease', () => {
     expect(reader.updatesOf('writer')).toEqual(['set lease@1', 'expired lease@2'])
   })
 
-  it('takes a new version if the lease was written just before a peer failed', () => {
+  it('gets a new version if the lease was written just before a peer failed', () => {
     const cluster = new RecordedCluster()
     const [, writer] = cluster.join('reader', 'writer')
     cluster.network.partition(['writer'])
@@ -182,7 +182,7 @@ describe('the expiry of a lease', () => {
     expect(writer.state.own.maxVersion).toBe(maxVersion + 1)
   })
 
-  it('takes a new version if a peer does not answer, but has not failed', () => {
+  it('gets a new version if a peer is unresponsive but not yet declared failed', () => {
     const cluster = new RecordedCluster()
     const [, writer] = cluster.join('reader', 'writer')
     cluster.pause('reader')
@@ -191,7 +191,7 @@ describe('the expiry of a lease', () => {
     expect([writer.statuses, writer.state.own.maxVersion]).toEqual([{ reader: 'alive' }, 2])
   })
 
-  it('takes no version while all live peers answer', () => {
+  it("doesn't get a new version if all live peers are responding", () => {
     const cluster = new RecordedCluster()
     const [, writer] = cluster.join('reader', 'writer', 'crashed')
     cluster.crash('crashed')

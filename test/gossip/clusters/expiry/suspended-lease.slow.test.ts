@@ -16,10 +16,10 @@ const suspended = (forMs: number) => {
 }
 
 it.each([60_000, 7_200_000])(
-  'a lease that expires during a suspension of %p ms is gone on all nodes, including its owner',
+  'a lease that expires while its owner is suspended for %p ms is gone on all nodes, including the owner',
   (forMs) => {
     const { cluster, a, owner } = suspended(forMs)
-    expect(owner.get('lease')).toBeUndefined() // before the node has done anything
+    expect(owner.get('lease')).toBeUndefined() // checked before the node has resumed
     const updates: string[] = []
     a.updates$.subscribe(({ kind, key }) => updates.push(`${kind} ${key}`))
     cluster.network.heal()
@@ -31,7 +31,7 @@ it.each([60_000, 7_200_000])(
   },
 )
 
-it('a lease that outlasts a suspension of its owner expires on time on all nodes', () => {
+it('a lease that is still valid when its owner resumes from suspension expires on time on all nodes', () => {
   const { cluster, a, owner } = suspended(20_000)
   cluster.network.heal()
   cluster.resume('owner')

@@ -1,7 +1,10 @@
 import type { Diagnostic } from '../../../../src/gossip/node/contract/diagnostic.js'
 import { SimulatedCluster } from '../../../../src/tools/testing/index.js'
 
-/** Starts a cluster, and then a node that advertises an address. Returns what is reported and which peers fail in two minutes. */
+/**
+ * Starts a cluster, then adds a node that advertises the given address. Returns the diagnostics and failures from the
+ * next two minutes.
+ */
 const run = (peers: number, advertise: string, isSilent = false) => {
   const cluster = new SimulatedCluster({ seed: 5 })
   const names = Array.from({ length: peers }, (_, i) => `n${i}`)
@@ -21,11 +24,11 @@ const run = (peers: number, advertise: string, isSilent = false) => {
   return { failed, reports }
 }
 
-describe.each([1, 2, 5, 30])('a node with %d peers that cannot reach its advertised address', (peers) => {
+describe.each([1, 2, 5, 30])('a node with an unreachable advertised address and %d peers', (peers) => {
   it.each([
     ['refuses connections', false],
     ['is silent', true],
-  ])('reports this within 10 s, and no peer declares it failed, if the address %s', (_, isSilent) => {
+  ])("reports address-unreachable within 10 s and isn't declared failed if the address %s", (_, isSilent) => {
     const { failed, reports } = run(peers, 'nowhere:7000', isSilent)
     expect(failed).toEqual([])
     expect(reports[0]).toMatchObject({ kind: 'address-unreachable', severity: 'warning', address: 'nowhere:7000' })
@@ -35,11 +38,11 @@ describe.each([1, 2, 5, 30])('a node with %d peers that cannot reach its adverti
   })
 })
 
-test('a node that its peers reach reports nothing', () => {
+test('a node with a reachable advertised address reports no diagnostics', () => {
   expect(run(5, 'behind:7000')).toEqual({ failed: [], reports: [] })
 })
 
-test('two nodes that advertise the same address are told so at once', () => {
+test('two nodes that advertise the same address both report the conflict within a second', () => {
   const { failed, reports } = run(3, 'n0:7000')
   const conflict = 'advertises the same address as this node, n0:7000; set the "advertise" option'
   expect(failed).toEqual([])

@@ -6,7 +6,7 @@ import { hosts, observed } from '../support.js'
 const names = hosts(8)
 const observeFor = 180_000
 
-/** Runs a settled cluster for three minutes with these cut links. */
+/** Cuts the given links in a settled cluster, writes a value on every node, and runs for three minutes. */
 const withCuts = (cuts: readonly (readonly [string, string])[]) => {
   const { cluster, of, violations } = observed()
   const nodes = cluster.startMany(names)
@@ -18,7 +18,7 @@ const withCuts = (cuts: readonly (readonly [string, string])[]) => {
   return { cluster, failures: of('failed') }
 }
 
-/** Checks that each node has the writes that the others made after the cut. */
+/** Checks that every node has the values that the others wrote after the links were cut. */
 const expectWhole = (cluster: SimulatedCluster): void => {
   for (const observer of names) {
     const missing = names.filter((o) => o !== observer && cluster.gossip(observer).value(`${o}:7000`, 'k') !== 1)
@@ -26,7 +26,7 @@ const expectWhole = (cluster: SimulatedCluster): void => {
   }
 }
 
-test('a ring of cut links causes no failure', () => {
+test('no node is declared failed when each one loses its link to the next in a ring', () => {
   const { cluster, failures } = withCuts(names.map((name, i) => [name, names[(i + 1) % names.length]!] as const))
   expect(failures).toEqual([])
   expectWhole(cluster)
@@ -34,14 +34,15 @@ test('a ring of cut links causes no failure', () => {
 
 const farFrom = names.filter((name) => name !== 'n3' && name !== 'n5')
 
-// Few heartbeats pass a single link, so false failures can occur. They must all involve this node.
-test('a node that reaches only one peer stays in the cluster, and causes no failure of other nodes', () => {
+// Few heartbeats get through a single link, so false failures are possible, but they must all involve the poorly
+// connected node.
+test('a node that can reach only one peer stays in sync, and causes no false failures among the others', () => {
   const { cluster, failures } = withCuts(farFrom.map((other) => ['n3', other] as const))
   expectWhole(cluster)
   expect(failures.filter(({ at, peer }) => at !== 'n3' && peer !== 'n3')).toEqual([])
 })
 
-/** A cluster with small digests. The last node can dial all others, but its own address never answers. */
+/** Creates a cluster with small digests. The last node can dial all the others, but its own address doesn't respond. */
 const behindFirewall = (seed: number) => {
   const cluster = new RecordedCluster({ maxDigestBytes: 400 }, { seed })
   cluster.network.partition(['firewall'])
@@ -52,14 +53,14 @@ const behindFirewall = (seed: number) => {
 }
 
 describe.each([1, 2, 3])('a node behind a firewall that blocks inbound connections (seed %d)', (seed) => {
-  it('learns of suspicions through replies, and is never declared failed', () => {
+  it('is suspected but never declared failed, because it learns of suspicions from replies', () => {
     const { cluster, others, last } = behindFirewall(seed)
     const sent = cluster.messagesWithin(180_000)
     expect(sent.some(({ message }) => message.type === 'rumor' && message.suspicions !== undefined)).toBe(true)
     for (const { events } of [...others, last]) expect(events.filter(({ kind }) => kind !== 'joined')).toEqual([])
   })
 
-  it('is declared failed by all peers within a minute after it stops', () => {
+  it('is declared failed by all peers within a minute of crashing', () => {
     const { cluster, others } = behindFirewall(seed)
     cluster.advanceBy(30_000)
     cluster.crash('last')
@@ -68,7 +69,7 @@ describe.each([1, 2, 3])('a node behind a firewall that blocks inbound connectio
   })
 })
 
-/** Counts the messages of one minute with this share of the links cut. */
+/** Counts the messages sent in one minute with the given fraction of links cut. */
 const messagesWithCuts = (share: number): number => {
   const cluster = new SimulatedCluster({ seed: 5, link: { latencyMs: 2, jitterMs: 2 } })
   cluster.startMany(hosts(40))
@@ -78,14 +79,14 @@ const messagesWithCuts = (share: number): number => {
   return messagesWithin(cluster, 60_000)
 }
 
-// Each suspicion of a live peer, and its refutation, goes to all nodes. The backoff keeps them rare.
-test('messages grow less than 1.5 times with a tenth of the links cut, and less than 6 times with three tenths', () => {
+// Every suspicion of a live peer is sent to all nodes, and so is its refutation. Backoff keeps these suspicions rare.
+test('the message count grows less than 1.5x with 10% of links cut, and less than 6x with 30% cut', () => {
   const all = messagesWithCuts(0)
   expect(messagesWithCuts(0.1) / all).toBeLessThan(1.5)
   expect(messagesWithCuts(0.3) / all).toBeLessThan(6)
 })
 
-/** Counts false failures in a star of eight nodes that write in bursts. */
+/** Counts false failures among eight nodes that write in bursts and are connected in a star topology. */
 const falseFailuresInStar = (): number => {
   const cluster = new SimulatedCluster({ seed: 5, link: { latencyMs: 2, jitterMs: 2 } })
   const nodes = cluster.startMany(names)
@@ -103,12 +104,15 @@ const falseFailuresInStar = (): number => {
   return falseFailures
 }
 
-// Rumors carry heartbeats. When the writes pause, all peers seem silent at once.
-test('nodes that are connected through a single node see no failure when writes pause', () => {
+// Rumors carry heartbeats, so when the writes stop, all peers seem to go silent at the same time.
+test('a star topology has no false failures between bursts of writes', () => {
   expect(falseFailuresInStar()).toBe(0)
 })
 
-/** Splits a few nodes off a cluster of 100. Returns how many peers of the other side they still call alive, on average. */
+/**
+ * Partitions `few` nodes from a cluster of 100. Returns the average number of unreachable peers that those nodes still
+ * consider alive after `ms`.
+ */
 const unnoticedAfter = (ms: number, few: number): number => {
   const cluster = new SimulatedCluster({ seed: 1 })
   cluster.startMany(Array.from({ length: 100 }, (_, i) => `n${i}`))
@@ -120,11 +124,11 @@ const unnoticedAfter = (ms: number, few: number): number => {
   return side.reduce((sum, name) => sum + cluster.node(name).peers.live.size - (few - 1), 0) / few
 }
 
-test('an isolated node declares all its 99 peers failed within 20 s', () => {
+test('an isolated node declares all 99 of its peers failed within 20 s', () => {
   expect(unnoticedAfter(20_000, 1)).toBe(0)
 })
 
-// A probe on an open connection meets only silence, which is weaker evidence than a dial that times out.
+// A probe on an open connection just goes unanswered, which is weaker evidence than a dial that times out.
 test('ten partitioned nodes declare most of the other 90 failed within 14 s', () => {
   expect(unnoticedAfter(14_000, 10)).toBeLessThan(10)
 })

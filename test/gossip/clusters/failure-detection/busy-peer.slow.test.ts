@@ -9,7 +9,7 @@ describe.each([
   { size: 3, seed: 2, hangs: 8 },
   { size: 3, seed: 3, hangs: 6 },
   { size: 8, seed: 4, hangs: 3 },
-])('among $size nodes, after $hangs hangs of one process', ({ size, seed, hangs }) => {
+])('with $size nodes, after one process has hung $hangs times,', ({ size, seed, hangs }) => {
   const afterHangs = () => {
     const log = new MembershipLog()
     const cluster = new SimulatedCluster({ seed, link: { latencyMs: 1, jitterMs: 1 }, watch: log.watch })
@@ -28,14 +28,14 @@ describe.each([
     return { cluster, log, hang }
   }
 
-  test('all report its crash within a second', () => {
+  test('all peers detect its crash within a second', () => {
     const { cluster, log } = afterHangs()
     cluster.crash('n1')
     cluster.advanceBy(1000)
     expect(log.of('failed')).toEqual(Array(size - 1).fill('n1:7000'))
   })
 
-  test('the others report a lost machine within 11 s, while the hangs go on', () => {
+  test('the other nodes detect a lost machine within 11 s while the hangs continue', () => {
     const { cluster, log, hang } = afterHangs()
     cluster.switchOff('machine-2')
     hang(Math.floor(11_000 / (hangMs + runMs)))

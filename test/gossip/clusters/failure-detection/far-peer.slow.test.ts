@@ -2,7 +2,7 @@ import { SimulatedCluster } from 'grapevine-rx/testing'
 
 const near = ['a', 'b', 'c', 'd']
 
-/** Runs four near nodes for two minutes, beside one that is 400 ms away and whose port refuses connections. */
+/** Runs four nearby nodes for two minutes, along with one that is 400 ms away and refuses inbound connections. */
 const runWithFarPeer = (seed: number) => {
   const cluster = new SimulatedCluster({ seed })
   const failures: string[] = []
@@ -20,21 +20,21 @@ const runWithFarPeer = (seed: number) => {
   return { cluster, failures, setLatency }
 }
 
-// With about one seed in ten, such as 2, the report of the last crash takes 1.7 s instead of 0.7 s.
-describe.each([1, 3, 5])('a far peer whose port refuses connections (seed %i)', (seed) => {
+// For about one seed in ten (2, for example), the crash in the last test takes 1.7 s to detect instead of 0.7 s.
+describe.each([1, 3, 5])('a distant peer that refuses connections (seed %i)', (seed) => {
   it('is declared failed at most once', () => {
     expect(runWithFarPeer(seed).failures.length).toBeLessThanOrEqual(1)
   })
 
-  it('gives a near node that crashes no extra time to refute', () => {
+  it("doesn't cause a crashed nearby node to get extra time to refute", () => {
     const { cluster, failures } = runWithFarPeer(seed)
     cluster.crash('d')
-    // The near nodes first wait a second for the indirect probe of the far peer.
+    // The nearby nodes first wait one second for the distant peer's indirect probe.
     cluster.advanceBy(2000)
     expect(failures).toContain('d:7000')
   })
 
-  it('loses its extra time to refute once its port is open', () => {
+  it('no longer gets extra time to refute once it accepts connections again', () => {
     const { cluster, failures, setLatency } = runWithFarPeer(seed)
     cluster.network.heal()
     setLatency(1)

@@ -5,7 +5,10 @@ import { messagesWithin } from '../../../support/messages-within.js'
 const nodes = 100
 const names = Array.from({ length: nodes }, (_, i) => `n${i}`)
 
-/** A cluster on one core, which becomes slow after the start. On a slow core, the seed would need a long turn for each new node. */
+/**
+ * Starts a cluster on one shared core, then slows the core down. If it were slow from the start, the seed would need a
+ * long turn for every new node.
+ */
 const started = (inputCostMs: number) => {
   const log = new MembershipLog()
   const cluster = new SimulatedCluster({ link: { latencyMs: 2, jitterMs: 2 }, watch: log.watch })
@@ -16,7 +19,7 @@ const started = (inputCostMs: number) => {
   return { cluster, log }
 }
 
-/** Measures the messages per node and second, and the load of the core. */
+/** Runs for 20 s, and returns the messages per node per second and the core's utilization. */
 const inAWhile = (cluster: SimulatedCluster) => {
   const { busyMs } = cluster.core
   const messages = messagesWithin(cluster, 20_000) / (20 * nodes)
@@ -40,12 +43,12 @@ describe('nodes that share one CPU core', () => {
     expect(log.of('failed')).toEqual([])
   })
 
-  it('slow down under permanent overload without false failures', () => {
+  it('slow down under sustained overload without false failures', () => {
     const { cluster, log } = started(3)
     cluster.advanceBy(60_000)
     const { messages, coreShare } = inAWhile(cluster)
     expect(coreShare).toBeGreaterThan(0.95)
-    expect(messages).toBeLessThan(1.8) // 2 without overload
+    expect(messages).toBeLessThan(1.8) // it would be 2 without overload
     expect(log.of('failed')).toEqual([])
     cluster.crash('n7')
     expect(cluster.runUntil(() => log.of('failed').length === nodes - 1, 90_000)).toBeDefined()
@@ -53,27 +56,30 @@ describe('nodes that share one CPU core', () => {
   })
 })
 
-test.each([1, 2, 3])('a throttled node reports a paused peer within 3 s after the other nodes (seed %i)', (seed) => {
-  const log = new MembershipLog()
-  const cluster = new SimulatedCluster({ seed, link: { latencyMs: 1, jitterMs: 1 }, watch: log.watch })
-  const others = names.slice(0, 8)
-  cluster.startMany([...others, 'throttled', 'paused'])
-  cluster.advanceBy(20_000)
-  const runOneQuotaPeriod = (): void => {
-    cluster.pause('throttled')
-    cluster.advanceBy(1450)
-    cluster.resume('throttled')
-    cluster.advanceBy(50)
-  }
+test.each([1, 2, 3])(
+  'a CPU-throttled node declares a paused peer failed within 3 s of the other nodes (seed %i)',
+  (seed) => {
+    const log = new MembershipLog()
+    const cluster = new SimulatedCluster({ seed, link: { latencyMs: 1, jitterMs: 1 }, watch: log.watch })
+    const others = names.slice(0, 8)
+    cluster.startMany([...others, 'throttled', 'paused'])
+    cluster.advanceBy(20_000)
+    const runOneQuotaPeriod = (): void => {
+      cluster.pause('throttled')
+      cluster.advanceBy(1450)
+      cluster.resume('throttled')
+      cluster.advanceBy(50)
+    }
 
-  cluster.pause('paused')
-  for (let i = 0; i < 10 && log.of('failed').length < others.length; i++) runOneQuotaPeriod()
-  runOneQuotaPeriod()
+    cluster.pause('paused')
+    for (let i = 0; i < 10 && log.of('failed').length < others.length; i++) runOneQuotaPeriod()
+    runOneQuotaPeriod()
 
-  expect(log.of('failed')).toEqual(Array(others.length + 1).fill('paused:7000'))
-})
+    expect(log.of('failed')).toEqual(Array(others.length + 1).fill('paused:7000'))
+  },
+)
 
-test('each node pushes a failure that it declares, so a throttled node need not wait for its rounds', () => {
+test("every node pushes the failures that it declares, so throttled nodes needn't wait for a gossip round", () => {
   const cluster = new SimulatedCluster()
   cluster.startMany(['a', 'b', 'c', 'paused'])
   cluster.advanceBy(5000)

@@ -3,9 +3,10 @@ import { MembershipLog } from '../../../support/membership-log.js'
 
 const names = (count: number) => Array.from({ length: count }, (_, i) => `n${i}`)
 
-// Many exchanges and connections time out here. A new node has not measured the loss yet, so it is most at risk of false failures.
-describe('thirty nodes that start on a network that loses every fourth packet', () => {
-  it.each([12, 13, 17, 18])('declare no peer failed in their first twenty seconds (seed %i)', (seed) => {
+// Many exchanges and connections time out on this network. New nodes haven't measured the loss yet, so they're the most
+// prone to false failures.
+describe('30 nodes that start on a network with 25% packet loss', () => {
+  it.each([12, 13, 17, 18])('declare no peer failed in their first 20 s (seed %i)', (seed) => {
     const { seen, watch } = new MembershipLog()
     const cluster = new SimulatedCluster({ seed, link: { latencyMs: 2, jitterMs: 2, loss: 0.25 }, watch })
     cluster.startMany(names(30))
@@ -15,7 +16,7 @@ describe('thirty nodes that start on a network that loses every fourth packet', 
 })
 
 // A node may declare a peer failed while other nodes still relay its last heartbeats.
-describe('sixty nodes on a network that loses one packet in twenty', () => {
+describe('60 nodes on a network with 5% packet loss', () => {
   it.each([1, 2])('detect every crash, without false recoveries (seed %i)', (seed) => {
     const log = new MembershipLog()
     const link = { latencyMs: 2, jitterMs: 2, loss: 0.05 }

@@ -6,8 +6,8 @@ import { MembershipLog } from '../../../support/membership-log.js'
 const failedGraceMs = 600_000
 
 /**
- * The last node crashes with 300 KB of state. The second is paused until the others have forgotten the crashed one, and
- * then resumes.
+ * Pauses the second node, then crashes the last one, which has 300 KB of state. Resumes the paused node once the others
+ * have forgotten the crashed one.
  */
 const afterLong = (count: number): { cluster: SimulatedCluster; still: string; dead: string } => {
   const names = Array.from({ length: count }, (_, i) => `n${i}`)
@@ -20,7 +20,7 @@ const afterLong = (count: number): { cluster: SimulatedCluster; still: string; d
   cluster.advanceBy(20_000)
   cluster.pause(still)
   cluster.advanceBy(5000)
-  cluster.gossip(dead).set('last', true) // all nodes learn its last heartbeat, so the paused one knows no newer one
+  cluster.gossip(dead).set('last', true) // spreads the last heartbeat to all nodes, so the paused node can't have a newer one
   cluster.advanceBy(100)
   cluster.crash(dead)
   cluster.advanceBy(failedGraceMs + 60_000)
@@ -29,8 +29,8 @@ const afterLong = (count: number): { cluster: SimulatedCluster; still: string; d
   return { cluster, still, dead: `${dead}:7000` }
 }
 
-describe('a node that was paused until others forgot a dead peer', () => {
-  it.each([6, 12])('does not keep sending the state of the dead peer, among %d nodes', (count) => {
+describe('a node that was paused until the others forgot a dead peer', () => {
+  it.each([6, 12])("doesn't keep sending the dead peer's state (%d nodes)", (count) => {
     const { cluster, still, dead } = afterLong(count)
     expect(cluster.gossip(still).peers.get(dead)?.status).toBe('failed')
     expect(cluster.gossip('n0').peers.has(dead)).toBe(false)
@@ -42,37 +42,34 @@ describe('a node that was paused until others forgot a dead peer', () => {
     expect(bytes / 200 / (count - 1)).toBeLessThan(1000)
   })
 
-  it('does not delay the join of a new node', () => {
+  it("doesn't slow down a new node's join", () => {
     const { cluster } = afterLong(6)
     cluster.start('newcomer')
     expect(cluster.runUntil(() => differences(cluster).length === 0, 3000)).toBeDefined()
   })
 
-  it.each([6, 12])(
-    'lets its peers send complete digests again once it forgets the dead peer, among %d nodes',
-    (count) => {
-      const { cluster, still, dead } = afterLong(count)
-      cluster.advanceBy(failedGraceMs)
-      expect(cluster.gossip(still).peers.has(dead)).toBe(false)
-      const complete = new Set<boolean>()
-      cluster.network.tap((message) => {
-        if (message.type === 'digest' && message.rows.length > 2) complete.add(message.complete)
-      })
-      cluster.start('newcomer')
-      cluster.advanceBy(1500)
-      expect([...complete]).toEqual([true])
-    },
-  )
+  it.each([6, 12])('stops causing partial digests once it forgets the dead peer too (%d nodes)', (count) => {
+    const { cluster, still, dead } = afterLong(count)
+    cluster.advanceBy(failedGraceMs)
+    expect(cluster.gossip(still).peers.has(dead)).toBe(false)
+    const complete = new Set<boolean>()
+    cluster.network.tap((message) => {
+      if (message.type === 'digest' && message.rows.length > 2) complete.add(message.complete)
+    })
+    cluster.start('newcomer')
+    cluster.advanceBy(1500)
+    expect([...complete]).toEqual([true])
+  })
 })
 
-describe('a message that waited during a pause', () => {
+describe('messages buffered during a local pause', () => {
   const rhythms = (cluster: SimulatedCluster): number[] =>
     [...cluster.node('n0').peers.all()].map((replica) => replica.liveness.intervals.meanMs)
 
   it.each([
     ['one long pause', 300_000, 1],
     ['many short pauses', 3000, 100],
-  ])('does not affect heartbeat intervals: %s', (_, pauseMs, times) => {
+  ])("don't skew the measured heartbeat intervals after %s", (_, pauseMs, times) => {
     const cluster = new SimulatedCluster({ seed: 1, link: { latencyMs: 2 } })
     cluster.startMany(['n0', 'n1', 'n2'])
     cluster.advanceBy(60_000)
@@ -87,7 +84,7 @@ describe('a message that waited during a pause', () => {
     for (const [i, meanMs] of rhythms(cluster).entries()) expect(meanMs).toBeGreaterThan(0.8 * (before[i] as number))
   })
 
-  it('causes no failure, even with a low threshold', () => {
+  it("don't cause a false failure, even with a low phi threshold", () => {
     const options = {
       phiDistribution: 'exponential',
       phiWindow: 10,
@@ -108,7 +105,7 @@ describe('a message that waited during a pause', () => {
 })
 
 describe('a node that was paused until the others declared it failed', () => {
-  it.each([10, 60])('recovers on all peers within 0.5 s after it resumes, among %d nodes', (count) => {
+  it.each([10, 60])('recovers on all peers within 0.5 s of resuming (%d nodes)', (count) => {
     const cluster = new SimulatedCluster({ seed: 1, link: { latencyMs: 2, jitterMs: 2 } })
     cluster.startMany(Array.from({ length: count }, (_, i) => `n${i}`))
     cluster.advanceBy(30_000)
@@ -129,7 +126,7 @@ describe('a node that was paused until the others declared it failed', () => {
 
 const names = Array.from({ length: 30 }, (_, i) => `n${i}`)
 
-/** The peers that are declared failed while two nodes pause for that long every two seconds, for ten minutes. */
+/** Pauses two nodes for `pauseMs` every two seconds, for ten minutes. Returns the peers that were declared failed. */
 const failedWhilePausing = (pauseMs: number) => {
   const log = new MembershipLog()
   const cluster = new SimulatedCluster({ link: { latencyMs: 2, jitterMs: 2, loss: 0.05 }, watch: log.watch })
@@ -144,25 +141,28 @@ const failedWhilePausing = (pauseMs: number) => {
   return log.of('failed')
 }
 
-describe('local pauses that are too short to be noticed', () => {
-  it('cause no failure on any node', () => {
+describe('local pauses that are too short to detect', () => {
+  it('cause no false failures on any node', () => {
     expect(failedWhilePausing(900)).toEqual([])
   })
 })
 
-test.each([0, 3000])('a node does not add its own pause of a minute to a silence of its peer of %i ms', (silentMs) => {
-  const cluster = new SimulatedCluster({ link: { latencyMs: 2 } })
-  const [a] = cluster.startMany(['a', 'b'])
-  cluster.advanceBy(15_000)
-  const failed: string[] = []
-  a.failures$.subscribe(({ peer }) => failed.push(peer))
-  cluster.pause('b')
-  cluster.advanceBy(silentMs)
-  cluster.pause('a')
-  cluster.advanceBy(60_000)
-  cluster.resume('a')
-  cluster.advanceBy(3900 - silentMs)
-  cluster.resume('b')
-  cluster.advanceBy(10_000)
-  expect(failed).toEqual([])
-})
+test.each([0, 3000])(
+  "a node doesn't count its own one-minute pause against a peer that was already silent for %i ms",
+  (silentMs) => {
+    const cluster = new SimulatedCluster({ link: { latencyMs: 2 } })
+    const [a] = cluster.startMany(['a', 'b'])
+    cluster.advanceBy(15_000)
+    const failed: string[] = []
+    a.failures$.subscribe(({ peer }) => failed.push(peer))
+    cluster.pause('b')
+    cluster.advanceBy(silentMs)
+    cluster.pause('a')
+    cluster.advanceBy(60_000)
+    cluster.resume('a')
+    cluster.advanceBy(3900 - silentMs)
+    cluster.resume('b')
+    cluster.advanceBy(10_000)
+    expect(failed).toEqual([])
+  },
+)

@@ -2,7 +2,7 @@ import { hosts, observed } from '../support.js'
 
 const nodes = 100
 
-/** The digests sent to each host per second, around a crash. */
+/** Crashes one node, then counts the digests sent each second to that node and to the busiest healthy one. */
 const aroundDeath = (options: { probers?: number }) => {
   const { cluster, of } = observed(options, { checked: false })
   cluster.startMany(hosts(nodes))
@@ -22,14 +22,14 @@ const aroundDeath = (options: { probers?: number }) => {
   return { dead, healthy, of, sum: dead.reduce((sum, count) => sum + count, 0) }
 }
 
-test.each([[100], [5]])('a dead node among a hundred is not flooded with probes, with %i probers', (probers) => {
+test.each([[100], [5]])("a dead node in a cluster of 100 isn't flooded with probes (%i probers)", (probers) => {
   const { dead, healthy, of, sum } = aroundDeath({ probers })
-  // four evaluations a second; chance may double it for a moment
+  // Nodes evaluate their peers four times a second, and chance can briefly double the probe rate.
   expect(Math.max(...dead)).toBeLessThanOrEqual(2 * 4 * Math.min(probers, nodes) + 5)
-  // probing lasts a few seconds; then the failed peer is contacted about once per round
+  // Probing lasts a few seconds. After that, the failed peer is contacted about once per round.
   expect(sum).toBeLessThan(6 * nodes)
   expect(Math.max(...dead.slice(10))).toBeLessThan(8)
-  expect(Math.max(...healthy)).toBeLessThan(probers === 100 ? 16 : 12) // eight seeds gave 9 to 13 with 100 probers
+  expect(Math.max(...healthy)).toBeLessThan(probers === 100 ? 16 : 12) // measured 9 to 13 across eight seeds with 100 probers
   expect(new Set(of('failed').map(({ peer }) => peer))).toEqual(new Set(['n42']))
   expect(new Set(of('failed').map(({ at }) => at)).size).toBe(nodes - 1)
 })

@@ -5,7 +5,7 @@ import { messagesWithin } from '../../../support/messages-within.js'
 const nodes = 30
 const names = Array.from({ length: nodes }, (_, i) => `n${i}`)
 
-/** A cluster that has been at rest for half a minute. */
+/** Creates a cluster and leaves it idle for 30 s. The first `far` nodes use `farLink` for all their links. */
 const atRest = (link: Partial<LinkRule>, far = 0, farLink: Partial<LinkRule> = {}): SimulatedCluster => {
   const cluster = new SimulatedCluster({ seed: 3, link })
   for (const name of names.slice(0, far)) {
@@ -21,18 +21,18 @@ const atRest = (link: Partial<LinkRule>, far = 0, farLink: Partial<LinkRule> = {
 
 const minuteMs = 60_000
 
-describe('a network on which answers take longer than probeTimeoutMs', () => {
+describe('a cluster whose round trips exceed probeTimeoutMs', () => {
   const near = messagesWithin(atRest({ latencyMs: 2 }), minuteMs)
 
   test.each([
     { where: 'everywhere', cluster: () => atRest({ latencyMs: 200 }) },
     { where: 'by chance', cluster: () => atRest({ latencyMs: 20, jitterMs: 400 }) },
     { where: 'between two regions', cluster: () => atRest({ latencyMs: 2 }, 10, { latencyMs: 150 }) },
-  ])('carries less than 1.6 times the messages of a fast network: $where', ({ cluster }) => {
+  ])('sends less than 1.6x the messages of a fast cluster when links are slow $where', ({ cluster }) => {
     expect(messagesWithin(cluster(), minuteMs) / near).toBeLessThan(1.6)
   })
 
-  it('sees no flood of probes even beyond exchangeTimeoutMs', () => {
+  it("isn't flooded with probes, even if they also exceed exchangeTimeoutMs", () => {
     expect(messagesWithin(atRest({ latencyMs: 1500 }), minuteMs) / near).toBeLessThan(2.5)
   })
 
@@ -48,7 +48,10 @@ describe('a network on which answers take longer than probeTimeoutMs', () => {
 
 const ordinaryNodes = Array.from({ length: 10 }, (_, i) => `n${i}`)
 
-/** Ten nodes with the defaults, one with slow heartbeats, and all failures that they report. */
+/**
+ * Starts ten nodes with default settings and one with the given heartbeat interval, and records the failures that they
+ * report.
+ */
 const withSlow = (heartbeatIntervalMs: number) => {
   const cluster: SimulatedCluster = new SimulatedCluster({ seed: 3, link: { latencyMs: 2 } })
   const failed: string[] = []
@@ -61,7 +64,7 @@ const withSlow = (heartbeatIntervalMs: number) => {
 }
 
 describe.each([20_000, 60_000])('a peer with a heartbeat interval of %i ms instead of 1000', (ms) => {
-  it('is neither declared failed nor probed constantly while it answers', () => {
+  it('is neither declared failed nor constantly probed as long as it responds', () => {
     const { cluster, failed } = withSlow(ms)
     cluster.advanceBy(5000)
     let digests = 0
@@ -70,10 +73,10 @@ describe.each([20_000, 60_000])('a peer with a heartbeat interval of %i ms inste
     })
     cluster.advanceBy(600_000)
     expect(failed).toEqual([])
-    expect(digests / 600 / cluster.names.length).toBeLessThan(1.3) // rounds account for 1
+    expect(digests / 600 / cluster.names.length).toBeLessThan(1.3) // gossip rounds alone account for 1 digest per node per second
   })
 
-  it('is declared failed as quickly as any other peer when it stops answering', () => {
+  it('is declared failed as quickly as any other peer when it crashes', () => {
     const { cluster, failed } = withSlow(ms)
     cluster.advanceBy(300_000)
     cluster.crash('slow')

@@ -6,7 +6,7 @@ const small = { maxDigestBytes: 1024, probers: 10 }
 
 const hosts = (count: number): string[] => Array.from({ length: count }, (_, i) => `n${i}`)
 
-/** A settled cluster. Records its events and suspicions from now on. */
+/** Creates a settled cluster, then starts recording its membership events and counting its suspicions. */
 const settled = (count: number, { settings = {}, seed = 3 }: SimulatedClusterOptions = {}, settleMs = 20_000) => {
   const log = new MembershipLog()
   const cluster = new SimulatedCluster({ seed, link: { latencyMs: 2, jitterMs: 2 }, settings, watch: log.watch })
@@ -25,7 +25,7 @@ const statusOf = (cluster: SimulatedCluster, observer: string, peer: string) =>
   cluster.gossip(observer).peers.get(`${peer}:7000`)?.status
 
 describe('a crash', () => {
-  it('is detected by all 120 nodes within ten seconds, although digests list only a few', () => {
+  it('is detected by all nodes in a cluster of 120 within 10 s, even with small digests', () => {
     const { cluster, log } = settled(120, { settings: small })
     cluster.crash('n7')
     const isSeen = () => cluster.names.every((name) => statusOf(cluster, name, 'n7') === 'failed')
@@ -35,7 +35,7 @@ describe('a crash', () => {
     expect(log.of('recovered')).toEqual([])
   })
 
-  it('among 200 idle nodes cannot be refuted by any heartbeat that is still on its way', () => {
+  it('in an idle cluster of 200 raises suspicions that no in-flight heartbeat can refute', () => {
     const { cluster } = settled(200, {}, 30_000)
     const { heartbeat } = cluster.node('n7').own
     const suspected = new Set<number>()
@@ -48,7 +48,7 @@ describe('a crash', () => {
     expect(Math.min(...suspected)).toBeGreaterThanOrEqual(heartbeat)
   })
 
-  it('has evidence that names the nodes whose probes failed', () => {
+  it('is reported with at least one reporter in the evidence on every node', () => {
     const { cluster, log } = settled(50, { settings: small })
     cluster.crash('n7')
     cluster.advanceBy(15_000)
@@ -58,8 +58,8 @@ describe('a crash', () => {
   })
 })
 
-describe('a peer that is paused for four seconds among a hundred', () => {
-  it('is never declared failed, and all suspicions of it end', () => {
+describe('a peer paused for 4 s in a cluster of 100', () => {
+  it('is suspected but never declared failed, and all suspicions are cleared', () => {
     const { cluster, log, told } = settled(100, { settings: small })
     for (const name of ['n3', 'n40', 'n77']) {
       cluster.pause(name)
@@ -81,7 +81,7 @@ describe('a partition', () => {
     ['in halves of 120', 120, 60, 25, 3, {}, 15],
     ['of a tenth of 200', 200, 20, 40, 2, {}, 15],
     ['in halves of 120 whose digests are limited to 1 KiB', 120, 60, 25, 3, { maxDigestBytes: 1024 }, 60],
-  ])('heals in time and causes no further failure: %s', (_, count, few, splitS, seed, settings, withinS) => {
+  ])('heals in time without further failures: %s', (_, count, few, splitS, seed, settings, withinS) => {
     const { cluster, log } = settled(count, { seed, settings })
     cluster.network.partition(cluster.names.slice(0, few), cluster.names.slice(few))
     cluster.advanceBy(splitS * 1000)
@@ -96,7 +96,7 @@ describe('a partition', () => {
 })
 
 describe('two nodes that cannot reach each other', () => {
-  it('raise no suspicion: other nodes reach both', () => {
+  it('raise no suspicions, because other nodes can reach both', () => {
     const { cluster, log, told } = settled(60, { settings: small })
     cluster.network.cut('n3', 'n5')
     cluster.advanceBy(120_000)
@@ -106,7 +106,7 @@ describe('two nodes that cannot reach each other', () => {
 })
 
 describe('two nodes with slow heartbeats that cannot reach each other', () => {
-  it.each([1, 2])('raise no suspicion, because indirect probes succeed (%d)', (seed) => {
+  it.each([1, 2])('raise no suspicions, because indirect probes succeed (seed %d)', (seed) => {
     const { cluster, told } = settled(30, { seed, settings: { ...small, heartbeatIntervalMs: 10_000 } }, 70_000)
     cluster.network.cut('n3', 'n5')
     cluster.advanceBy(320_000)
@@ -114,8 +114,8 @@ describe('two nodes with slow heartbeats that cannot reach each other', () => {
   })
 })
 
-describe('a partition of eight seconds', () => {
-  it('leaves no peer failed a few seconds after it heals', () => {
+describe('an 8-second partition', () => {
+  it('leaves no peer marked as failed 20 s after it heals', () => {
     const { cluster, log } = settled(60, { settings: small })
     cluster.network.partition(hosts(20))
     cluster.advanceBy(8000)
@@ -130,7 +130,7 @@ describe('a partition of eight seconds', () => {
 })
 
 describe('a restart', () => {
-  it('within half a second causes `restarted` events and no failure', () => {
+  it('within half a second emits `restarted` events rather than failures', () => {
     const { cluster, log } = settled(60, { settings: small })
     for (const name of ['n4', 'n30']) {
       cluster.crash(name)

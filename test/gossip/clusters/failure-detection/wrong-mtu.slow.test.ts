@@ -1,7 +1,7 @@
 import type { Diagnostic } from '../../../../src/gossip/index.js'
 import { hosts, observed } from '../support.js'
 
-/** A settled cluster, and the stuck connections that its nodes report. */
+/** Creates a settled cluster and records its transport diagnostics, which report stuck connections. */
 const settled = (size: number, seed = 1) => {
   const observation = observed({}, { seed, link: { latencyMs: 2 }, checked: false })
   const reports: Diagnostic[] = []
@@ -16,23 +16,26 @@ test.each([
   [2, 'from'],
   [5, 'to'],
   [5, 'from'],
-])('among %i nodes, a wrong MTU on the links %s one node is reported within 30 s, and no node fails', (size, way) => {
-  const { cluster, of, reports, settlesWithin } = settled(size)
-  for (const other of hosts(size)) {
-    const [from, to] = way === 'to' ? [other, 'n1'] : ['n1', other]
-    cluster.network.setLink(from, to, { mtuBytes: 1400 })
-    cluster.gossip(other).set('k', 'x'.repeat(4000))
-  }
-  cluster.advanceBy(30_000)
-  expect(reports[0]?.message).toMatch(/check the MTU/)
-  cluster.advanceBy(30_000)
-  expect(settlesWithin(0)).toBeUndefined()
-  cluster.network.heal()
-  expect(settlesWithin(10_000)).toBeDefined()
-  expect(of('failed')).toEqual([])
-})
+])(
+  'with %i nodes, a wrong MTU on the links %s one node is reported within 30 s, and no node is declared failed',
+  (size, way) => {
+    const { cluster, of, reports, settlesWithin } = settled(size)
+    for (const other of hosts(size)) {
+      const [from, to] = way === 'to' ? [other, 'n1'] : ['n1', other]
+      cluster.network.setLink(from, to, { mtuBytes: 1400 })
+      cluster.gossip(other).set('k', 'x'.repeat(4000))
+    }
+    cluster.advanceBy(30_000)
+    expect(reports[0]?.message).toMatch(/check the MTU/)
+    cluster.advanceBy(30_000)
+    expect(settlesWithin(0)).toBeUndefined()
+    cluster.network.heal()
+    expect(settlesWithin(10_000)).toBeDefined()
+    expect(of('failed')).toEqual([])
+  },
+)
 
-test.each([1, 2, 3])('one push that is stuck on one link is reported within 30 s (seed %i)', (seed) => {
+test.each([1, 2, 3])('a single push that is stuck because of a wrong MTU is reported within 30 s (seed %i)', (seed) => {
   const { cluster, of, reports, settlesWithin } = settled(8, seed)
   cluster.network.setLink('n0', 'n1', { mtuBytes: 1400 })
   cluster.gossip('n0').set('k', 'x'.repeat(4000))
@@ -42,7 +45,8 @@ test.each([1, 2, 3])('one push that is stuck on one link is reported within 30 s
   expect([settlesWithin(0), of('failed')]).toEqual([0, []])
 })
 
-// The late replies after each partition raise the ack timeout, so a probe that has waited for the end of the next one is not overdue.
+// Late replies after each partition raise the ack timeout, so a probe that is held up by the next partition doesn't
+// count as overdue.
 test.each([1, 2, 3])('a series of short partitions is not reported as a wrong MTU (seed %i)', (seed) => {
   const { cluster, reports } = settled(2, seed)
   for (const durationMs of [200, 600, 1100, 1700, 3500]) {

@@ -12,21 +12,21 @@ type Options = FlatOptions
 /** Turns rumors off. */
 const byRounds = { rumorFanout: 0 }
 
-/** Six nodes. The writers have published 100 KB each. All nodes except `a` have the given limits. */
+/** Creates six nodes and has each of `writers` publish 100 KB. All nodes except `a` use the given limits. */
 const filled = (writers: readonly string[], limits: Options, options: Options = {}): SimulatedCluster => {
   const cluster: SimulatedCluster = new SimulatedCluster({ seed: 3, link: { latencyMs: 2 }, settings: options })
   for (const name of names) cluster.start(name, name === 'a' ? {} : { settings: limits })
   cluster.advanceBy(5000)
   for (const key of keys) {
     const write = { key, value, deadlineMs: Infinity, bytes: entryBytes(key, value) }
-    for (const name of writers) cluster.node(name).writes.write(write) // `set` would keep within the writer's share
+    for (const name of writers) cluster.node(name).writes.write(write) // bypasses `set`, which would enforce the writer's share
     cluster.advanceBy(200)
   }
   cluster.advanceBy(30_000)
   return cluster
 }
 
-/** Bytes that a node sends in a second, all messages together. */
+/** Runs for the given time, and returns the average bytes sent per node per second. */
 const traffic = (cluster: SimulatedCluster, seconds: number): number => {
   let bytes = 0
   cluster.network.tap((message) => {
@@ -40,17 +40,17 @@ const traffic = (cluster: SimulatedCluster, seconds: number): number => {
 const held = (cluster: SimulatedCluster, by: string, of: string): number =>
   cluster.gossip(by).entries(cluster.gossip(of).name).size
 
-describe('maps that exceed the limits of the receiver', () => {
+describe("maps that exceed the receiver's limits", () => {
   it.each([
     ['at `maxStateBytes`', names, { maxStateBytes: 150_000 }, 142_000],
     ['at `maxKeysPerPeer`', ['a'], { maxKeysPerPeer: 10 }, 29_000],
-  ])('are offered with a growing backoff, %s [slow]', (_, writers, limits, inEachExchange) => {
+  ])('are offered again with increasing backoff %s [slow]', (_, writers, limits, inEachExchange) => {
     const cluster = filled(writers, limits)
     expect(held(cluster, 'b', 'a')).toBeLessThan(keys.length)
     expect(traffic(cluster, 64)).toBeLessThan(inEachExchange / 6)
   })
 
-  it('do not block the writes of other peers [slow]', () => {
+  it("don't block other peers' writes [slow]", () => {
     const cluster = filled(['a'], { maxKeysPerPeer: 10 }, byRounds)
     for (let i = 0; i < 20; i++) {
       cluster.gossip('b').set('k', i)

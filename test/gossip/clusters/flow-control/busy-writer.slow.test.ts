@@ -1,7 +1,7 @@
 import { SimulatedCluster } from '../../../../src/tools/testing/simulated-cluster.js'
 import { differences as differencesOf } from '../../../../src/tools/testing/views.js'
 
-// A writer that sets 5,000 values a second over 1,000 keys, in a cluster of 10 with the defaults.
+// One node sets 5,000 values a second across 1,000 keys, in a 10-node cluster with default settings.
 
 const keys = 1000
 const tickMs = 10
@@ -13,11 +13,14 @@ const names = Array.from({ length: 10 }, (_, i) => `n${i}`)
 
 const link = (loss: number) => ({ latencyMs: 2, jitterMs: 2, loss })
 
-/** Runs the writer and checks memory at each tick. Returns the time to converge and the peers that were declared failed. */
+/**
+ * Runs the writer. Returns the time to converge, the peers that were declared failed, and the peak memory use over all
+ * ticks.
+ */
 const run = (seed: number, loss: number) => {
   const cluster: SimulatedCluster = new SimulatedCluster({ seed, link: link(loss) })
   const nodes = cluster.startMany(names)
-  // on a lossy network, joining can take a while
+  // On a lossy network, joining can take a while.
   const knowAll = () => nodes.every(({ peers }) => peers.size === names.length - 1)
   expect(cluster.runUntil(knowAll, 120_000)).toBeDefined()
   cluster.advanceBy(5000)
@@ -45,7 +48,7 @@ const run = (seed: number, loss: number) => {
 }
 
 test.each([1, 2, 3, 4])(
-  'ten nodes converge within 100 ms after one writes 5,000 values per second (seed %i)',
+  'ten nodes converge within 100 ms after a burst of 5,000 writes per second (seed %i)',
   (seed) => {
     const { equalMs, failed, most, published, asked, differences } = run(seed, 0)
     expect(equalMs).toBeLessThanOrEqual(100)
@@ -60,8 +63,11 @@ test.each([1, 2, 3, 4])(
   },
 )
 
-test.each([1, 6])('at 25 percent loss, ten nodes converge within 10 s and without a failure (seed %i)', (seed) => {
-  const { equalMs, failed } = run(seed, 0.25)
-  expect(equalMs).toBeLessThanOrEqual(10_000)
-  expect(failed).toEqual([])
-})
+test.each([1, 6])(
+  'with 25 percent packet loss, ten nodes converge within 10 s without false failures (seed %i)',
+  (seed) => {
+    const { equalMs, failed } = run(seed, 0.25)
+    expect(equalMs).toBeLessThanOrEqual(10_000)
+    expect(failed).toEqual([])
+  },
+)

@@ -8,15 +8,15 @@ const value = 'x'.repeat(100)
 const slow = { bytesPerSecond: 50_000 }
 const keys = 1000
 
-/** Nodes named by one letter, whose links get this rule after they have met. */
+/** Starts one node per letter in `names`, and applies the link rule once they've joined. */
 const start = (names: string, link: Partial<LinkRule> = {}, inputCostMs = 0, seed = 3) => {
   const cluster = new SimulatedCluster({ seed, link: { latencyMs: 2 }, inputCostMs })
   const nodes = cluster.startMany(Array.from(names))
   cluster.advanceBy(5000)
   cluster.network.setLinks(link)
-  /** Failures, suspicions and warnings of write pressure. */
+  /** The kinds of problem seen so far, such as failures, suspicions and write-pressure warnings. */
   const troubles = new Set<string>()
-  /** How many updates each node has got of each other, by names like `a>b`. */
+  /** Counts updates by direction. For example, `a>b` counts the updates that b has received from a. */
   const counts = new Map<string, number>()
   const count = (way: string) => counts.set(way, (counts.get(way) ?? 0) + 1)
   cluster.network.tap((message) => 'suspicions' in message && message.suspicions && troubles.add('suspicion'))
@@ -26,7 +26,10 @@ const start = (names: string, link: Partial<LinkRule> = {}, inputCostMs = 0, see
     node.updates$.subscribe(({ peer }) => count(`${peer[0]}>${node.name[0]}`))
   }
   let tick = 0
-  /** Lets nodes write their keys in turn, at these rates per second. Returns how many updates arrived in a second, by way. */
+  /**
+   * Makes each node write to its keys round-robin, at the given rate per second. Returns a function that gives the
+   * updates received per second in a direction such as `a>b`.
+   */
   const write = (seconds: number, rates: Record<string, number>, eachTick = (): unknown => undefined) => {
     counts.clear()
     for (const end = tick + 50 * seconds; tick < end; tick++) {
@@ -45,15 +48,15 @@ const start = (names: string, link: Partial<LinkRule> = {}, inputCostMs = 0, see
   return { cluster, a: nodes[0]!, b: nodes[1]!, write, pressure, troubles }
 }
 
-describe('on an idle network', () => {
-  test.each([150, 250, 900, 10_000])('a burst of %i values arrives within 200 ms, and no write waits', (count) => {
+describe('on an idle network,', () => {
+  test.each([150, 250, 900, 10_000])('a burst of %i values arrives within 200 ms without write pressure', (count) => {
     const { cluster, a, b, troubles } = start('abc')
     for (let i = 0; i < count; i++) a.set(`user-${i}`, value)
     cluster.advanceBy(200)
     expect([b.entries(a.name).size, ...troubles]).toEqual([count])
   })
 
-  test('none of 5,000 leases expires if all are renewed at once', () => {
+  test('5,000 leases can all be renewed at the same time without any expiring', () => {
     const { cluster, a, b, troubles } = start('ab')
     b.updates$.subscribe(({ kind }) => kind === 'expired' && troubles.add(kind))
     for (let round = 0; round < 4; round++) {
@@ -63,7 +66,7 @@ describe('on an idle network', () => {
     expect([b.entries(a.name).size, ...troubles]).toEqual([5000])
   })
 
-  test.each(['a', 'b'])('a stall of %s for 1.5 s is no congestion', (stalled) => {
+  test.each(['a', 'b'])("a 1.5 s stall on node %s isn't mistaken for congestion", (stalled) => {
     const { cluster, a, write, pressure, troubles } = start('ab')
     for (let i = 0; i < 5000; i++) a.set(`user-${i}`, value)
     cluster.advanceBy(10) // in the middle of the burst
@@ -78,7 +81,7 @@ describe('on an idle network', () => {
     ])
   })
 
-  test('a paused peer is sent one window and a few announcements, however much is written', () => {
+  test('a paused peer is sent only one window and a few announcements, however much is written', () => {
     const { cluster, write } = start('ab')
     cluster.pause('b')
     const before = cluster.network.traffic.rumorBytes
@@ -87,8 +90,8 @@ describe('on an idle network', () => {
   })
 })
 
-describe('on links of 50 kB/s', () => {
-  test('200 writes a second arrive without waiting', () => {
+describe('on 50 kB/s links,', () => {
+  test('200 writes per second arrive without being throttled', () => {
     const { write, troubles } = start('abc', slow)
     expect(write(10, { a: 200 })('a>c')).toBeGreaterThan(195)
     expect([...troubles]).toEqual([])
@@ -98,7 +101,7 @@ describe('on links of 50 kB/s', () => {
 
   // A link carries about 395 writes a second.
   test.each([1, 2, 4, 6])(
-    'two busy writers use 85 percent of their links to each other and to a quiet peer (seed %i)',
+    'two busy writers use over 85 percent of their links to each other and to a quiet peer (seed %i)',
     (seed) => {
       const { write } = start('abc', slow, 0, seed)
       write(6, rates)
@@ -107,7 +110,7 @@ describe('on links of 50 kB/s', () => {
     },
   )
 
-  test.each([200, 350])('%i writes a second at 5 %% loss cause no suspicion', (rate) => {
+  test.each([200, 350])('%i writes per second with 5%% packet loss cause no suspicions', (rate) => {
     const { cluster, write, troubles } = start('abc', { loss: 0.05 })
     cluster.advanceBy(30_000)
     cluster.network.setLinks(slow)
@@ -115,7 +118,7 @@ describe('on links of 50 kB/s', () => {
     expect([troubles.has('suspicion'), troubles.has('failure')]).toEqual([false, false])
   })
 
-  test('writers share fairly, cause no suspicion, and recover within 2 s', () => {
+  test('writers share bandwidth fairly, cause no suspicions, and recover once the limit is lifted', () => {
     const { cluster, write, pressure, troubles } = start('abc', slow)
     write(6, rates)
     cluster.network.traffic.slowestMs = 0
@@ -130,10 +133,10 @@ describe('on links of 50 kB/s', () => {
     cluster.network.setLinks({ bytesPerSecond: Infinity })
     write(1, rates)
     expect(pressure('b')).toMatchObject({ limitPerSecond: Infinity, waitingKeys: 0 })
-    expect(write(2, rates)('b>c')).toBe(2000) // 2 s are a whole number of batches
+    expect(write(2, rates)('b>c')).toBe(2000) // 2 s is a whole number of batches, so the rate is exact
   })
 
-  test('a key that changes all the time still arrives', () => {
+  test("a constantly changing key isn't starved", () => {
     const { a, b, write } = start('ab', slow)
     const seen: unknown[] = []
     b.updates$.subscribe(({ key, value }) => key === 'hot' && seen.push(value))
@@ -144,7 +147,7 @@ describe('on links of 50 kB/s', () => {
     expect(seen.length).toBeGreaterThanOrEqual(3)
   })
 
-  test('a node that joins gets a large state without a suspicion', () => {
+  test('a new node downloads a large state without causing suspicions', () => {
     const { cluster, a, troubles } = start('ab')
     for (let i = 0; i < 3000; i++) a.set(`user-${i}`, value)
     cluster.advanceBy(1000)
@@ -155,7 +158,7 @@ describe('on links of 50 kB/s', () => {
   })
 })
 
-test('one slow peer gets what its link carries, and does not delay the others', () => {
+test('a slow peer receives as much as its link allows, without delaying the others', () => {
   const { cluster, write, troubles } = start('abc')
   for (const from of 'ab') cluster.network.setLink(from, 'c', slow)
   const arrived = write(10, { a: 2000 })
@@ -164,7 +167,7 @@ test('one slow peer gets what its link carries, and does not delay the others', 
   expect([...troubles]).toEqual([])
 })
 
-test('writers share processes that take 5 ms for each message fairly, and none fails', () => {
+test('writers get equal throughput, and no node is declared failed, when each message takes 5 ms of CPU', () => {
   const { cluster, write, troubles } = start('abc', {}, 5)
   const arrived = write(10, { a: 1000, b: 1000 })
   expect(arrived('a>c') / arrived('b>c')).toBeCloseTo(1, 1)
@@ -185,8 +188,8 @@ test('a busy writer does not delay a quiet one behind the same slow link', () =>
   expect(arrived('a>d')).toBeGreaterThan(200)
 })
 
-describe('a write that waits', () => {
-  /** `a` has published a lease, and then more than its link carries in 3 s. */
+describe('a throttled write', () => {
+  /** Creates a congested cluster: `a` publishes a lease, then more data than its link can carry in 3 s. */
   const congested = () => {
     const started = start('ab', slow)
     const { cluster, a } = started
@@ -196,7 +199,7 @@ describe('a write that waits', () => {
     return started
   }
 
-  test('is readable at once, is replaced by a later one, and arrives after the congestion', () => {
+  test('is readable locally right away, is replaced by later writes, and arrives once congestion clears', () => {
     const { cluster, a, b } = congested()
     const waiting: number[] = []
     a.pressure$.subscribe(({ waitingKeys }) => waiting.push(waitingKeys))
@@ -217,7 +220,7 @@ describe('a write that waits', () => {
     expect([b.peers.get(a.name)?.status, b.value(a.name, 'last')]).toEqual(['left', 1])
   })
 
-  test('replaces the previous value with a tombstone if it expires meanwhile', () => {
+  test("expires the previous value on peers if its TTL runs out while it's queued", () => {
     const { cluster, a, b } = congested()
     const kinds: string[] = []
     b.updates$.subscribe(({ key, kind, isInitial }) => key === 'lease' && !isInitial && kinds.push(kind))
@@ -230,7 +233,7 @@ describe('a write that waits', () => {
   })
 })
 
-test('rumors about a peer whose state does not fit cause few pulls', () => {
+test('rumors about a peer whose state exceeds the local limits trigger only a few pulls', () => {
   const { cluster, write } = start('abcd')
   cluster.start('full', { settings: { maxKeysPerPeer: 10 } })
   write(20, { a: 50 })

@@ -4,7 +4,7 @@ import { Victim } from './victim.js'
 const lives = Number(process.env.LIARS ?? 100)
 
 test(
-  'false messages break no limit, internal count, encoding or order of events',
+  "forged messages don't break a node's limits, internal counts, encoding or event order",
   () => {
     const seeds = fc.noShrink(fc.nat())
     fc.assert(

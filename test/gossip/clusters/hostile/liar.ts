@@ -20,11 +20,14 @@ const names = ['me', '__proto__', 'constructor', 'a:1', 'b:1', ...Array.from({ l
 const keys = ['k', '__proto__', 'a', 'b', 'c', 'd']
 const hosts = ['a', 'b', 'me', '::1', 'x'.repeat(253)]
 
-/** Generates well-formed messages with false contents. It reads the state of its target, so that the messages are not ignored. */
+/**
+ * Generates well-formed messages with false contents. It reads the victim's state to make them plausible enough not to
+ * be ignored.
+ */
 export class Liar {
   readonly #dice: Dice
   readonly #firstGeneration: number
-  /** The recent digests of the victim. */
+  /** The digests that the victim has sent, oldest first. */
   readonly asked: DigestMessage[] = []
 
   constructor(
@@ -113,7 +116,7 @@ export class Liar {
     }
   }
 
-  /** Suspicions of the victim, of its peers, and of unknown nodes. */
+  /** Generates suspicions about the victim, its peers or unknown nodes. */
   #suspicions(): readonly SuspicionReport[] | undefined {
     return this.#maybe(0.7, () => this.#list(5, () => this.#suspicion()))
   }
@@ -152,7 +155,7 @@ export class Liar {
     return this.#dice.one([0, 1, 2, 1e6, 2 ** 31, 2 ** 32, most - 1, most])
   }
 
-  /** Mostly the first generation; sometimes another one, or one from the far future. */
+  /** Usually returns the victim's first generation, and otherwise a nearby or extreme one. */
   #generation(): number {
     const generationAt = (ms: number): number => this.#firstGeneration + 1024 * ms
     if (this.#dice.chance(0.7)) return generationAt(0)

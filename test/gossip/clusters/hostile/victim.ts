@@ -18,7 +18,7 @@ import { Liar } from './liar.js'
 const keys = ['a', 'b', '__proto__', 'c']
 const addresses = ['a:1', 'b:1', 'seed:7000', '[::1]:7000']
 
-/** Random settings, with limits small enough to be reached. */
+/** Returns random settings, with limits low enough for the test to reach them. */
 const settingsOf = (dice: Dice) =>
   ({
     maxEntryBytes: 300,
@@ -37,7 +37,7 @@ const settingsOf = (dice: Dice) =>
     evaluationIntervalMs: dice.one([10, 250, 4000]),
   }) satisfies FlatOptions
 
-/** A node that receives false messages while its clock jumps and its application writes. */
+/** A node that receives forged messages while its clock jumps and its application writes. */
 export class Victim {
   readonly #dice: Dice
   readonly #cluster: RecordedCluster
@@ -74,7 +74,9 @@ export class Victim {
     this.#cluster.network.tap((message) => message.type === 'digest' && this.#liar.asked.push(message))
   }
 
-  /** Makes this many things happen, or fewer if the node gives up its name. Throws at the first violation. */
+  /**
+   * Runs `count` random steps, or fewer if the node stops because of a name conflict. Throws on the first violation.
+   */
   live(count: number): void {
     for (let i = 0; i < count; i++) {
       if (this.#node.isRunning) this.#passTime()

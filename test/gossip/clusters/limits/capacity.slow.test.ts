@@ -8,7 +8,7 @@ import {
 import { deltasIn, RecordedCluster } from '../recorded-cluster.js'
 import { hosts, observed } from '../support.js'
 
-/** Messages of a few entries. */
+/** Settings that fit only a few entries in each message. */
 const small = { maxMessageBytes: 1280, maxEntryBytes: 320, tombstoneGraceMs: 1000 }
 
 const simulateFiveNodes = (
@@ -26,7 +26,7 @@ const simulateFiveNodes = (
   })
 
 test('a node at its peer limit still resyncs its known peers', () => {
-  // the state of the unknown peer would fill every message to this node
+  // Enough state that the rejected peer's entries would fill every message to the node that's at its limit.
   const deep = Array.from({ length: 24 }, (_, i) => `k${(i * 7) % 20}`)
   const gone = ['k14', 'k15', 'k16', 'k17', 'k18', 'k19']
   const seen = { full: 0, copied: 0 }
@@ -49,7 +49,7 @@ test('a node at its peer limit still resyncs its known peers', () => {
   expect(Object.values(seen).every((count) => count > 0)).toBe(true)
 })
 
-test('a waiting peer is accepted when capacity becomes free', () => {
+test('a peer that was rejected at maxPeers is accepted once a slot frees up', () => {
   const { cluster, violations } = observed({ maxPeers: 3, failedGraceMs: 10_000 })
   cluster.startMany(hosts(5))
   cluster.advanceBy(10_000)
@@ -64,19 +64,22 @@ test('a waiting peer is accepted when capacity becomes free', () => {
   expect(violations).toEqual([])
 })
 
-test.each([1, 2, 3])('a full node accepts the remaining state after its peers delete keys (seed %i)', (seed) => {
-  const { cluster, of, violations } = observed({ ...small, maxStateBytes: 2048 }, { seed })
-  const [a, b, c] = cluster.startMany(hosts(3))
-  cluster.advanceBy(5000)
-  for (let i = 0; i < 12; i++) for (const node of [b!, c!]) node.set(`k${i}`, 'x'.repeat(100))
-  cluster.advanceBy(10_000)
-  expect(a!.entries('n1:7000').size + a!.entries('n2:7000').size).toBeLessThan(24)
-  for (let i = 0; i < 10; i++) for (const node of [b!, c!]) node.delete(`k${i}`)
-  const all = () => a!.entries('n1:7000').size === 2 && a!.entries('n2:7000').size === 2
-  expect(cluster.runUntil(all, 30_000)).toBeDefined()
-  expect(of('failed')).toEqual([])
-  expect(violations).toEqual([])
-})
+test.each([1, 2, 3])(
+  'a node at maxStateBytes accepts the remaining state after its peers delete keys (seed %i)',
+  (seed) => {
+    const { cluster, of, violations } = observed({ ...small, maxStateBytes: 2048 }, { seed })
+    const [a, b, c] = cluster.startMany(hosts(3))
+    cluster.advanceBy(5000)
+    for (let i = 0; i < 12; i++) for (const node of [b!, c!]) node.set(`k${i}`, 'x'.repeat(100))
+    cluster.advanceBy(10_000)
+    expect(a!.entries('n1:7000').size + a!.entries('n2:7000').size).toBeLessThan(24)
+    for (let i = 0; i < 10; i++) for (const node of [b!, c!]) node.delete(`k${i}`)
+    const all = () => a!.entries('n1:7000').size === 2 && a!.entries('n2:7000').size === 2
+    expect(cluster.runUntil(all, 30_000)).toBeDefined()
+    expect(of('failed')).toEqual([])
+    expect(violations).toEqual([])
+  },
+)
 
 const write = (node: string, atMs: number, keys: number, bytes: number): Action => ({
   atMs,
@@ -86,12 +89,12 @@ const write = (node: string, atMs: number, keys: number, bytes: number): Action 
   bytes,
 })
 
-test.each([1, 2, 3])('with a limit of %i peers, refused peers do not block the others', (maxPeers) => {
+test.each([1, 2, 3])("with maxPeers set to %i, rejected peers don't block the accepted ones", (maxPeers) => {
   let full = 0
   for (let seed = 1; seed <= 6; seed++) {
     const { violations, census, convergedMs } = simulateFiveNodes(seed, {
       options: { maxPeers, seedBackoffCapMs: 5000, partners: 0 },
-      // two large entries with their headers exceed one message
+      // Two large entries and their headers don't fit in one message.
       actions: [write('n3', 10_000, 20, 0), write('n1', 16_000, 9, 1000), write('n0', 30_000, 11, 1000)],
       endsMs: 47_000,
     })
@@ -102,7 +105,7 @@ test.each([1, 2, 3])('with a limit of %i peers, refused peers do not block the o
   expect(full).toBeGreaterThan(0)
 })
 
-/** A few nodes that have seen more peers come and go than their limits allow. */
+/** Creates four nodes that have seen more peers come and go than their limits can hold. */
 const afterMany = (settings: FlatOptions) => {
   const cluster = new RecordedCluster(settings)
   const nodes = cluster.join('a', 'b', 'c', 'd')
@@ -115,7 +118,7 @@ const afterMany = (settings: FlatOptions) => {
   return { cluster, nodes }
 }
 
-describe.each([{ maxPeers: 12 }, { maxStateBytes: 30_000 }])('a peer that was evicted at the limit %j', (limit) => {
+describe.each([{ maxPeers: 12 }, { maxStateBytes: 30_000 }])('a peer evicted because of the limit %j', (limit) => {
   it('is not offered repeatedly by other nodes', () => {
     const { cluster, nodes } = afterMany(limit)
     expect(deltasIn(cluster.messagesWithin(30_000)).map(({ name }) => name)).toEqual([])

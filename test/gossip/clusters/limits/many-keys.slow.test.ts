@@ -9,12 +9,15 @@ const collectGarbage = runInNewContext('gc') as () => void
 
 const usedMegabytes = (): number => {
   collectGarbage()
-  collectGarbage() // frees the buffers that the first run has found
+  collectGarbage() // frees the buffers that the first collection found
   const { heapUsed, arrayBuffers } = process.memoryUsage()
   return (heapUsed + arrayBuffers) / 1e6
 }
 
-/** Visitors that get a key each, and stay for five seconds. Returns a function that lets them come and go for some time. */
+/**
+ * Simulates visitors that each get a key and stay for five seconds. Returns a function that runs the simulation for a
+ * given number of seconds.
+ */
 const visitorsOf = (cluster: SimulatedCluster, node: Node, perSecond: number, expires: (visit: number) => boolean) => {
   let visit = 0
   return (seconds: number): void => {
@@ -29,14 +32,14 @@ const visitorsOf = (cluster: SimulatedCluster, node: Node, perSecond: number, ex
   }
 }
 
-describe('keys that come and go', () => {
-  it.each(['are deleted', 'expire'])('do not exhaust a limit that fits only the live ones if they %s', (ending) => {
-    const cluster = new SimulatedCluster({ options: { limits: { maxKeysPerPeer: 123 } } }) // a share of 110
+describe('short-lived keys', () => {
+  it.each(['are deleted', 'expire'])("that %s don't exhaust a key limit that only fits the live ones", (ending) => {
+    const cluster = new SimulatedCluster({ options: { limits: { maxKeysPerPeer: 123 } } }) // the writer's share is 110 keys
     const [a, b] = cluster.startMany(['a', 'b', 'c'])
     const problems: string[] = []
     b.diagnostics$.subscribe(({ message }) => problems.push(message))
     visitorsOf(cluster, a, 20, () => ending === 'expire')(60)
-    cluster.advanceBy(50) // on peers, values expire later by the latency
+    cluster.advanceBy(50) // values expire slightly later on peers, because of latency
     expect(b.entries(a.name)).toEqual(a.entries(a.name))
     expect(b.entries(a.name).size).toBeGreaterThan(90)
     expect(problems).toEqual([])
@@ -45,7 +48,7 @@ describe('keys that come and go', () => {
   const minutes = Number(process.env.CHURN_MINUTES ?? 3)
 
   it(
-    `take flat memory at 1,000 a second for ${minutes} minutes, and none comes back after a partition`,
+    `use constant memory at 1,000 per second for ${minutes} minutes, and don't reappear after a partition`,
     () => {
       const cluster = new SimulatedCluster({ link: { latencyMs: 2, jitterMs: 2 } })
       const [a, ...readers] = cluster.startMany(['a', 'b', 'c'])
@@ -69,13 +72,13 @@ describe('keys that come and go', () => {
         cluster.network.heal()
         run(15)
         const { entries } = cluster.node('a').own
-        expect(entries.size).toBeLessThan(5000 + 12_000) // the visitors, and the tombstones of ten rounds and a heartbeat
+        expect(entries.size).toBeLessThan(5000 + 12_000) // current visitors, plus tombstones from ten rounds and one heartbeat interval
         for (const reader of readers) expect(Math.abs(reader.entries(a.name).size - 5000)).toBeLessThan(200)
         megabytes.push(usedMegabytes())
       }
       cluster.advanceBy(6000)
       expect([differences(cluster), returned]).toEqual([[], []])
-      // Only a rise counts: Jest may free the memory of an earlier test file at any time.
+      // Only count increases, because Jest may free an earlier test file's memory at any time.
       const rises = megabytes.map((used, minute) => used - Math.min(...megabytes.slice(0, minute + 1)))
       expect(Math.max(...rises)).toBeLessThan(8)
       if (process.env.CHURN_MINUTES) console.log(`MB after each minute: ${megabytes.map(Math.round).join(' ')}`)
@@ -84,7 +87,7 @@ describe('keys that come and go', () => {
   )
 })
 
-test('the default limits hold 100,000 keys on each of three nodes, and a fourth node copies all of them', () => {
+test('the default limits allow 100,000 keys on each of three nodes, and a fourth node replicates them all', () => {
   const cluster = new SimulatedCluster()
   const writers = cluster.startMany(['a', 'b', 'c'])
   cluster.advanceBy(3000)

@@ -6,10 +6,10 @@ import type { FlatOptions } from '../../../../src/gossip/node/options/config.js'
 import { RecordedCluster, type RecordedNode } from '../recorded-cluster.js'
 import { hosts } from '../support.js'
 
-/** Emits the new address of each simulated host. */
+/** One subject per simulated host, which emits the host's new address when it moves. */
 const mockMoves = new Map<string, Subject<Address>>()
 
-// All simulated nodes share the network interfaces of one process, so the test tells each of them when it has moved.
+// All simulated nodes share one process's network interfaces, so the test has to tell each node when it has moved.
 jest.mock('../../../../src/gossip/node/peering/local-address.js', (): typeof LocalAddress => ({
   ...jest.requireActual<typeof LocalAddress>('../../../../src/gossip/node/peering/local-address.js'),
   isDiscovered: () => true,
@@ -20,7 +20,7 @@ jest.mock('../../../../src/gossip/node/peering/address-moves.js', (): typeof Add
 
 const names = hosts(8)
 
-/** Eight nodes, each at the address `old-` and its name. The seed `service` always leads to n0. */
+/** Creates eight settled nodes, each advertising `old-<name>`. The `service` seed always resolves to n0. */
 const settled = (settings: FlatOptions = {}, seed = 1) => {
   const cluster = new RecordedCluster(settings, { seed })
   cluster.network.setDns('service', ['n0'])
@@ -35,7 +35,9 @@ const settled = (settings: FlatOptions = {}, seed = 1) => {
     events.length = 0
     updates.length = 0
   }
-  /** Cuts these hosts off for so long, and then gives them new addresses. The old ones stay silent. */
+  /**
+   * Disconnects the given hosts for `offlineMs`, then gives them new addresses. Their old addresses stop responding.
+   */
   const move = (movers: readonly string[], offlineMs = 0): void => {
     cluster.network.partition(...movers.map((host) => [host]))
     cluster.advanceBy(offlineMs)
@@ -57,7 +59,7 @@ const expectAddressesKnown = (nodes: readonly RecordedNode[], movers: readonly s
 }
 
 test.each([1, 5, 8])(
-  'if %i of 8 nodes move at once, all learn the addresses without a membership event or an update [slow]',
+  'when %i of 8 nodes change address together, all nodes learn of it without emitting events or updates [slow]',
   (count) => {
     const { cluster, nodes, move } = settled({}, count)
     move(hosts(count), 1300)
@@ -67,7 +69,7 @@ test.each([1, 5, 8])(
   },
 )
 
-test('a node that gets no rumor and never hears from the mover learns its address from the exchanges with others [slow]', () => {
+test("a node learns a peer's new address through exchanges with others, without rumors or a direct link [slow]", () => {
   const { cluster, nodes, move } = settled({ rumorFanout: 0 })
   cluster.network.cut('n1', 'n2')
   move(['n1'])
@@ -75,7 +77,7 @@ test('a node that gets no rumor and never hears from the mover learns its addres
   expectAddressesKnown(nodes, ['n1'])
 })
 
-test('a delayed delta from before a move does not bring the former address back', () => {
+test("a delayed delta from before an address change doesn't restore the old address", () => {
   const { cluster, nodes, move } = settled()
   const delayed = nodes[1]!.delta({ fromVersion: 1 })
   move(['n1'])
@@ -84,7 +86,7 @@ test('a delayed delta from before a move does not bring the former address back'
   expectAddressesKnown(nodes, ['n1'])
 })
 
-test('a node that moves during a long outage recovers, and is not reported as restarted [slow]', () => {
+test('a node that changes address during a long outage is reported as recovered, not restarted [slow]', () => {
   const { cluster, nodes, move } = settled()
   move(['n1'], 20_000)
   // The simulated host stays the same, so its closed connections still deliver messages with the old address for a while.

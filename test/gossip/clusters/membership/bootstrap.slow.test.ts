@@ -6,10 +6,11 @@ const hostsOf = (prefix: string, count: number): string[] => Array.from({ length
 const below = ({ random }: SimulatedCluster, limit: number): number => Math.floor(random() * limit)
 
 /**
- * Starts pods behind one DNS name, at random times within `spreadMs`. DNS shows a pod up to 2 s after its start, and the network of
- * every fourth pod comes up to 5 s late.
+ * Starts pods behind one DNS name, at random times within `spreadMs`. A pod appears in DNS up to 2 s after it starts,
+ * and about one in four gets its network up to 5 s late.
  *
- * Returns the pods that joined without knowing a node that had joined before them. Such a pod is a second owner of that node's keys.
+ * Returns the pods that became ready without knowing a node that had joined earlier. Such a pod would be a second owner
+ * of that node's keys.
  */
 const startPods = (cluster: SimulatedCluster, hosts: readonly string[], spreadMs: number): string[] => {
   const { scheduler, network } = cluster
@@ -19,7 +20,7 @@ const startPods = (cluster: SimulatedCluster, hosts: readonly string[], spreadMs
   const secondOwners: string[] = []
   const connect = (): void => network.partition(...[...offline].map((host) => [host]))
   const judge = (host: string, pod: Gossip): void => {
-    // Gossip needs a moment to spread a pod that has just joined a cluster of others.
+    // Allow 500 ms for news of a recently joined pod to spread.
     const earlier = joined.filter(({ atMs }, i) => i === 0 || atMs < scheduler.now() - 500)
     if (earlier.some((other) => !pod.peers.has(`${other.host}:7000`))) secondOwners.push(host)
     joined.push({ host, atMs: scheduler.now() })
@@ -39,7 +40,7 @@ const startPods = (cluster: SimulatedCluster, hosts: readonly string[], spreadMs
   return secondOwners
 }
 
-test('none of 500 pods that start in pairs beside a running cluster becomes a second owner', () => {
+test('pods that start in pairs alongside a running cluster never become duplicate owners (500 pods)', () => {
   const secondOwners = Array.from({ length: 250 }, (_, seed) => {
     const cluster = new SimulatedCluster({ seed, link })
     cluster.startMany(hostsOf('old', 1 + (seed % 3)))
@@ -49,7 +50,7 @@ test('none of 500 pods that start in pairs beside a running cluster becomes a se
   expect(secondOwners.flat()).toEqual([])
 })
 
-test('none of 200 cold starts of two to six pods has a second owner', () => {
+test('cold starts of two to six pods never produce duplicate owners (200 runs)', () => {
   const secondOwners = Array.from({ length: 200 }, (_, seed) => {
     const cluster = new SimulatedCluster({ seed, link })
     const spreadMs = [1, 1000, 8000][seed % 3]!
@@ -58,7 +59,7 @@ test('none of 200 cold starts of two to six pods has a second owner', () => {
   expect(secondOwners.flat()).toEqual([])
 })
 
-test('a node joins only with all old values of busy peers, and its peers give it no key before', () => {
+test("a new node has all of its busy peers' existing values when it's ready, and they don't list it before then", () => {
   const cluster = new SimulatedCluster({ link: { latencyMs: 2, jitterMs: 2 } })
   const old = cluster.startMany(['a', 'b', 'c'])
   for (let i = 0; i < 9000; i++) {
@@ -85,7 +86,7 @@ test('a node joins only with all old values of busy peers, and its peers give it
 test.each([
   ['another key never', { encryptionKeys: [Buffer.alloc(32).toString('base64')] }, undefined],
   ['another cluster name after 5 minutes', { cluster: 'other' }, 300_000],
-])('a node bootstraps a cluster beside a seed with %s', (_, options, afterMs) => {
+])('a node whose seed has %s', (_, options, afterMs) => {
   const cluster = new SimulatedCluster()
   cluster.start('other', { options })
   const a = cluster.start('a', { seeds: ['a', 'other'] })
@@ -93,7 +94,7 @@ test.each([
   expect(tookMs && Math.round(tookMs / 10_000) * 10_000).toBe(afterMs)
 })
 
-test('a refusal delays the bootstrap for 90 s after the seed has fallen silent', () => {
+test('a node that a seed has refused waits 90 s after the seed goes silent before bootstrapping', () => {
   const cluster = new SimulatedCluster()
   cluster.start('other', { options: { cluster: 'other' } })
   const a = cluster.start('a', { seeds: ['a', 'other'] })
@@ -103,7 +104,7 @@ test('a refusal delays the bootstrap for 90 s after the seed has fallen silent',
   expect(tookMs && Math.round(tookMs / 10_000) * 10_000).toBe(90_000)
 })
 
-test('a node that cannot join reports that after 45 s, and again each minute', () => {
+test("a node that can't join reports not-joined after 45 s, then once a minute", () => {
   const cluster = new SimulatedCluster()
   const seconds: number[] = []
   cluster.start('worker', { seeds: ['nowhere'] }).diagnostics$.subscribe(({ kind }) => {
@@ -113,7 +114,7 @@ test('a node that cannot join reports that after 45 s, and again each minute', (
   expect(seconds).toEqual([45, 105, 165])
 })
 
-test('a node bootstraps a cluster at once beside another cluster in its range of ports', () => {
+test('a node bootstraps immediately even if another cluster is running in its port range', () => {
   const cluster = new SimulatedCluster()
   cluster.start('other', { seeds: [], options: { cluster: 'other', host: '127.0.0.1', port: 7001 } })
   const a = cluster.start('127.0.0.1', { options: { seeds: '127.0.0.1:7000-7003' } })
@@ -126,7 +127,7 @@ test('a node bootstraps a cluster at once beside another cluster in its range of
 test.each([
   [undefined, 1],
   [{ aloneAfterMs: 10_000 }, 3],
-])('a single seed that restarts with the bootstrap %j joins with %i members', (bootstrap, members) => {
+])('when the only seed restarts with bootstrap set to %j, it becomes ready with %i member(s)', (bootstrap, members) => {
   const cluster = new SimulatedCluster({ options: { seeds: 'a:7000', bootstrap } })
   cluster.startMany(['a', 'b', 'c'])
   cluster.advanceBy(20_000)
