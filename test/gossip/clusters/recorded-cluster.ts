@@ -17,7 +17,7 @@ import { generationAt } from '../core/support/settings.js'
 
 type Values = Record<string, Json>
 
-/** The envelope of a forged message. By default it comes from a node that does not exist. */
+/** Returns the envelope for a forged message. The default sender is a node that doesn't exist. */
 export const from = (
   sender: Sender = { name: 'teller', address: addressOf('teller'), generation: generationAt(0) },
 ) => ({
@@ -25,13 +25,13 @@ export const from = (
   sender,
 })
 
-/** A node with a record of its public streams. A test can also give it forged messages. */
+/** Wraps a node and records its updates, membership events and diagnostics. Tests can also inject forged messages. */
 export class RecordedNode {
   readonly updates: Update<Values>[] = []
   readonly events: MembershipEvent[] = []
   readonly diagnostics: Diagnostic[] = []
   readonly gossip: Gossip<Values>
-  /** The state of the node, for reading only. */
+  /** The node's internal state. Don't modify it. */
   readonly state: Pick<ReturnType<SimulatedCluster['node']>, 'own' | 'peers'>
   readonly #problems = new Subject<TransportProblem>()
   readonly #forged = new Subject<Received>()
@@ -58,7 +58,7 @@ export class RecordedNode {
     return this.gossip.status !== 'stopped'
   }
 
-  /** The sender in this node's messages. */
+  /** The `sender` field of this node's messages. */
   get sender(): Sender {
     const { name, address, generation } = this.state.own
     return { name, address, generation }
@@ -69,19 +69,19 @@ export class RecordedNode {
     return Object.fromEntries([...this.state.peers.all()].map(({ name, status }) => [name, status]))
   }
 
-  /** The values that this node stores of a peer or of itself; `undefined` for an unknown peer. */
+  /** Returns the values that this node holds for a peer or for itself, or `undefined` if the peer is unknown. */
   valuesOf(name: string): Values | undefined {
     const { own, peers } = this.state
     const member = name === own.name ? own : peers.get(name)
     return member && liveMap(member.entries)
   }
 
-  /** The kinds of its membership events about a peer, in order. */
+  /** Returns the kinds of the membership events emitted for a peer, in order. */
   eventsOf(peer: string): string[] {
     return this.events.filter((event) => event.peer === peer).map(({ kind }) => kind)
   }
 
-  /** Its updates of a peer in order, such as `set k@3`. */
+  /** Returns the updates received from a peer, in order, as strings like `set k@3`. */
   updatesOf(peer: string): string[] {
     return this.updates.filter((update) => update.peer === peer).map((u) => `${u.kind} ${u.key}@${u.version}`)
   }
@@ -90,36 +90,36 @@ export class RecordedNode {
     return this.diagnostics.filter((diagnostic) => diagnostic.kind === kind)
   }
 
-  /** A delta about this node, with its current heartbeat. */
+  /** Builds a delta that describes this node, with its current heartbeat. */
   delta(parts: Partial<Delta> = {}): Delta {
     return delta({ ...this.sender, heartbeat: this.state.own.heartbeat, ...parts })
   }
 
   /**
-   * Hands the node a message at once, as if over a connection with a certificate, so that it may introduce any peer. Returns the list of
-   * the node's answers on that connection, which grows with later answers.
+   * Delivers a message synchronously, as if over a certificate-authenticated connection, so the sender may introduce
+   * any peer. Returns the node's replies on that connection. Later replies are appended to the same array.
    */
   receive(message: Message): Message[] {
     const { name } = message.sender
     return this.#arrive(right(message), `${name}:40000`, [name])
   }
 
-  /** Like `receive`, for data that the codec has refused. */
+  /** Like `receive`, but for data that the codec rejected. */
   receiveInvalid(error: WireError): Message[] {
     return this.#arrive(left(error), 'somewhere:40000')
   }
 
-  /** Hands the node a problem of its transport. */
+  /** Injects a transport problem into the node. */
   receiveProblem(problem: TransportProblem): void {
     this.#problems.next(problem)
   }
 
-  /** Hands the node a rumor with these deltas. */
+  /** Delivers a rumor containing the given deltas. */
   tell(...deltas: readonly Delta[]): Message[] {
     return this.receive({ type: 'rumor', ...from(), deltas })
   }
 
-  /** Hands the node a digest, and returns its reply. */
+  /** Delivers a digest and returns the node's reply. */
   replyTo(rows: readonly DigestRow[], parts: Partial<DigestMessage> = {}) {
     const digest = { type: 'digest', ...from(), exchange: 1, to: `${this.host}:7000`, complete: true, rows } as const
     return this.receive({ ...digest, ...parts }).find((answer) => answer.type === 'reply')!

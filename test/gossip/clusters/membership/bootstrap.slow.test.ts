@@ -140,7 +140,7 @@ test.each([
   expect([atJoin, a.members.size]).toEqual([[members], 3])
 })
 
-test('a node bootstraps one cluster after 3 s with the nodes that are joining at the other seeds', () => {
+test('nodes that start together and list each other as seeds bootstrap a single cluster after 3 s', () => {
   const cluster = new SimulatedCluster()
   const nodes = cluster.startMany(['a', 'b', 'c'], { seeds: ['a', 'b', 'c'] })
   const states = () => nodes.map(({ status, members }) => `${status} ${members.size}`)
@@ -150,7 +150,7 @@ test('a node bootstraps one cluster after 3 s with the nodes that are joining at
   expect(states()).toEqual(Array(3).fill('ready 3'))
 })
 
-test('a node that wakes from a long pause and reaches nobody owns keys once it has declared all peers failed', () => {
+test('a node that resumes isolated after a long pause owns keys once it has declared all peers failed', () => {
   const cluster = new SimulatedCluster()
   const [, b] = cluster.startMany(['a', 'b', 'c'])
   cluster.advanceBy(10_000)

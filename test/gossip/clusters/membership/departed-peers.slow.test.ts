@@ -20,7 +20,7 @@ const eventsOf = (gossip: Gossip): MembershipEvent[] => {
 const kindsAbout = (name: string, events: readonly MembershipEvent[]): string[] =>
   events.filter(({ peer }) => peer === `${name}:7000`).map(({ kind }) => kind)
 
-/** The bytes of three idle minutes, those for dead addresses included. */
+/** Returns the bytes sent during three idle minutes, including those sent to dead addresses. */
 const idleBytes = (cluster: SimulatedCluster): number => {
   let bytes = 0
   cluster.advanceBy(20_000)
@@ -37,7 +37,7 @@ describe('a cluster that has replaced 30 pods', () => {
     [3, 'crash'],
     [12, 'leave'],
     [12, 'crash'],
-  ] as const)('has at most 1.2 times the idle traffic of a new one: %d nodes, and pods that %s', (count, end) => {
+  ] as const)('has less than 1.2x its original idle traffic (%d nodes, pods %s)', (count, end) => {
     const cluster = started(count)
     const bytesBefore = idleBytes(cluster)
     for (const name of names('pod', 30)) {
@@ -50,7 +50,7 @@ describe('a cluster that has replaced 30 pods', () => {
   })
 })
 
-test('a small cluster stays at rest while it collects the tombstones of a deploy', () => {
+test("a small cluster's idle traffic stays low while it garbage-collects 30 tombstones", () => {
   const cluster = started(3)
   const bytesBefore = idleBytes(cluster)
   for (const key of names('key', 30)) {
@@ -61,7 +61,7 @@ test('a small cluster stays at rest while it collects the tombstones of a deploy
   expect(idleBytes(cluster) / bytesBefore).toBeLessThan(1.2)
 })
 
-test('a peer that left is forgotten with its values after a minute, and a failed one is kept', () => {
+test('a peer that left is forgotten after a minute, along with its values, but a failed peer is kept', () => {
   const cluster = started(4)
   for (const name of ['old2', 'old3']) cluster.gossip(name).set('key', name)
   cluster.advanceBy(1000)
@@ -74,15 +74,18 @@ test('a peer that left is forgotten with its values after a minute, and a failed
   expect(values()).toEqual([undefined, 'old3'])
 })
 
-/** Digests of 1 kB are partial at 40 nodes, as the default ones are at a few hundred. */
+/** With 1 kB digests, 40 nodes send partial digests, just as a few hundred nodes would with the default size. */
 const sizes = [
   { count: 5, settings: {} },
   { count: 12, settings: {} },
   { count: 40, settings: { maxDigestBytes: 1024 } },
 ]
 
-describe.each(sizes)('among $count nodes, a node that has missed a deploy', ({ count, settings }) => {
-  /** `old1` is away while `old2` and `old3` leave. Two nodes start just before it returns, so they never hear of these. */
+describe.each(sizes)('in a cluster of $count, a node that misses a deploy', ({ count, settings }) => {
+  /**
+   * Pauses or partitions `old1` while `old2` and `old3` leave. Two new nodes start just before it returns, too late to
+   * have heard of the nodes that left.
+   */
   const afterDeploy = (seed: number, awayMs: number, fault: 'pause' | 'partition') => {
     const cluster = started(count, seed, settings)
     const events = eventsOf(cluster.gossip('old1'))
@@ -99,7 +102,7 @@ describe.each(sizes)('among $count nodes, a node that has missed a deploy', ({ c
     return { cluster, events, eventsOfNew: eventsOfNew.flat() }
   }
 
-  it.each([40_000, 80_000])('in a pause of %d ms sees the old peers leave, and brings none back', (awayMs) => {
+  it.each([40_000, 80_000])("during a %d ms pause sees the old peers leave, and doesn't resurrect them", (awayMs) => {
     for (let seed = 1; seed <= 40 / count; seed++) {
       const { cluster, events, eventsOfNew } = afterDeploy(seed, awayMs, 'pause')
       for (const name of ['old2', 'old3']) {
@@ -110,7 +113,7 @@ describe.each(sizes)('among $count nodes, a node that has missed a deploy', ({ c
     }
   })
 
-  it('in a partition learns afterwards that the old peers have left', () => {
+  it('during a partition later learns that the old peers left', () => {
     for (let seed = 1; seed <= 40 / count; seed++) {
       const { cluster, events, eventsOfNew } = afterDeploy(seed, 80_000, 'partition')
       for (const name of ['old2', 'old3']) {
@@ -122,8 +125,8 @@ describe.each(sizes)('among $count nodes, a node that has missed a deploy', ({ c
   })
 })
 
-// A process that is only paused finds the goodbyes in its sockets. A suspended machine receives nothing.
-test('a suspended node with partial digests reports no failure of the 15 peers that have left meanwhile', () => {
+// A paused process would find the leave messages in its sockets, but a suspended machine receives nothing.
+test('a node with partial digests reports 15 peers that left during its suspension as left, not failed', () => {
   const cluster = started(40, 1, { maxDigestBytes: 1024 })
   const events = eventsOf(cluster.gossip('old1'))
   cluster.pause('old1')
@@ -137,7 +140,8 @@ test('a suspended node with partial digests reports no failure of the 15 peers t
   expect(events.map(({ kind }) => kind)).toEqual(Array(15).fill('left'))
 })
 
-// In the second half of its grace time a peer is stored, but not gossiped. Its next generation must still spread.
+// During the second half of its grace period, a peer is still stored but no longer gossiped. Its next generation must
+// spread anyway.
 test.each([
   [2, 'leave', 10_000],
   [2, 'leave', 40_000],
@@ -145,7 +149,7 @@ test.each([
   [8, 'crash', 20_000],
   [8, 'crash', 40_000],
 ] as const)(
-  'a node that restarts before it is forgotten is accepted within 5 s: %d nodes, %s %d ms ago',
+  "a node that restarts before it's forgotten is accepted within 5 s (%d nodes, %s %d ms earlier)",
   (count, end, goneMs) => {
     const cluster = started(count - 1, 1, { failedGraceMs: 60_000 })
     const options = { name: 'gone' }

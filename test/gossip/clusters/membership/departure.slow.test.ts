@@ -1,11 +1,11 @@
 import { hosts, observed } from '../support.js'
 
-// A goodbye is lost if it reaches only nodes that leave at the same time.
+// A leave message would be lost if it only reached nodes that are also leaving.
 test.each([
   [14, 20, 1],
   [14, 20, 2],
   [40, 64, 1],
-])('when %i of %i nodes leave at once, none of them is declared failed (seed %i)', (leaving, nodes, seed) => {
+])('when %i of %i nodes leave at the same time, none is declared failed (seed %i)', (leaving, nodes, seed) => {
   const { cluster, of } = observed({}, { seed, checked: false })
   const names = hosts(nodes)
   cluster.startMany(names)

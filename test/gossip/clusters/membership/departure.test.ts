@@ -6,7 +6,7 @@ import { delta, set } from '../../core/support/make.js'
 import { deltasIn, RecordedCluster } from '../recorded-cluster.js'
 import { hosts } from '../support.js'
 
-/** b writes this many values of 100 characters and leaves at once. Returns what a has seen. */
+/** Has b write `count` 100-character values and leave immediately. Returns the events and keys that a saw. */
 const afterLastWrites = (count: number, settings: FlatOptions) => {
   const cluster = new RecordedCluster(settings)
   const [a, b] = cluster.join('a', 'b')
@@ -20,23 +20,23 @@ const afterLastWrites = (count: number, settings: FlatOptions) => {
 
 const smallMessages = { maxMessageBytes: 2048, maxEntryBytes: 512 }
 
-describe('the last writes of a node that leaves', () => {
+describe("a leaving node's final writes", () => {
   it.each([
     ['in one message', 1, {}],
     ['even if rumors are off', 1, { rumorFanout: 0 }],
     ['in several messages', 50, smallMessages],
-  ])('arrive before it is reported as left, %s', (_, count, settings) => {
+  ])('arrive before the `left` event, %s', (_, count, settings) => {
     expect(afterLastWrites(count, settings).kinds).toEqual([...Array<string>(count).fill('set'), 'left'])
   })
 
-  it('arrive from the oldest on if there are too many, and the departure arrives, too [slow]', () => {
+  it('arrive oldest first if there are too many to send, followed by the `left` event [slow]', () => {
     const { kinds, keys } = afterLastWrites(2000, smallMessages)
     expect(kinds.at(-1)).toBe('left')
     expect(keys.length).toBeGreaterThan(50)
     expect(keys).toEqual(hosts(keys.length, 'k'))
   })
 
-  it('arrive if they were still waiting for a push', () => {
+  it('arrive even if they were still waiting to be pushed', () => {
     const cluster = new RecordedCluster()
     const [a, b] = cluster.join('a', 'b')
     b.gossip.set('x', 0)
@@ -48,7 +48,7 @@ describe('the last writes of a node that leaves', () => {
     expect(a.valuesOf('b')).toMatchObject({ x: 0, k: 1 })
   })
 
-  it('arrive even if its whole map does not fit into one message', () => {
+  it("arrive even if its whole map doesn't fit in one message", () => {
     const cluster = new RecordedCluster({ maxMessageBytes: 8192, maxEntryBytes: 512, rumorFanout: 0 })
     const [a, b] = cluster.join('a', 'b')
     for (const key of hosts(500, 'k')) b.gossip.set(key, `value ${key}`)
@@ -59,8 +59,8 @@ describe('the last writes of a node that leaves', () => {
     expect(a.updates).toHaveLength(510)
   })
 
-  describe('for a paused reader that lacks a collected tombstone', () => {
-    /** The writer has so many old keys, and leaves during the pause. */
+  describe('to a paused reader that missed a garbage-collected tombstone', () => {
+    /** Gives the writer `oldKeys` keys and has it leave while the reader is paused. Returns the resumed reader. */
     const readerAfterPause = (oldKeys: number) => {
       const windows = { initialWindowBytes: 300, maxWindowBytes: 300 }
       const cluster = new RecordedCluster({ ...smallMessages, ...windows, tombstoneGraceMs: 500 })
@@ -68,7 +68,7 @@ describe('the last writes of a node that leaves', () => {
       for (const key of hosts(oldKeys, 'k')) b.gossip.set(key, 'x'.repeat(100))
       cluster.until(() => a.updates.length === oldKeys, 10_000)
       cluster.pause('a')
-      // The reader has no credit for this value, so it is sent none of the later writes either.
+      // This value exceeds the reader's credit, so the later writes aren't sent to it either.
       b.gossip.set('large', 'x'.repeat(400))
       b.gossip.delete('k0')
       cluster.advanceBy(2000)
@@ -81,7 +81,7 @@ describe('the last writes of a node that leaves', () => {
       return a
     }
 
-    it('arrive as the whole map', () => {
+    it('arrive as a full copy of the map', () => {
       expect([...readerAfterPause(20).gossip.entries('b').keys()]).toEqual([
         ...hosts(20, 'k').slice(1),
         'large',
@@ -89,14 +89,14 @@ describe('the last writes of a node that leaves', () => {
       ])
     })
 
-    it('begin no resync if the map is too large to finish it [slow]', () => {
+    it("don't start a resync if the map is too large for it to finish [slow]", () => {
       expect(readerAfterPause(120).state.peers.get('b')).toMatchObject({ maxVersion: 120, resync: undefined })
     })
   })
 })
 
-describe('a goodbye', () => {
-  it('goes to `goodbyeFanout` peers, and to the last one that has started an exchange', () => {
+describe('a leave message', () => {
+  it('goes to `goodbyeFanout` peers, plus the last peer that started an exchange', () => {
     const cluster = new RecordedCluster({ goodbyeFanout: 2 })
     cluster.join(...hosts(6))
     const sent = cluster.recordMessages()
@@ -105,13 +105,13 @@ describe('a goodbye', () => {
     const told = sent.filter((each) => each.from === 'n5' && deltasIn([each]).some(({ status }) => status === 'left'))
     const targets = new Set(told.map(({ to }) => to))
     expect([2, 3]).toContain(targets.size)
-    expect(told).toHaveLength(2 * targets.size) // over the open connection, and over a new one
+    expect(told).toHaveLength(2 * targets.size) // once over the open connection and once over a new one
   })
 
   it.each([
     { maxMessageBytes: 1400, maxEntryBytes: 300, joins: 4 },
     { maxMessageBytes: 65_536, joins: 100 },
-  ])('arrives despite $joins pending joins, in messages of $maxMessageBytes bytes', ({ joins, ...limits }) => {
+  ])('arrives despite $joins pending joins, with maxMessageBytes set to $maxMessageBytes', ({ joins, ...limits }) => {
     const cluster = new RecordedCluster({ ...limits, goodbyeFanout: 400 })
     const [a, b] = cluster.join('a', 'b')
     a.tell(...hosts(joins).map((name) => delta({ name })))
@@ -120,7 +120,7 @@ describe('a goodbye', () => {
     expect(b.statuses.a).toBe('left')
   })
 
-  it('includes the departure of a peer whose goodbye has just arrived', () => {
+  it('also announces a peer whose own leave message has just arrived', () => {
     const cluster = new RecordedCluster()
     const [a, b, c] = cluster.join('a', 'b', 'c')
     cluster.network.partition(['b'])
@@ -132,7 +132,7 @@ describe('a goodbye', () => {
   })
 })
 
-describe('a peer whose goodbye overtakes its join', () => {
+describe('a peer whose leave message overtakes its join', () => {
   it.each([
     ['joins, writes and leaves if it left after this node started', 4000, ['joined', 'set', 'left']],
     ['stays hidden if it left before this node started', 6000, []],
@@ -144,14 +144,14 @@ describe('a peer whose goodbye overtakes its join', () => {
     expect(kinds).toEqual(expected)
   })
 
-  it('takes no capacity from a failed peer if it stays hidden', () => {
+  it("doesn't evict a failed peer if it stays hidden", () => {
     const a = new RecordedCluster({ ...smallMessages, maxStateBytes: 2048 }).add('a')
     const entries = [1, 2, 3].map((version) => set(version, `k${version}`, 'x'.repeat(400)))
     a.tell(delta({ name: 'f', status: 'failed', entries }), delta({ name: 'l', status: 'left', ageMs: 10, entries }))
     expect(a.statuses).toEqual({ f: 'failed', l: 'left' })
   })
 
-  it('reaches all nodes with the value that it has set in between [slow]', async () => {
+  it('still gets the value that it set in between to every node [slow]', async () => {
     const cluster = new RecordedCluster({}, { link: { latencyMs: 1, jitterMs: 1 } })
     const nodes = cluster.join(...hosts(10))
     for (const name of hosts(3, 'script')) {
@@ -165,7 +165,7 @@ describe('a peer whose goodbye overtakes its join', () => {
   })
 })
 
-test('the repetition of batched writes does not delay a goodbye on a slow link', () => {
+test("resending batched writes doesn't delay a leave message on a slow link", () => {
   const cluster = new RecordedCluster()
   const [writer, ...readers] = cluster.join('a', 'b', 'c', 'd')
   const renew = (job: number) => writer.gossip.set(`lease:${job % 100}`, 'x'.repeat(1000), { ttlMs: 120_000 })
@@ -187,7 +187,7 @@ test.each([
   { peers: 'a peer beside two that hang', size: 3, hanging: 2 },
   { peers: '15 peers [slow]', size: 15 },
 ])(
-  'just after a short cut, the last write and the goodbye of a node reach $peers',
+  "just after a brief outage, a node's last write and leave message reach $peers",
   ({ size, hanging = 0, encryptionKeys }) => {
     const cluster = new SimulatedCluster({ options: { encryptionKeys } })
     const readers = cluster.startMany(hosts(size)).slice(hanging)
@@ -203,7 +203,7 @@ test.each([
     pod.set('step', 'last')
     cluster.leave('pod')
     cluster.advanceBy(500)
-    cluster.network.isolate('machine') // the network of a container ends with it
+    cluster.network.isolate('machine') // a container's network disappears when it exits
     cluster.advanceBy(2000)
     for (const reader of readers) {
       expect(reader.peers.get(pod.name)?.status).toBe('left')
@@ -212,7 +212,7 @@ test.each([
   },
 )
 
-test('on a slow link, the goodbye of a large map does not overtake its last writes', () => {
+test("on a slow link, a leave message doesn't overtake a large batch of final writes", () => {
   const cluster = new SimulatedCluster({ link: { bytesPerSecond: 1_000_000 } })
   const [reader, writer] = cluster.startMany(['reader', 'writer'])
   cluster.advanceBy(1000)

@@ -1,4 +1,4 @@
-// Two environments run one program, so they have the same cluster name. Only their seeds and the names of their nodes differ.
+// Two environments run the same program, so they share a cluster name. Only their seeds and node names differ.
 import { storeSeeds } from '../../../../src/features/storage/index.js'
 import { differences, memoryStore, SimulatedCluster } from '../../../../src/tools/testing/index.js'
 
@@ -10,7 +10,7 @@ beforeEach(() => {
 const start = (name: string, host: string, seed: string) => cluster.start(host, { seeds: [seed], options: { name } })
 const peersOf = (host: string): string[] => [...cluster.gossip(host).peers.keys()].toSorted()
 
-describe('a staging node at the address of a failed production node', () => {
+describe("a staging node that reuses a failed production node's address", () => {
   beforeEach(() => {
     start('production-0', 'p0', 'p0')
     start('production-1', 'reused', 'p0')
@@ -25,14 +25,14 @@ describe('a staging node at the address of a failed production node', () => {
     expect(peersOf('reused')).toEqual(['staging-0'])
   }
 
-  it.each([0, 60_000])('stays in its cluster if it starts %i ms after the failure', async (delayMs) => {
+  it.each([0, 60_000])('stays in its own cluster if it starts %i ms after the failure', async (delayMs) => {
     start('staging-0', 's0', 's0')
     cluster.advanceBy(delayMs)
     start('staging-1', 'reused', 's0')
     await expectTwoClusters()
   })
 
-  it('stays in its cluster while it waits for the members that its store lists', async () => {
+  it('stays in its own cluster while waiting for the members listed in its store', async () => {
     const seeds = storeSeeds(memoryStore())
     await cluster.settle(cluster.start('s0', { options: { name: 'staging-0', seeds } }).ready())
     cluster.pause('s0')
@@ -42,7 +42,7 @@ describe('a staging node at the address of a failed production node', () => {
     await expectTwoClusters()
   })
 
-  it('stays in its cluster when the production node returns at another address', async () => {
+  it('stays in its own cluster when the production node returns at another address', async () => {
     start('staging-0', 's0', 's0')
     start('staging-1', 'reused', 's0')
     cluster.advanceBy(1000)
@@ -55,7 +55,7 @@ describe('a staging node at the address of a failed production node', () => {
 test.each([
   { side: 'with', replaced: ['a0', 'a1'] },
   { side: 'without', replaced: ['b0', 'b1'] },
-])('a partition heals after each process of the side $side the seed was replaced', ({ replaced }) => {
+])('a partition heals even if every process on the side $side the seed has been replaced', ({ replaced }) => {
   for (const host of ['a0', 'a1', 'b0', 'b1']) start(`old-${host}`, host, 'a0')
   cluster.advanceBy(5000)
   cluster.network.partition(['a0', 'a1'], ['b0', 'b1'])

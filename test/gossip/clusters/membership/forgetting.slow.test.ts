@@ -11,12 +11,12 @@ test('all nodes forget a dead peer after `failedGraceMs`, even while new nodes k
   cluster.crash('dead')
   const diedMs = cluster.scheduler.now()
   for (let i = 0; i < 24; i++) {
-    // each joins through the previous newcomer, which never met the dead peer
+    // Each node joins through the previous newcomer, which never met the dead peer.
     cluster.start(`new${i}`, { seeds: [i === 0 ? 'b' : `new${i - 1}`, 'a'] })
     cluster.advanceBy(2500)
   }
   const about = events.filter(({ peer, atMs }) => peer === 'dead' && atMs > diedMs)
-  // nodes that joined after the failure get no events about the dead peer
+  // Nodes that start after the crash is detected must not see the dead peer join.
   const announced = about.filter(({ kind }) => kind === 'joined')
   for (const { atMs } of announced) expect(atMs).toBeLessThan(diedMs + detectionMs)
   const forgotten = about.filter(({ kind }) => kind === 'forgotten')

@@ -5,7 +5,10 @@ import { RecordedCluster } from '../recorded-cluster.js'
 
 const failedGraceMs = 60_000
 
-/** Three nodes. The third is cut off, and the others have just declared it failed. `early` are the messages of their first seconds. */
+/**
+ * Creates three nodes, partitions the third, and runs until the others declare it failed. `early` holds the messages
+ * sent before the partition.
+ */
 const withOneFailed = () => {
   const cluster = new RecordedCluster({ failedGraceMs })
   const sent = cluster.recordMessages()
@@ -20,7 +23,7 @@ const withOneFailed = () => {
 }
 
 describe('a failed peer', () => {
-  it('is gossiped for half of `failedGraceMs`, and forgotten with its entries at the end', () => {
+  it('is gossiped for half of `failedGraceMs`, and forgotten along with its entries when that period ends', () => {
     const { cluster, a, b } = withOneFailed()
     cluster.crash('c')
     cluster.advanceBy(failedGraceMs / 2 + 5000)
@@ -39,7 +42,7 @@ describe('a failed peer', () => {
     expect([newcomer.statuses, newcomer.eventsOf('c')]).toEqual([{ a: 'alive', b: 'alive', c: 'failed' }, []])
   })
 
-  it('keeps the greatest reported age, so repeated gossip does not delay the end (see chitchat 123) [slow]', () => {
+  it("keeps its highest reported age, so repeated gossip can't delay forgetting it (see chitchat 123) [slow]", () => {
     const { cluster, a } = withOneFailed()
     const { generation, heartbeat } = a.state.peers.get('c')!
     const report = (ageMs: number): void => {
@@ -48,7 +51,7 @@ describe('a failed peer', () => {
       a.tell(delta(failure))
     }
     report(40_000)
-    report(failedGraceMs) // an age at which the sender should have forgotten the peer is ignored
+    report(failedGraceMs) // ignored, because the sender should have forgotten the peer at this age
     for (let second = 0; second < 22; second++) {
       if (second === 19) expect(a.statuses.c).toBe('failed')
       report(0)
@@ -64,7 +67,7 @@ describe('a failed peer', () => {
   })
 })
 
-describe('a forgotten peer (see chitchat 155, 161; piko 314)', () => {
+describe('a forgotten peer (see chitchat issues 155, 161; piko 314)', () => {
   it('is not revived by old messages, but joins again with a newer heartbeat [slow]', () => {
     const { cluster, a, early } = withOneFailed()
     cluster.advanceBy(failedGraceMs + 10_000)
@@ -75,7 +78,7 @@ describe('a forgotten peer (see chitchat 155, 161; piko 314)', () => {
     expect([a.valuesOf('c'), a.eventsOf('c')]).toEqual([{ k: 1 }, ['joined', 'failed', 'forgotten', 'joined']])
   })
 
-  it('is not added again by a node that was paused since before the failure [slow]', () => {
+  it("isn't reintroduced by a node that has been paused since before the failure [slow]", () => {
     const cluster = new RecordedCluster({ failedGraceMs: 20_000 })
     const [a] = cluster.join('a', 'b', 'c', 'lagging')
     cluster.pause('lagging')
@@ -89,8 +92,8 @@ describe('a forgotten peer (see chitchat 155, 161; piko 314)', () => {
 })
 
 /**
- * The last node crashes with 20 KB of state. The second node forgets it after 20 s. The others remember it for 400 s and
- * gossip it for 200 s.
+ * Crashes the last node, which has 20 KB of state. The second node forgets it after 20 s, while the others gossip it
+ * for 200 s and remember it for 400 s.
  */
 const afterDeath = (count: number): { cluster: RecordedCluster; dead: string } => {
   const names = Array.from({ length: count }, (_, i) => `n${i}`)
@@ -105,7 +108,7 @@ const afterDeath = (count: number): { cluster: RecordedCluster; dead: string } =
   return { cluster, dead: `${last}:7000` }
 }
 
-test('a node that forgets failed peers sooner than others does not keep receiving their maps, and still learns of new nodes [slow]', () => {
+test("a node with a shorter failedGraceMs isn't sent a forgotten peer's map over and over, and sees new nodes [slow]", () => {
   const { cluster, dead } = afterDeath(6)
   expect(cluster.gossip('n0').peers.get(dead)?.status).toBe('failed')
   const bytes = cluster.messagesWithin(60_000).reduce((sum, { message }) => sum + messageBytes(message), 0)

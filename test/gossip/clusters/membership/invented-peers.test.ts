@@ -4,8 +4,8 @@ import { testSessions } from '../../network/transport/json-codec.js'
 import { SimulatedCluster } from '../../../../src/tools/testing/simulated-cluster.js'
 import { delta } from '../../core/support/make.js'
 
-describe.each(['rumor', 'deltas', 'reply'] as const)('peers that an outsider invents in a %s message', (type) => {
-  test.each(['outsider', 'b'])('do not join and are not dialled, if it sends as "%s"', (host) => {
+describe.each(['rumor', 'deltas', 'reply'] as const)("fake peers in an outsider's %s message", (type) => {
+  test.each(['outsider', 'b'])('aren\'t added or dialed when the sender claims to be "%s"', (host) => {
     const cluster = new SimulatedCluster()
     const [a] = cluster.startMany(['a', 'b', 'c'])
     cluster.advanceBy(5000)
@@ -30,7 +30,7 @@ describe.each(['rumor', 'deltas', 'reply'] as const)('peers that an outsider inv
   })
 })
 
-test('a confirmed rumor of a new peer spreads to all nodes in less than a round [slow]', () => {
+test('a confirmed rumor about a new peer reaches all nodes in less than a round [slow]', () => {
   const cluster = new SimulatedCluster({ link: { latencyMs: 2 } })
   const nodes = cluster.startMany(Array.from({ length: 30 }, (_, i) => `n${i}`))
   cluster.runUntilSettled()

@@ -20,7 +20,7 @@ test('a node that was isolated until all peers forgot it rejoins through its see
   expect(violations).toEqual([])
 })
 
-test('a node that starts five minutes before its seed joins when the seed is up', () => {
+test('a node that starts five minutes before its seed joins once the seed is up', () => {
   const { cluster, settlesWithin } = observed({ seedBackoffCapMs })
   cluster.start('early', { seeds: ['late'] })
   cluster.advanceBy(300_000)
@@ -28,7 +28,7 @@ test('a node that starts five minutes before its seed joins when the seed is up'
   expect(settlesWithin(seedBackoffCapMs + 5000)).toBeDefined()
 })
 
-test('two seeds that start together merge, including nodes that know only one seed', () => {
+test('two seeds that start together form one cluster, including nodes that know only one of them', () => {
   const { cluster, violations, settlesWithin } = observed({ seedBackoffCapMs }, { link: { latencyMs: 50, loss: 0.1 } })
   for (const name of ['s0', 's1']) cluster.start(name, { seeds: ['s0', 's1'] })
   for (let i = 0; i < 10; i++) cluster.start(`n${i}`, { seeds: [`s${i % 2}`] })
@@ -45,13 +45,13 @@ test('two separate clusters merge when their seeds can reach each other', () => 
   cluster.advanceBy(60_000)
   expect(cluster.gossip('l3').peers.size).toBe(4)
   cluster.network.heal()
-  // in each round, about one node of each side tries the other side's seed
+  // In each round, about one node per side tries the other side's seed.
   expect(settlesWithin(seedBackoffCapMs + 10_000)).toBeDefined()
   expect(of('failed')).toEqual([])
   expect(violations).toEqual([])
 })
 
-test('a cluster that restarts all at once forms again, without failures', () => {
+test('a cluster re-forms without failures after all its nodes restart at the same time', () => {
   const { cluster, of, violations, settlesWithin } = observed()
   const names = hosts(20)
   for (const name of names) cluster.start(name, { seeds: ['n0', 'n1'] })
@@ -67,14 +67,14 @@ test('a cluster that restarts all at once forms again, without failures', () => 
   expect(violations).toEqual([])
 })
 
-test('a rolling restart causes one `restarted` event per node and peer, and no failure', () => {
+test('a rolling restart emits one `restarted` event per peer on each node, and no failures', () => {
   const { cluster, of, violations, settlesWithin } = observed()
   const names = hosts(8)
   for (const name of names) cluster.start(name, { seeds: ['n0', 'n1'] })
   expect(settlesWithin(20_000)).toBeDefined()
   for (const name of names) {
     cluster.crash(name)
-    cluster.advanceBy(500) // a crash is declared after 0.6 s
+    cluster.advanceBy(500) // it takes 0.6 s to declare a crashed node failed
     cluster.restart(name)
     expect(settlesWithin(15_000)).toBeDefined()
   }

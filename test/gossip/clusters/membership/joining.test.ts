@@ -5,7 +5,7 @@ import { hosts } from '../support.js'
 const converge = (cluster: RecordedCluster, withinMs: number): number =>
   cluster.until(() => differences(cluster).length === 0, withinMs, 500)
 
-test('each round contacts both peers of three nodes if `fanout` is 2 (see memberlist 350) [slow]', () => {
+test('with `fanout` 2 in a three-node cluster, every round contacts both peers (see memberlist 350) [slow]', () => {
   const cluster = new RecordedCluster({ fanout: 2 })
   const [a] = cluster.join('a', 'b', 'c')
   const contacted = new Set<string>()
@@ -18,14 +18,14 @@ test('each round contacts both peers of three nodes if `fanout` is 2 (see member
     ),
   )
   for (let second = 0; second < 30; second++) {
-    a.gossip.set('second', second) // a cluster at rest skips rounds
+    a.gossip.set('second', second) // an idle cluster would skip rounds
     cluster.advanceBy(1000)
   }
   expect([...contacted]).toEqual(['b,c'])
 })
 
 describe('a node that has lost its peers (see memberlist 222, 311; serf 333)', () => {
-  it('reports its silent seed, and rejoins when that seed restarts after it was forgotten', () => {
+  it('reports its seed as unreachable, and rejoins when the forgotten seed restarts', () => {
     const cluster = new RecordedCluster({ failedGraceMs: 30_000 })
     const [, b] = cluster.join('a', 'b')
     cluster.crash('a')
@@ -46,7 +46,7 @@ describe('a node that has lost its peers (see memberlist 222, 311; serf 333)', (
     converge(cluster, 15_000)
   })
 
-  it('sees five failed peers alive within 15 s after they restart together [slow]', () => {
+  it('reconnects within 15 s when five failed peers restart together [slow]', () => {
     const cluster = new RecordedCluster()
     const [a] = cluster.join('a', ...hosts(5))
     for (const name of hosts(5)) cluster.crash(name)

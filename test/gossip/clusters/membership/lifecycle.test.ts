@@ -19,7 +19,7 @@ describe('a peer that has left (see scalecube 176)', () => {
     expect(a.eventsOf('c')).toEqual(['joined', 'left', 'restarted'])
   })
 
-  it('is forgotten after the grace time, and only a newer heartbeat brings it back', () => {
+  it('is forgotten after the grace period, and only a newer heartbeat brings it back', () => {
     const cluster = new RecordedCluster({ failedGraceMs: 5000 })
     const [a, b] = cluster.join('a', 'b')
     cluster.leave('b')
@@ -32,7 +32,7 @@ describe('a peer that has left (see scalecube 176)', () => {
 })
 
 describe('a peer that restarts at a new address (see memberlist 157, cortex 2130, casskop 170)', () => {
-  it('stays one peer, and is dialled only at the new address', () => {
+  it('is treated as the same peer, and is dialed only at the new address', () => {
     const cluster = new RecordedCluster()
     const [a, b] = cluster.join('a', 'b', 'c')
     cluster.crash('c')
@@ -47,8 +47,8 @@ describe('a peer that restarts at a new address (see memberlist 157, cortex 2130
   })
 })
 
-describe('a goodbye (see scalecube 176)', () => {
-  it('that reaches no node ends in a failure', () => {
+describe('a leave message (see scalecube 176)', () => {
+  it('that reaches nobody results in the sender being declared failed', () => {
     const cluster = new RecordedCluster()
     const [a] = cluster.join('a', 'b', 'c')
     cluster.network.partition(['c'])
@@ -57,7 +57,7 @@ describe('a goodbye (see scalecube 176)', () => {
     expect(a.eventsOf('c')).toEqual(['joined', 'failed'])
   })
 
-  it.each([0, 3])('that reaches one node spreads to all: `rumorFanout` %i', (rumorFanout) => {
+  it.each([0, 3])('that reaches one node spreads to all the others (`rumorFanout` %i)', (rumorFanout) => {
     const cluster = new RecordedCluster({ rumorFanout })
     const [a, b, c, d] = cluster.join('a', 'b', 'c', 'd', 'e')
     cluster.network.partition(['a', 'e'])

@@ -1,6 +1,9 @@
 import { SimulatedCluster } from '../../../../src/tools/testing/index.js'
 
-/** A cluster that an observer watches, and everything that its members noticed meanwhile. */
+/**
+ * Creates a cluster with an observer, and records the membership events and diagnostics that the members emit from then
+ * on.
+ */
 const watched = (size: number, options = {}) => {
   const cluster = new SimulatedCluster({ seed: 3, encode: true, settings: options })
   const names = Array.from({ length: size }, (_, i) => `n${i}`)
@@ -17,7 +20,7 @@ const watched = (size: number, options = {}) => {
 }
 
 describe('an observer', () => {
-  it.each([1, 5, 40])('knows all %i members and their values after its first exchange, in 100 ms', (size) => {
+  it.each([1, 5, 40])('knows all %i members and their values within 100 ms of starting', (size) => {
     const { cluster, observer, names } = watched(size)
     cluster.advanceBy(100)
     expect(observer.status).toBe('ready')
@@ -63,7 +66,7 @@ describe('an observer', () => {
     expect(late.traffic.sent.messages).toBe(1)
   })
 
-  it('shows a member that left for as long as a seed with longer rounds keeps it', () => {
+  it('shows a member that left for as long as a seed with a longer round interval remembers it', () => {
     const cluster = new SimulatedCluster({ seed: 3, settings: { maxMessageBytes: 1400, maxEntryBytes: 300 } })
     const options = { tuning: { roundIntervalMs: 5000 } }
     const [, leaving] = ['n0', 'n1', 'n2'].map((name) => cluster.start(name, { options }))
@@ -77,7 +80,7 @@ describe('an observer', () => {
     expect([...late.members.values()].map(({ status }) => status)).toEqual(['alive', 'left', 'alive'])
   })
 
-  it('shows a failed member again when it changes from a node that never knew it to an older one', () => {
+  it('shows a failed member again after switching back from a node that never knew it', () => {
     const { cluster } = watched(3)
     cluster.crash('n2')
     cluster.advanceBy(45_000)
@@ -92,7 +95,7 @@ describe('an observer', () => {
     expect(['n0', 'new', 'n0'].map(statusAsSeenBy)).toEqual(['failed', undefined, 'failed'])
   })
 
-  it('needs to reach only one member, and reports what that member concludes', () => {
+  it("only needs to reach one member, and reports that member's view of failures", () => {
     const { cluster, observer, names } = watched(5)
     for (const name of names.slice(1)) cluster.network.cut('observer', name)
     cluster.advanceBy(100)
@@ -105,7 +108,7 @@ describe('an observer', () => {
     expect(events).toEqual(['n3:7000 failed', 'n3:7000 recovered'])
   })
 
-  it('follows another member when its seed crashes', () => {
+  it('switches to another member when its seed crashes', () => {
     const { cluster, observer } = watched(4)
     cluster.advanceBy(100)
     cluster.crash('n0')
@@ -123,7 +126,7 @@ describe('an observer', () => {
     expect([...observer.members.keys()]).toEqual(['n0:7000'])
   })
 
-  it('reads a view that needs many messages completely before it reports `joined`', () => {
+  it("isn't ready until it has read a view that spans many messages", () => {
     const { cluster, members, observer } = watched(25, { maxMessageBytes: 1400, maxEntryBytes: 300 })
     for (let i = 0; i < 20; i++) members[9]?.set(`key-${i}`, 'x'.repeat(200))
     cluster.advanceBy(20_000)
@@ -133,7 +136,7 @@ describe('an observer', () => {
     expect(cluster.network.traffic.largestBytes).toBeLessThanOrEqual(1400)
   })
 
-  it('asks once in each round if the state exceeds its limits', () => {
+  it("doesn't flood its source with requests if the state exceeds its limits", () => {
     const { cluster, members } = watched(1, { maxMessageBytes: 1400, maxEntryBytes: 300 })
     for (let i = 0; i < 20; i++) members[0]?.set(`key-${i}`, 'x'.repeat(200))
     const small = cluster.start('small', { seeds: ['n0'], options: { observer: true, limits: { maxKeysPerPeer: 2 } } })
@@ -142,25 +145,28 @@ describe('an observer', () => {
   })
 })
 
-test.each([1, 2, 3])('an observer reads 600 kB over links of 20 kB/s with few repeated pages (seed %i)', (seed) => {
-  const cluster = new SimulatedCluster({ seed })
-  const hosts = ['a', 'b', 'c']
-  const members = cluster.startMany(hosts)
-  for (const member of members) for (let i = 0; i < 200; i++) member.set(`item:${i}`, 'x'.repeat(1000))
-  cluster.advanceBy(5000)
-  const observer = cluster.start('observer', { options: { observer: true } })
-  for (const host of hosts) cluster.network.setLink(host, 'observer', { latencyMs: 20, bytesPerSecond: 20_000 })
-  const bytesBefore = cluster.network.traffic.bytes
-  const hasAll = () => members.every(({ name }) => observer.entries(name).size === 200)
-  expect(cluster.runUntil(hasAll, 90_000)).toBeDefined()
-  expect(cluster.network.traffic.bytes - bytesBefore).toBeLessThan(3 * 600_000)
-})
+test.each([1, 2, 3])(
+  'an observer reads 600 kB over 20 kB/s links with less than three times that much traffic (seed %i)',
+  (seed) => {
+    const cluster = new SimulatedCluster({ seed })
+    const hosts = ['a', 'b', 'c']
+    const members = cluster.startMany(hosts)
+    for (const member of members) for (let i = 0; i < 200; i++) member.set(`item:${i}`, 'x'.repeat(1000))
+    cluster.advanceBy(5000)
+    const observer = cluster.start('observer', { options: { observer: true } })
+    for (const host of hosts) cluster.network.setLink(host, 'observer', { latencyMs: 20, bytesPerSecond: 20_000 })
+    const bytesBefore = cluster.network.traffic.bytes
+    const hasAll = () => members.every(({ name }) => observer.entries(name).size === 200)
+    expect(cluster.runUntil(hasAll, 90_000)).toBeDefined()
+    expect(cluster.network.traffic.bytes - bytesBefore).toBeLessThan(3 * 600_000)
+  },
+)
 
 describe.each([
   { source: 'its seed', host: 'n0', other: 'n1' },
   { source: 'a member that is no seed', host: 'n1', other: 'n0' },
 ])('an observer whose only source is $source', ({ host, other }) => {
-  it.each(['resetConnections', 'restart'] as const)('asks again within 3 s if %s loses its requests', (fault) => {
+  it.each(['resetConnections', 'restart'] as const)('retries within 3 s if its requests are lost to %s()', (fault) => {
     const { cluster, observer } = watched(2)
     cluster.advanceBy(1000)
     cluster.leave(other)

@@ -3,7 +3,7 @@ import { hosts, observed } from '../support.js'
 
 const hour = 3_600_000
 
-test('a node keeps its generation when its own state returns late and out of order', () => {
+test('a node keeps its generation when peers echo its own state back late and out of order', () => {
   const { cluster, of, violations } = observed(
     { maxMessageBytes: 2048, maxEntryBytes: 512, tombstoneGraceMs: 500, maxIntervalMs: 60_000 },
     { link: { latencyMs: 100, jitterMs: 900, loss: 0.1 } },
@@ -21,7 +21,7 @@ test('a node keeps its generation when its own state returns late and out of ord
   expect(violations).toEqual([])
 })
 
-describe('a node whose clock went back', () => {
+describe('a restarted node whose clock was set back', () => {
   it.each([
     ['while peers see it as alive', 0],
     ['after peers declared it failed', 15_000],
@@ -41,7 +41,7 @@ describe('a node whose clock went back', () => {
     expect(violations).toEqual([])
   })
 
-  it('repeatedly rejoins each time, without a name conflict', () => {
+  it('on every restart rejoins each time, without a name conflict', () => {
     const { cluster, of, violations, settlesWithin } = observed()
     cluster.startMany(hosts(4))
     cluster.advanceBy(5000)
@@ -54,7 +54,7 @@ describe('a node whose clock went back', () => {
     expect(violations).toEqual([])
   })
 
-  it('to the exact start time of its earlier process still gets another generation', () => {
+  it("to its predecessor's exact start time still gets a different generation", () => {
     const { cluster, violations, settlesWithin } = observed()
     cluster.startMany(hosts(4))
     for (let i = 1; i <= 6; i++) {
@@ -67,7 +67,7 @@ describe('a node whose clock went back', () => {
   })
 })
 
-test('two nodes with one name resolve the conflict through a new seed, after the only seed has lost the same name', () => {
+test('two nodes with the same name resolve the conflict through a new seed after the only seed also loses that name', () => {
   const { violations, census } = runSimulation({
     seed: 1,
     family: 'name conflicts',

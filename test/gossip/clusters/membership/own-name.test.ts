@@ -5,7 +5,7 @@ import { RecordedCluster, type RecordedNode } from '../recorded-cluster.js'
 
 const hour = 3_600_000
 
-/** Three nodes that know each other; c holds a key. */
+/** Creates three nodes that know each other, and sets one key on c. */
 const three = (settings: FlatOptions = {}) => {
   const cluster = new RecordedCluster(settings)
   const [a, b, c] = cluster.join('a', 'b', 'c')
@@ -14,7 +14,7 @@ const three = (settings: FlatOptions = {}) => {
   return { cluster, a, b, c }
 }
 
-test('a node keeps its generation when it receives its own state back, however late [slow]', () => {
+test('a node keeps its generation when old messages about its own state are replayed to it [slow]', () => {
   const cluster = new RecordedCluster()
   const sent = cluster.recordMessages()
   const nodes = cluster.join('a', 'b', 'c')
@@ -27,7 +27,7 @@ test('a node keeps its generation when it receives its own state back, however l
   expect(nodes.flatMap(({ diagnostics }) => diagnostics)).toEqual([])
 })
 
-test('a node sends a valid reply although the second of two rows about it makes it change its generation', () => {
+test("a node's reply is valid even if the second of two digest rows about it makes it raise its generation", () => {
   const { cluster, a, c } = three()
   for (let i = 0; i < 8; i++) c.gossip.set('k', i)
   const { own } = c.state
@@ -41,7 +41,7 @@ test('a node sends a valid reply although the second of two rows about it makes 
   expect(a.valuesOf('c')).toEqual({ k: 7 })
 })
 
-describe('a process whose clock is behind that of its dead predecessor', () => {
+describe("a process whose clock is behind its dead predecessor's", () => {
   it.each([
     ['at the same address', 'c', -hour, 8000],
     ['with a clock that starts in 1970', 'c', -simulationEpochMs, 20_000],
@@ -61,7 +61,7 @@ describe('a process whose clock is behind that of its dead predecessor', () => {
     expect(again.diagnostics.map(({ kind }) => kind)).toEqual(['generation-raised'])
   })
 
-  it('takes over the name although the last heartbeats of the predecessor arrive late [slow]', () => {
+  it("takes over the name even if the predecessor's last heartbeats arrive late [slow]", () => {
     const { cluster, a, b } = three({ suspectPhi: 99 }) // b is slow to declare failures
     cluster.network.partition(['a'])
     cluster.advanceBy(6000) // only b hears the last heartbeats
@@ -80,25 +80,28 @@ describe('a process whose clock is behind that of its dead predecessor', () => {
   })
 })
 
-describe('a process that starts under the name of a live node', () => {
+describe("a process that starts with a live node's name", () => {
   it.each([
     ['a', 0],
     ['c', 0],
     ['a', -hour],
-  ])('stops, and nobody notices more than a diagnostic: seed %s, clock offset %i ms', (seed, clockOffsetMs) => {
-    const { cluster, a, b, c } = three()
-    const double = cluster.add('c', { host: 'other-c', seeds: [seed], clockOffsetMs })
-    double.gossip.set('k', 'double')
-    cluster.advanceBy(3000)
-    expect([c.isRunning, double.isRunning]).toEqual([true, false])
-    expect([a.eventsOf('c'), b.eventsOf('c'), a.valuesOf('c')]).toEqual([['joined'], ['joined'], { k: 'former' }])
-    for (const node of [a, b, c, double]) expect(node.reported('name-conflict')).toHaveLength(1)
-    expect(a.reported('name-conflict')[0]?.message).toMatch(
-      /two processes are using the name c: the process at c:\d+ keeps it/,
-    )
-  })
+  ])(
+    'stops, and its peers see only a name-conflict diagnostic (via seed %s, clock offset %i ms)',
+    (seed, clockOffsetMs) => {
+      const { cluster, a, b, c } = three()
+      const double = cluster.add('c', { host: 'other-c', seeds: [seed], clockOffsetMs })
+      double.gossip.set('k', 'double')
+      cluster.advanceBy(3000)
+      expect([c.isRunning, double.isRunning]).toEqual([true, false])
+      expect([a.eventsOf('c'), b.eventsOf('c'), a.valuesOf('c')]).toEqual([['joined'], ['joined'], { k: 'former' }])
+      for (const node of [a, b, c, double]) expect(node.reported('name-conflict')).toHaveLength(1)
+      expect(a.reported('name-conflict')[0]?.message).toMatch(
+        /two processes are using the name c: the process at c:\d+ keeps it/,
+      )
+    },
+  )
 
-  it('stops also if the live node has met nobody yet', () => {
+  it('stops even if the live node has no peers yet', () => {
     const cluster = new RecordedCluster()
     cluster.join('c')
     cluster.add('c', { host: 'other-c' })
@@ -106,7 +109,7 @@ describe('a process that starts under the name of a live node', () => {
     expect(cluster.names).toEqual(['c'])
   })
 
-  it('stops also if it looks older and knows no member, once the live node dials it as a seed', () => {
+  it('stops once the live node dials it as a seed, even if it looks older and knows no members', () => {
     const cluster = new RecordedCluster()
     cluster.join('a')
     cluster.add('c', { seeds: ['a', 'other-c'] })
@@ -116,7 +119,7 @@ describe('a process that starts under the name of a live node', () => {
     expect(cluster.names).toEqual(['a', 'c'])
   })
 
-  it('takes the name if it cannot reach that node, which then stops [slow]', () => {
+  it("takes the name if it can't reach the live node, which then stops [slow]", () => {
     const { cluster, a } = three()
     cluster.network.cut('c', 'other-c')
     cluster.add('c', { host: 'other-c' })
@@ -127,7 +130,7 @@ describe('a process that starts under the name of a live node', () => {
     ])
   })
 
-  it('takes the name if that node is frozen, which stops when it resumes', () => {
+  it('takes the name from a frozen node, which stops when it resumes', () => {
     const { cluster, a } = three()
     cluster.pause('c')
     cluster.advanceBy(15_000)
@@ -140,7 +143,7 @@ describe('a process that starts under the name of a live node', () => {
   })
 })
 
-test('one of two processes that start together under one name stops', () => {
+test('if two processes start together with the same name, exactly one stops', () => {
   const cluster = new RecordedCluster()
   cluster.join('a', 'b')
   const both = ['a', 'b'].map((seed) => cluster.add('c', { host: `beside-${seed}`, seeds: [seed] }))
@@ -152,7 +155,7 @@ test.each<[string, number, (cluster: RecordedCluster) => void]>([
   ['refuses connections', 1000, () => undefined],
   ['belongs to another node', 2000, (cluster) => cluster.add('d', { host: 'c' })],
   ['is silent', 6000, (cluster) => cluster.network.partition(['c'])],
-])('a process at a new address takes over its name if the old address %s, within %i ms', (_, withinMs, change) => {
+])('a process that moves takes over its name if the old address %s (within %i ms)', (_, withinMs, change) => {
   const { cluster, a, b } = three()
   cluster.crash('c')
   change(cluster)
@@ -168,8 +171,8 @@ test.each<[string, number, (cluster: RecordedCluster) => void]>([
   }
 })
 
-describe('a copy of a machine, which has the same generation as the original', () => {
-  /** Starts c with the same random numbers and the same wall clock each time. */
+describe('a cloned node with the same generation as the original', () => {
+  /** Starts c with the same random numbers and wall-clock time on every call, so that it gets the same generation. */
   const startCopy = (cluster: RecordedCluster, host = 'c'): RecordedNode => {
     const random = jest.spyOn(cluster, 'random').mockReturnValue(0.5)
     const node = cluster.add('c', { host, clockOffsetMs: -cluster.nowMs })
@@ -184,7 +187,7 @@ describe('a copy of a machine, which has the same generation as the original', (
     return { cluster, a, c }
   }
 
-  it('raises its generation if peers know versions that it has not written', () => {
+  it("raises its generation if peers know of versions that it didn't write", () => {
     const { cluster, a, c } = original()
     for (const key of ['k', 'gone']) c.gossip.set(key, 'former')
     cluster.advanceBy(100)
@@ -198,7 +201,7 @@ describe('a copy of a machine, which has the same generation as the original', (
   })
 
   it.each([20_000, 45_000])(
-    'is alive within 5 s despite its old heartbeat, %i ms after the original has crashed',
+    'is seen as alive within 5 s despite its old heartbeat, %i ms after the original crashed',
     (goneMs) => {
       const { cluster, a } = original()
       cluster.crash('c')
@@ -209,7 +212,7 @@ describe('a copy of a machine, which has the same generation as the original', (
     },
   )
 
-  it('does not keep running beside the original', () => {
+  it("can't keep running alongside the original, because one of them stops", () => {
     const { cluster, a, c } = original()
     const copy = startCopy(cluster, 'clone')
     cluster.advanceBy(40_000)
@@ -222,7 +225,7 @@ describe('a process that moves to a machine whose clock is behind', () => {
     ['at once after a goodbye', 'leave', 2000, 100],
     ['at once after a goodbye that no peer gossips any more', 'leave', 35_000, 100],
     ['after it has watched its crashed predecessor', 'crash', 2000, 14_000],
-  ] as const)('is ready only when a peer accepts it: %s', (_, end, afterMs, withinMs) => {
+  ] as const)('becomes ready only once a peer accepts it: %s', (_, end, afterMs, withinMs) => {
     const { cluster, a } = three()
     cluster[end]('c')
     cluster.advanceBy(afterMs)
@@ -233,7 +236,7 @@ describe('a process that moves to a machine whose clock is behind', () => {
   })
 })
 
-test('an established node first watches a later process that has left, because a third one may have its name', () => {
+test("a node doesn't immediately outrank a newer generation that has left, since a third process may hold the name", () => {
   const { c } = three()
   const { generation } = c.sender
   c.tell(c.delta({ generation: generation + 1, address: { host: 'elsewhere', port: 7000 }, status: 'left' }))

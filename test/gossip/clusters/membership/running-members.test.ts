@@ -15,7 +15,7 @@ const leasesWhenKnown = (node: Gossip) =>
     ({ size }) => size,
   )
 
-/** The only seed of some workers has just restarted. */
+/** Creates a cluster of workers, each holding a lease, whose only seed has just restarted. */
 const restarted = (workers: number, options: Partial<GossipOptions> = {}) => {
   const cluster = new SimulatedCluster({ options })
   cluster.start('seed', { seeds })
@@ -30,14 +30,14 @@ describe('a node that joins through a seed that has just restarted', () => {
   test.each([
     ['a member', {}],
     ['an observer', { observer: true }],
-  ])('has the values of the running members when membersKnown$ emits, as %s', (_, options) => {
+  ])("has the running members' values when membersKnown$ emits, as %s", (_, options) => {
     const { cluster } = restarted(2)
     const known = leasesWhenKnown(cluster.start('gateway', { seeds, options }))
     cluster.advanceBy(4200)
     expect(known).toEqual([2, 'end'])
   })
 
-  test('waits longer if rounds are long, and so does the seed', () => {
+  test('waits longer for the members if the round interval is long, as does the seed', () => {
     const { cluster, seed } = restarted(1, { tuning: { roundIntervalMs: 10_000 } })
     const known = [seed, cluster.start('gateway', { seeds })].map(leasesWhenKnown)
     cluster.advanceBy(30_100)
@@ -57,7 +57,7 @@ describe('a node that joins through a seed that has just restarted', () => {
     expect(known).toEqual([1, 'end'])
   })
 
-  test('stops waiting within a round after it has declared a hanging seed failed', () => {
+  test('stops waiting within a round of declaring a hung seed failed', () => {
     const { cluster } = restarted(0)
     const gateway = cluster.start('gateway')
     const known = leasesWhenKnown(gateway)
@@ -79,7 +79,7 @@ describe('a node that joins through a seed that has just restarted', () => {
     expect(known.flat()).toEqual([0, 'end', 0, 'end'])
   })
 
-  test('does not prolong the wait for the nodes that join through it', () => {
+  test("doesn't extend the wait for nodes that join through it in turn", () => {
     const { cluster } = restarted(0)
     cluster.advanceBy(2500)
     cluster.start('second')
@@ -93,7 +93,7 @@ describe('a node that joins through a seed that has just restarted', () => {
 describe('seeds on one machine', () => {
   const host = '127.0.0.1'
 
-  test('that restart together have the values of the running members when membersKnown$ emits', async () => {
+  test("have the running members' values when membersKnown$ emits after they restart together", async () => {
     const cluster = new VirtualCluster()
     const start = (name: string, port: number) =>
       cluster.start(name, { host, port, seeds: [`${host}:9000`, `${host}:9001`] })
@@ -108,7 +108,7 @@ describe('seeds on one machine', () => {
     expect(known.flat()).toEqual([1, 'end', 1, 'end'])
   })
 
-  test('do not wait if they are a range of ports', async () => {
+  test("don't wait for running members if they're given as a port range", async () => {
     const cluster = new VirtualCluster()
     const known = leasesWhenKnown(await cluster.start('one', { host, seeds: `${host}:9000-9003` }))
     cluster.run(500)

@@ -2,7 +2,7 @@ import { SimulatedCluster } from '../../../../src/tools/testing/index.js'
 
 const address = '172.17.0.2:7000'
 
-/** Containers on two machines discover the same inner address. `seed` is how the second one finds the cluster. */
+/** Simulates containers on two machines that discover the same private address. The second one joins through `seed`. */
 const run = (seed: string) => {
   const cluster = new SimulatedCluster({ seed: 3 })
   cluster.startMany(['n0', 'n1', 'n2'])
@@ -24,7 +24,7 @@ const run = (seed: string) => {
 test.each([
   ['each other', 'first'],
   ['only a common peer', 'n1'],
-])('two nodes that discovered the same address are told so if they reach %s', (_, seed) => {
+])('two nodes that discover the same address report the conflict if they can reach %s', (_, seed) => {
   const { reports, reasons } = run(seed)
   const told = `two nodes advertise the address ${address}`
   expect(reasons).toEqual([expect.stringContaining(told)])

@@ -1,4 +1,4 @@
-// Starts that must not harm a running cluster, with an application that has a shared map and jobs.
+// These tests start nodes in risky situations, and check that a running application's shared map and jobs are unharmed.
 import { createJobs } from 'grapevine-rx/jobs'
 import { createSharedMap } from 'grapevine-rx/shared-map'
 import { SimulatedCluster } from 'grapevine-rx/testing'
@@ -34,7 +34,7 @@ const startApplications = async (seeds: readonly string[], seed = 1) => {
   return { cluster, runs, start, expectUnharmed }
 }
 
-test('a release that never starts runs no job and delays none, also while an old pod crashes', async () => {
+test("a pod that never finishes starting doesn't run or delay any jobs, even when an old pod crashes", async () => {
   const { cluster, runs, start, expectUnharmed } = await startApplications(['pods'])
   const before = runs.length
   const { gossip } = start('new', true)
@@ -60,7 +60,7 @@ test('a pod behind a blocked port stays unready, and neither repeats a job nor r
 })
 
 test.each([1, 2, 3, 4, 5])(
-  'the restart of a sole seed repeats no job and resets no flag, also on a node that joins through it (seed %i)',
+  "restarting the only seed doesn't repeat a job or reset a flag, even if a node joins through it (seed %i)",
   async (seed) => {
     const { cluster, start, expectUnharmed } = await startApplications(['a'], seed)
     cluster.leave('a')

@@ -1,18 +1,18 @@
 import { RecordedCluster, type RecordedNode } from '../recorded-cluster.js'
 import { hosts } from '../support.js'
 
-/** The members that a node introduces to one that knows none. */
+/** Returns the names of the members that the node would introduce to a newcomer. */
 const introducedBy = (node: RecordedNode): string[] =>
   node
     .replyTo([])
     .deltas.map(({ name }) => name)
     .sort()
 
-describe('a node that wakes', () => {
+describe('a node that wakes up', () => {
   it.each([
     [10_000, ['a', 'b']],
     [20_000, ['a']],
-  ])('after %i ms introduces %j, and all live peers after their next heartbeat', (pausedMs, expected) => {
+  ])('after %i ms introduces %j at first, and all live peers after their next heartbeat', (pausedMs, expected) => {
     const cluster = new RecordedCluster()
     const [a] = cluster.join('a', 'b')
     cluster.pause('a')
@@ -23,7 +23,7 @@ describe('a node that wakes', () => {
     expect(introducedBy(a)).toEqual(['a', 'b'])
   })
 
-  it('on a machine whose monotonic clock has stood still passes on a failure, but no goodbye that only seems recent', () => {
+  it('from a suspend that froze its monotonic clock gossips a failure, but not a leave that only seems recent', () => {
     const cluster = new RecordedCluster()
     const [a] = cluster.join('a', 'crashed', 'departed')
     cluster.crash('crashed')
@@ -33,7 +33,7 @@ describe('a node that wakes', () => {
     expect(introducedBy(a)).toEqual(['a', 'crashed'])
   })
 
-  it('lets no new node join with only a part of the members', () => {
+  it("doesn't let a new node become ready with an incomplete member list", () => {
     const cluster = new RecordedCluster()
     cluster.join('a', 'b', 'c')
     cluster.time('a').step(3_600_000)
@@ -42,13 +42,13 @@ describe('a node that wakes', () => {
     expect([...gossip.peers.keys()].sort()).toEqual(['a', 'b', 'c'])
   })
 
-  it.each([1, 2, 3, 4])('shows newer members no peer that has left meanwhile, with the seed %i [slow]', (seed) => {
+  it.each([1, 2, 3, 4])("doesn't tell newer members about peers that left while it slept (seed %i) [slow]", (seed) => {
     const cluster = new RecordedCluster({}, { seed })
     const add = (name: string) => cluster.add(name, { seeds: ['api'], machine: name })
     const departed = hosts(4, 'old')
     for (const name of ['api', 'sleeper', ...departed]) add(name)
     cluster.advanceBy(3000)
-    cluster.network.isolate('sleeper') // a suspended machine buffers no packets
+    cluster.network.isolate('sleeper') // a suspended machine doesn't buffer packets
     cluster.pause('sleeper')
     for (const name of departed) cluster.leave(name)
     cluster.advanceBy(500)
