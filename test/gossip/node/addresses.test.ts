@@ -33,7 +33,7 @@ test("the application can't mutate the addresses that a node exposes", async () 
 test.each([
   ['bound', { host: '127.0.0.1' }],
   ['advertised', { host: '127.0.0.1', advertise: 'public.test' }],
-])("the %s address is a copy of the transport's object", async (_, options) => {
+])('the %s address is a frozen copy of the one that the transport returned', async (_, options) => {
   const bound = { host: '127.0.0.1', port: 9000 }
   const transport = Object.assign(new SimulatedNetwork().transport(), { listen: () => Promise.resolve(bound) })
   const node = createGossip({ cluster: 'test', ...options }, { transport })

@@ -6,12 +6,15 @@ import { rumor } from '../core/support/scene.js'
 
 const fromB: Received = { from: '10.0.0.2:40000', content: right(rumor('b').message), reply: () => undefined }
 
-test.each([[undefined], [['b']]])('without "admit", a sender with the certificate names %j passes', (names) => {
-  const received = { ...fromB, names }
-  expect(admitted(received)).toBe(received)
-})
+test.each([[undefined], [['b']]])(
+  'without an "admit" option, a sender is admitted when its certificate names are %j',
+  (names) => {
+    const received = { ...fromB, names }
+    expect(admitted(received)).toBe(received)
+  },
+)
 
-test('an undecodable message keeps its own error', () => {
+test('an undecodable message keeps its decoding error, even if "admit" rejects everyone', () => {
   const received: Received = { ...fromB, content: left({ kind: 'not-json', detail: '' }) }
   expect(admitted(received, () => false)).toBe(received)
 })
@@ -19,7 +22,7 @@ test('an undecodable message keeps its own error', () => {
 test.each([
   ['10.0.0.2:40000', undefined, { address: '10.0.0.2', names: [] }],
   ['pipe', ['b', 'c'], { address: 'pipe', names: ['b', 'c'] }],
-])('"admit" gets the name, host and certificate names of a sender at %s', (from, names, expected) => {
+])('"admit" receives the name, address and certificate names of a sender at %s', (from, names, expected) => {
   const admit = jest.fn(() => true)
   const received = { ...fromB, from, names }
   expect(admitted(received, admit)).toBe(received)
@@ -36,7 +39,7 @@ test.each<[string, () => unknown, string]>([
   ['resolves to true', async () => true, ', which must return a boolean, not a promise'],
   ['rejects', async () => fail(), ', which must return a boolean, not a promise'],
   ['throws', fail, ', which threw Error: no list'],
-])('a message is refused if "admit" %s', (_, admit, hint) => {
+])('a message is rejected if "admit" %s', (_, admit, hint) => {
   const refusal = { reason: 'admission', expected: 'a node that "admit" accepts', received: 'b' }
   const content = left({ kind: 'not-admitted', detail: `b was rejected by the "admit" option${hint}`, refusal })
   expect(admitted(fromB, admit as Admit)).toEqual({ ...fromB, content })
@@ -45,19 +48,22 @@ test.each<[string, () => unknown, string]>([
 test.each([
   ['no name', []],
   ['c, d', ['c', 'd']],
-])('a sender whose certificate is for %s is refused, even if "admit" accepts it', (issuedFor, names) => {
-  const refusal = {
-    reason: 'certificate',
-    expected: 'a certificate for b',
-    received: `the certificate is for ${issuedFor}`,
-  }
-  const detail = `its name is b, but its certificate is for ${issuedFor}`
-  for (const admit of [undefined, () => true]) {
-    expect(admitted({ ...fromB, names }, admit).content).toEqual(left({ kind: 'not-admitted', detail, refusal }))
-  }
-})
+])(
+  'a sender is rejected if its certificate lists %s instead of its own, even if "admit" accepts it',
+  (issuedFor, names) => {
+    const refusal = {
+      reason: 'certificate',
+      expected: 'a certificate for b',
+      received: `the certificate is for ${issuedFor}`,
+    }
+    const detail = `its name is b, but its certificate is for ${issuedFor}`
+    for (const admit of [undefined, () => true]) {
+      expect(admitted({ ...fromB, names }, admit).content).toEqual(left({ kind: 'not-admitted', detail, refusal }))
+    }
+  },
+)
 
-test('a refusal quotes at most 200 characters of a certificate', () => {
+test("a refusal truncates the certificate's names to fit 200 characters", () => {
   expect(admitted({ ...fromB, names: ['c'.repeat(500)] })).toHaveProperty(
     'content.left.refusal.received',
     'the certificate is for '.padEnd(200, 'c'),
@@ -70,7 +76,7 @@ test.each([
   ['10.0.0.1', '10.0.0.1:9000'],
   ['2001:DB8:0:0:0:0:0:1', '[2001:db8::1]:9000'],
   ['worker:1', 'worker:1'],
-])('a certificate for %s names the peer %s', (issued, peer) => {
+])('a certificate for %s matches the peer %s', (issued, peer) => {
   expect(isNamed(peer, ['other', issued])).toBe(true)
 })
 
@@ -83,11 +89,11 @@ test.each([
   ['*', 'a'],
   ['*.0.0.1', '10.0.0.1:9000'],
   ['10.0.0.2', '10.0.0.1:9000'],
-])('a certificate for %s does not name the peer %s', (issued, peer) => {
+])("a certificate for %s doesn't match the peer %s", (issued, peer) => {
   expect(isNamed(peer, ['other', issued])).toBe(false)
 })
 
-test("a rejected sender's own refusal isn't answered with another one", () => {
+test("a refusal from a rejected sender isn't answered with another refusal", () => {
   const { cluster, sender } = rumor('b').message
   const refusal = { type: 'refusal', cluster, sender, reason: 'cluster', expected: 'one', received: 'other' } as const
   const { content } = admitted({ ...fromB, content: right(refusal) }, () => false)

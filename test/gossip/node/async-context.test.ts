@@ -25,7 +25,7 @@ const startNode = async (name: string, seed?: Gossip): Promise<Gossip> => {
   return node
 }
 
-/** The stores that a subscriber sees, each once. */
+/** Collects the distinct AsyncLocalStorage stores that a subscriber to these streams sees. */
 const storesOf = (...streams: Observable<unknown>[]): Set<string | undefined> => {
   const stores = new Set<string | undefined>()
   merge(...streams).subscribe(() => stores.add(request.getStore()))
@@ -34,7 +34,7 @@ const storesOf = (...streams: Observable<unknown>[]): Set<string | undefined> =>
 
 const none = new Set([undefined])
 
-test('no subscriber sees the store of a request that starts a node, writes to it, or makes it leave', async () => {
+test("subscribers don't inherit the async context of a request that calls start, set or leave", async () => {
   const ada = await request.run('start of ada', () => startNode('ada'))
   const bob = createNode('bob', ada)
   const stores = storesOf(
@@ -56,7 +56,7 @@ test('no subscriber sees the store of a request that starts a node, writes to it
   expect(stores).toEqual(none)
 })
 
-test('a subscriber gets the current state in its own context, and the others get its write outside of it', async () => {
+test("a new subscriber gets the current state in its own async context, which doesn't leak to other subscribers", async () => {
   const ada = await startNode('ada')
   const others = storesOf(ada.members$, ada.status$)
   const write$ = ada.peers$.pipe(
@@ -69,7 +69,7 @@ test('a subscriber gets the current state in its own context, and the others get
   expect(others).toEqual(none)
 })
 
-test('the timers of a namespace run outside the request that set them', async () => {
+test("a namespace's timers run outside the async context of the request that set them", async () => {
   const { scheduler } = createNode('ada').namespace('test')
   const storeAfter = (delayMs: number): Promise<unknown> =>
     new Promise((resolve) => timer(delayMs, scheduler).subscribe(() => resolve(request.getStore())))
@@ -77,7 +77,7 @@ test('the timers of a namespace run outside the request that set them', async ()
   expect(await request.run('timer', () => Promise.all([0, 1].map(storeAfter)))).toEqual([undefined, undefined])
 })
 
-test('a connection runs outside the request that opened it [slow]', async () => {
+test("a channel's events run outside the async context of the request that opened it [slow]", async () => {
   const ada = await startNode('ada')
   const bob = await startNode('bob', ada)
   const ignore = (): void => undefined
@@ -99,7 +99,7 @@ test('a connection runs outside the request that opened it [slow]', async () => 
   expect(store).toBeUndefined()
 })
 
-test('no subscriber of a shared map sees the store of a request that creates it or writes to it [slow]', async () => {
+test("shared map subscribers don't inherit the async context of a request that creates or writes to the map [slow]", async () => {
   const ada = await startNode('ada')
   const bob = await startNode('bob', ada)
   const maps = request.run('creation', () => [ada, bob].map((node) => createSharedMap(node, 'flags')))
@@ -119,7 +119,7 @@ test('no subscriber of a shared map sees the store of a request that creates it 
   expect(stores).toEqual(none)
 })
 
-test('no subscriber of presence sees the store of a request that tracks a user', async () => {
+test("presence subscribers don't inherit the async context of a request that tracks a user", async () => {
   const ada = await startNode('ada')
   const bob = await startNode('bob', ada)
   const [own, other] = request.run('creation', () => [createPresence(ada), createPresence(bob)] as const)
@@ -139,7 +139,7 @@ test('no subscriber of presence sees the store of a request that tracks a user',
   expect(stores).toEqual(none)
 })
 
-test('a job and its events run outside the request that has added it', async () => {
+test('a job and its events run outside the async context of the request that added it', async () => {
   const ada = await startNode('ada')
   const jobs = request.run('creation', () => createJobs(ada))
   const stores = storesOf(jobs.runs$, jobs.statuses$)
@@ -147,7 +147,7 @@ test('a job and its events run outside the request that has added it', async () 
   expect(stores).toEqual(none)
 })
 
-test('the functions and the subscriber of a feed run in the context of the subscription, not of a writer', async () => {
+test("a feed's callbacks and subscriber run in the subscription's async context, not the writer's", async () => {
   const ada = await startNode('ada')
   const changes = new Subject<{ key: string; value: number }>()
   const stores = { keys: new Set(), select: new Set(), subscriber: new Set() }
@@ -181,18 +181,18 @@ test('the functions and the subscriber of a feed run in the context of the subsc
   expect(stores).toEqual({ keys: browser, select: browser, subscriber: browser })
 })
 
-describe('the empty context', () => {
+describe('inEmptyContext', () => {
   const load = (): typeof AsyncContext => {
     jest.resetModules()
     return jest.requireActual('../../../src/lib/async-context.js')
   }
 
-  it('is empty although a request has loaded the package', () => {
+  it('has no store, even if the package was loaded during a request', () => {
     const { inEmptyContext } = request.run('first request', load)
     expect(inEmptyContext(() => request.getStore())).toBeUndefined()
   })
 
-  it('does not keep a store that a callback has entered', () => {
+  it("doesn't keep a store that an earlier callback set with enterWith", () => {
     const { inEmptyContext } = load()
     inEmptyContext(() => request.enterWith('earlier request'))
     expect(inEmptyContext(() => request.getStore())).toBeUndefined()

@@ -2,7 +2,7 @@ import { ofKey, ValueError, type ValuesOptions } from 'grapevine-rx'
 import { SimulatedCluster } from 'grapevine-rx/testing'
 import { from, Subject } from 'rxjs'
 
-test('ofKey passes only the updates of its keys', async () => {
+test('ofKey emits only the updates for the given keys', async () => {
   const keys: string[] = []
   await from([{ key: 'load' }, { key: 'url' }, { key: 'zone' }])
     .pipe(ofKey('load', 'zone'))
@@ -18,7 +18,7 @@ test.each<[ValuesOptions, string[]]>([
   [{ zone: 'db' }, ['db']],
   [{ zone: 'db', role: 'api' }, ['']],
   [{ includeStarting: false }, ['db', 'api db']],
-])('while a server starts and drains, values$ with %j shows %j on it and on a peer', (options, expected) => {
+])('values$ with %j emits %j, locally and on a peer, as a server starts and drains', (options, expected) => {
   const cluster = new SimulatedCluster<{ url: string }>()
   const db = cluster.start('db')
   const api = cluster.prepare('api', { options: { roles: ['api'], zone: 'east' } })
@@ -41,7 +41,7 @@ test.each<[ValuesOptions, string[]]>([
 })
 
 test.each(['api', { roles: 'api' }, { role: ['api'] }, { zone: 1 }, { includeDraining: 'false' }])(
-  'values$ refuses %j',
+  'values$ rejects the invalid options %j',
   (options) => {
     expect(() => new SimulatedCluster().start('a').values$('url', options as never)).toThrow(ValueError)
   },

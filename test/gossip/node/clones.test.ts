@@ -1,4 +1,4 @@
-// Processes that were restored from one memory snapshot share the state of `Math.random` and that of `randomBytes`.
+// Clones (processes restored from the same memory snapshot) share the state of `Math.random` and `randomBytes`.
 import { createGossip } from '../../../src/gossip/index.js'
 import { RecordLayer } from '../../../src/gossip/network/security/records.js'
 import { createMessages } from '../../../src/features/messages/index.js'
@@ -13,7 +13,7 @@ jest.mock('node:crypto', () => ({
 beforeEach(() => jest.spyOn(Math, 'random').mockReturnValue(0.5))
 afterEach(() => jest.restoreAllMocks())
 
-test('clones get different ids for their replicas and endpoints', async () => {
+test('processes cloned from one snapshot get different replica and endpoint ids', async () => {
   const cluster = new SimulatedCluster()
   const { scheduler, network } = cluster
   const clock = () => ({ monotonicMs: scheduler.now(), wallMs: cluster.now() })
@@ -32,7 +32,7 @@ test('clones get different ids for their replicas and endpoints', async () => {
   expect(endpoint).not.toEqual(otherEndpoint)
 })
 
-test('clones begin their connections with different salts', () => {
+test('processes cloned from one snapshot use different connection salts', () => {
   const [one, other] = [1, 2].map(() => new RecordLayer(undefined, 'gossip', true).saltRecord)
   expect(one).not.toEqual(other)
 })

@@ -5,7 +5,7 @@ import type { Schema } from '../../../src/gossip/index.js'
 import { SimulatedCluster, withCluster } from '../../../src/tools/testing/index.js'
 import { record } from '../../support/virtual-cluster.js'
 
-/** `b` holds a lease, which `a` has received. */
+/** Starts two nodes, and waits until `a` has received a lease that `b` holds. */
 const withLease = (schema?: Schema) => {
   const cluster = new SimulatedCluster()
   const a = cluster.start('a', { options: { schema } })
@@ -16,8 +16,8 @@ const withLease = (schema?: Schema) => {
   return { cluster, a, b, expiresAt }
 }
 
-describe('updates$ begins with the current values', () => {
-  test('each subscription gets them at once, with isInitial and their expiry', () => {
+describe('updates$ initial values', () => {
+  test('are emitted synchronously to each subscriber, with isInitial and their expiry time', () => {
     const { a, b, expiresAt } = withLease()
     const updates = record(a.updates$)
     expect(updates).toMatchObject([{ kind: 'set', peer: b.name, value: 'job', previous: undefined, isInitial: true }])
@@ -27,7 +27,7 @@ describe('updates$ begins with the current values', () => {
   })
 
   test.each(['b', 'c'])(
-    'with the seed %s, the values that the join brings to c are initial, and no later ones',
+    'include the values that c receives while joining, but not later ones (seed node %s)',
     (seed) => {
       const cluster = new SimulatedCluster()
       const [b] = cluster.startMany(['b', 'c'], { seeds: [seed] })
@@ -46,7 +46,7 @@ describe('updates$ begins with the current values', () => {
     },
   )
 
-  test('a subscription that begins inside a step gets the values of that step once', () => {
+  test("aren't duplicated for a subscriber that subscribes in the middle of a step", () => {
     const { cluster, a } = withLease()
     const subscriptions = record(a.membership$.pipe(take(1)), () => record(a.updates$, ({ value }) => value))
     cluster.restart('b').set('lease', 'next job')
@@ -54,11 +54,11 @@ describe('updates$ begins with the current values', () => {
     expect(subscriptions[0]).toEqual(['next job'])
   })
 
-  test('a subscriber gets the expiry that its own call uncovers during the initial values', () => {
+  test("are followed by an expiry that the subscriber's own call triggers while it receives them", () => {
     const { cluster, a } = withLease()
     const [expiresAt] = record(a.updates$, (update) => update.expiresAt)
     cluster.advanceBy(expiresAt! - cluster.now() - 10)
-    cluster.pause('a') // too short for the node to hold the value
+    cluster.pause('a') // too short a pause for the node to postpone the expiry
     cluster.advanceBy(20)
     const kinds = record(a.updates$, ({ kind }) => {
       a.set('seen', kind)
@@ -68,8 +68,8 @@ describe('updates$ begins with the current values', () => {
   })
 })
 
-describe('updates$ ends each value', () => {
-  test('a failure ends nothing, and a restart ends the values before its event', () =>
+describe('updates$', () => {
+  test('keeps a failed peer\'s values, and expires them just before its "restarted" event', () =>
     withCluster({ nodes: ['a', 'b'], columnMs: 10_000 }, ({ cluster, timeline, expectStream }) => {
       const { updates$, membership$ } = cluster.gossip('a')
       timeline('                                                s-c-r----', {
@@ -85,7 +85,7 @@ describe('updates$ ends each value', () => {
       })
     }))
 
-  test('the values of a peer that has left expire when it is forgotten', () => {
+  test('expires the values of a peer that has left once the peer is forgotten', () => {
     const { cluster, a } = withLease()
     const updates = record(a.updates$)
     cluster.leave('b')
@@ -93,7 +93,7 @@ describe('updates$ ends each value', () => {
     expect(updates.slice(1)).toMatchObject([{ kind: 'expired', previous: 'job', reason: 'forgotten' }])
   })
 
-  test('an invalid value ends the one before it, and has no end of its own', () => {
+  test('emits one "deleted" when an invalid value replaces a valid one, and no expiry later', () => {
     const { cluster, a, b } = withLease({ lease: t.string })
     const updates = record(a.updates$)
     b.set('lease', 7)
@@ -103,7 +103,7 @@ describe('updates$ ends each value', () => {
     expect(updates.slice(1)).toMatchObject([{ kind: 'deleted', previous: 'job', reason: 'invalid' }])
   })
 
-  test('a value that the schema decodes to undefined has an end, too', () => {
+  test('emits "deleted" even for a value that the schema decodes to undefined', () => {
     const { cluster, a, b } = withLease({ lease: z.string().transform(() => undefined) })
     const kinds = record(a.updates$, ({ kind }) => kind)
     b.delete('lease')

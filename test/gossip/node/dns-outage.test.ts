@@ -5,7 +5,7 @@ import { cleanUp, closeAll, next } from '../network/transport/sockets.js'
 
 afterEach(closeAll)
 
-test('a node reaches a peer for the first time while DNS hangs', async () => {
+test('a node can reach a peer for the first time even while DNS lookups hang', async () => {
   const start = async (options: object, transport: Transport) => {
     const node = createGossip({ cluster: 'test', ...options }, { transport })
     cleanUp(() => node.stop())
@@ -20,7 +20,7 @@ test('a node reaches a peer for the first time while DNS hangs', async () => {
   }
   const transport = nssocketTransport({ lookup: answerOnce })
   const ofPeer = nssocketTransport()
-  // In a large cluster a node has never sent anything to most of its peers.
+  // Drop the node's own sends, because in a large cluster it has never contacted most of its peers.
   const node = await start({}, { ...transport, send: () => undefined })
   const peer = await start({ advertise: 'peer.test', seeds: [`127.0.0.1:${node.address.port}`] }, ofPeer)
   await next(hasAnswered, Boolean)

@@ -17,7 +17,7 @@ test('a host whose connections are dropped repeatedly for the same reason is rep
     await older.closed
     older = newer
   }
-  await new Promise(setImmediate) // the transport reports in a later turn
+  await new Promise(setImmediate) // the transport reports in a later event loop turn
   expect(diagnostics).toMatchObject([
     {
       kind: 'transport',

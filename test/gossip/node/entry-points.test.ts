@@ -1,4 +1,4 @@
-// All entry points are created, awaited and closed in the same way.
+// Checks that every entry point follows the same conventions for creation, `ready()` and `close()`.
 import { ConfigError, type Gossip, LifecycleError } from 'grapevine-rx'
 import { createPubSub } from 'grapevine-rx/graphql'
 import { createJobs } from 'grapevine-rx/jobs'
@@ -32,7 +32,7 @@ describe.each(Object.entries(factories))('%s', (_, create) => {
     return { cluster, gossip: cluster.prepare('a') }
   }
 
-  it('returns at once without starting the node, and is ready after its start', async () => {
+  it('returns immediately without starting the node, and becomes ready once the node starts', async () => {
     const { cluster, gossip } = prepare()
     const ready = create(gossip).ready()
     await expect(cluster.settle(ready, 1000)).rejects.toThrow('has not settled')
@@ -41,7 +41,7 @@ describe.each(Object.entries(factories))('%s', (_, create) => {
     await cluster.settle(ready)
   })
 
-  it('refuses a second creation until the first is disposed of, and leaves the node running', async () => {
+  it('throws on a second call until the first instance is disposed, which leaves the node running', async () => {
     const { cluster, gossip } = prepare()
     cluster.run('a')
     const first = create(gossip)
@@ -53,7 +53,7 @@ describe.each(Object.entries(factories))('%s', (_, create) => {
     expect(gossip.status).toBe('ready')
   })
 
-  it.each(['is closed', 'loses its node'])('rejects ready() if it %s before', async (how) => {
+  it.each(['is closed', 'loses its node'])('rejects a pending ready() if the instance %s', async (how) => {
     const { cluster, gossip } = prepare()
     const part = create(gossip)
     const ready = part.ready().catch((error: unknown) => error)
@@ -61,7 +61,7 @@ describe.each(Object.entries(factories))('%s', (_, create) => {
     expect(await cluster.settle(ready)).toBeInstanceOf(LifecycleError)
   })
 
-  it('refuses an unknown option, and a node that has stopped', async () => {
+  it('throws on an unknown option or a stopped node', async () => {
     const { gossip } = prepare()
     expect(() => create(gossip, { colour: 'red' })).toThrow(ConfigError)
     await gossip.stop()
@@ -69,7 +69,7 @@ describe.each(Object.entries(factories))('%s', (_, create) => {
   })
 })
 
-test('typesVersions has each entry point, for projects whose TypeScript ignores exports', () => {
+test('typesVersions lists every entry point, for TypeScript projects that ignore "exports"', () => {
   const manifest = JSON.parse(read('package.json')) as {
     exports: Record<string, { types?: string }>
     typesVersions: unknown

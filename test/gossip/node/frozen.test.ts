@@ -5,7 +5,7 @@ import { isObservable, merge } from 'rxjs'
 import { freezeDeeply } from '../../support/freeze.js'
 import { record } from '../../support/virtual-cluster.js'
 
-test('a node and its features go on when a subscriber freezes all that they emit', async () => {
+test('a node, a shared map and presence keep working when a subscriber deep-freezes everything they emit', async () => {
   const cluster = new SimulatedCluster()
   const [a, b] = cluster.startMany(['a', 'b', 'c'], { options: { roles: ['worker'] } })
   const flags = createSharedMap(a, 'flags')

@@ -3,7 +3,7 @@ import type { Transport } from '../../../src/gossip/network/transport/transport.
 import { nssocketTransport } from '../../../src/gossip/network/transport/tcp/transport.js'
 import { next } from '../network/transport/sockets.js'
 
-/** Real sockets. The seed's name resolves to any of the nodes, including the one that asks. */
+/** A headless service on real sockets. Its name can resolve to any of the nodes, including the one doing the lookup. */
 const service = { host: 'gossip.test', hosts: ['127.0.0.10', '127.0.0.11', '127.0.0.12'] }
 const lookup = async (): Promise<readonly string[]> => service.hosts
 
@@ -11,7 +11,7 @@ const transportOf = (random: () => number): Transport => nssocketTransport({ loo
 
 const pace = { tuning: { roundIntervalMs: 50, heartbeatIntervalMs: 50 } }
 
-/** The worst order: first the node itself, then the next one. */
+/** Returns a fake `random` that picks addresses in the worst order: the node's own first, then the next node's. */
 const itselfFirst = (index: number): (() => number) => {
   let draws = 0
   return () => ((index + Math.max(0, draws++ - 1)) % 3) / 3

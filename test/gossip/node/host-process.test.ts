@@ -1,4 +1,4 @@
-// The library never ends or hangs its host process, whatever the application's values, callbacks and streams do.
+// The library must not crash or hang its host process, whatever the application's values, callbacks and streams do.
 import { NEVER, Observable, of, Subject } from 'rxjs'
 import {
   createGossip,
@@ -30,7 +30,7 @@ describe.each<[string, unknown]>([
   ['null', null],
   ['an object without toString', Object.create(null)],
   ['an Error whose message is not text', Object.assign(new Error(), { message: Symbol() })],
-])('with %s as the thrown value', (_, thrown) => {
+])('when the thrown value is %s,', (_, thrown) => {
   const fail = (): never => {
     throw thrown
   }
@@ -40,7 +40,7 @@ describe.each<[string, unknown]>([
     ['prefetch throws', { prefetch: fail }],
     ['received$ fails', { received$: new Observable(fail) }],
     ['problems$ fails', { problems$: new Observable(fail) }],
-  ])('a node stops, reports why and frees its port if %s in its transport', async (_, defect) => {
+  ])("a node stops, reports why and frees its port if its transport's %s", async (_, defect) => {
     await cluster.start('b')
     const a = cluster.make('a', { seeds: ['b:9000'] }, { transport: { ...memoryTransport(), ...defect } })
     const diagnostics = record(a.diagnostics$)
@@ -50,7 +50,7 @@ describe.each<[string, unknown]>([
     await cluster.start('a')
   })
 
-  test('a node reports a teardown of its transport that throws, and frees its port', async () => {
+  test("a node reports an error in its transport's teardown, and frees its port", async () => {
     const a = cluster.make('a', {}, { transport: { ...memoryTransport(), problems$: new Observable(() => fail) } })
     const diagnostics = record(a.diagnostics$)
     await a.start()
@@ -59,7 +59,7 @@ describe.each<[string, unknown]>([
     await cluster.start('a')
   })
 
-  test('a value whose getter throws causes a ValueError in set, and a diagnostic in a sink', async () => {
+  test('a value with a throwing getter causes a ValueError in set, and a diagnostic in a sink', async () => {
     const a = await cluster.start('a')
     const diagnostics = record(a.diagnostics$)
     const value = Object.defineProperty({}, 'load', { enumerable: true, get: fail })
@@ -69,14 +69,14 @@ describe.each<[string, unknown]>([
     expect(a.get('key')).toBe(1)
   })
 
-  test('a sink reports the failure of its stream', async () => {
+  test('a sink reports an error from its source stream', async () => {
     const a = await cluster.start('a')
     const diagnostics = record(a.diagnostics$)
     await expectNothingUncaught(() => void new Observable<number>(fail).subscribe(a.sink('key')))
     expect(diagnostics).toMatchObject([{ kind: 'handler-failed' }])
   })
 
-  test("a validator that throws causes a ValueError in set, and hides a peer's value", async () => {
+  test("a throwing validator causes a ValueError in set, and makes the node reject a peer's value", async () => {
     const schema = { key: { '~standard': { version: 1, vendor: 'test', validate: fail } } } as const
     const a = await cluster.start('a', { schema })
     const b = await cluster.start('b', { seeds: ['a:9000'] })
@@ -87,7 +87,7 @@ describe.each<[string, unknown]>([
     expect(diagnostics).toMatchObject([{ kind: 'value-refused' }])
   })
 
-  test('a node stops and frees its port although the teardown of its stream of keys throws', async () => {
+  test('a node stops and frees its port even if its encryptionKeys stream throws during teardown', async () => {
     const keys = new Observable<string[]>((subscriber) => {
       subscriber.next([generateKey()])
       return fail
@@ -100,7 +100,7 @@ describe.each<[string, unknown]>([
   })
 })
 
-test('a simulated node rethrows an internal error, so that the test around it fails', async () => {
+test('a simulated node rethrows internal errors, so that the test using it fails', async () => {
   const watch = (): never => {
     throw broken
   }
@@ -108,11 +108,11 @@ test('a simulated node rethrows an internal error, so that the test around it fa
   expect(await unhandledDuring(() => node.set('key', 1))).toEqual([broken])
 })
 
-describe('start rejects with a LifecycleError if the node stops', () => {
+describe('start() rejects with a LifecycleError if the node is stopped', () => {
   test.each<[string, () => Transport]>([
     ['certificates', () => nssocketTransport({ tls: NEVER })],
     ['a custom transport', () => ({ ...memoryTransport(), listen: () => new Promise(() => undefined) })],
-  ])('while it waits for %s', async (_, transport) => {
+  ])('while waiting for %s', async (_, transport) => {
     const gossip = createGossip({ cluster: 'test' }, { transport: transport() })
     const rejected = expect(gossip.start()).rejects.toThrow(LifecycleError)
     await new Promise(setImmediate)
@@ -120,7 +120,7 @@ describe('start rejects with a LifecycleError if the node stops', () => {
     await rejected
   })
 
-  test('in a subscriber of status$, before it has subscribed to its keys', async () => {
+  test('by a status$ subscriber, before it subscribes to encryptionKeys', async () => {
     const keys = new Subject<string[]>()
     const a = cluster.make('a', { encryptionKeys: keys })
     a.status$.subscribe((status) => status === 'joining' && void a.stop())
@@ -128,7 +128,7 @@ describe('start rejects with a LifecycleError if the node stops', () => {
     expect(keys.observed).toBe(false)
   })
 
-  test('before it listens, and the closed transport opens no port', async () => {
+  test("before it listens, and the transport doesn't open a port", async () => {
     const transport = cluster.network.transport()
     const listen = jest.spyOn(transport, 'listen')
     const a = cluster.make('a', {}, { transport })

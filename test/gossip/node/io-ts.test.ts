@@ -8,13 +8,13 @@ test.each<[string, object]>([
   ['t.partial', t.partial({ load: t.number })],
   ['t.number', t.number],
   ['z.object', z.object({ load: z.number() })],
-])('a node refuses a %s as its whole schema, and says what it needs', (_, validator) => {
+])('createGossip rejects a %s as the whole schema, and explains what to pass instead', (_, validator) => {
   const create = () => createGossip({ cluster: 'test', schema: validator as never })
   expect(create).toThrow(ConfigError)
   expect(create).toThrow(/a validator for each key.* pass its \.props/)
 })
 
-test('the props of a t.type and the shape of a z.object name the keys of a node', () => {
+test("a t.type's props or a z.object's shape works as a node's schema", () => {
   for (const schema of [t.type({ load: t.number }).props, z.object({ load: z.number() }).shape]) {
     const gossip = createGossip({ cluster: 'test', schema })
     gossip.set('load', 1)
@@ -23,7 +23,7 @@ test('the props of a t.type and the shape of a z.object name the keys of a node'
   }
 })
 
-describe('the error of an io-ts codec names the field', () => {
+describe('an io-ts validation error', () => {
   const owner = t.type({ mail: t.string })
 
   test.each<[string, t.Mixed, object, string]>([
@@ -31,13 +31,13 @@ describe('the error of an io-ts codec names the field', () => {
     ['an array', t.array(owner), [{ mail: '' }, { mail: 1 }], '1.mail'],
     ['a union', t.type({ owner: t.union([t.null, owner]) }), { owner: { mail: 1 } }, 'owner.mail'],
     ['an intersection', t.intersection([t.partial({ id: t.string }), owner]), { mail: 1 }, 'mail'],
-  ])('in %s', (_, codec, value, path) => {
+  ])('names the invalid field in %s', (_, codec, value, path) => {
     const { encode, decode } = valueCodecOf(codec)
     expect(() => encode(value)).toThrow(`the schema expects string at "${path}", not 1`)
     expect(() => decode(value as never)).toThrow(`expected string at "${path}"`)
   })
 
-  test('and not a valid field that has yet to be encoded', () => {
+  test("doesn't blame a valid field that hasn't been encoded yet", () => {
     const parse: t.Validate<unknown, number> = (text, context) =>
       typeof text === 'string' ? t.success(Number(text)) : t.failure(text, context)
     const { encode } = valueCodecOf(t.type({ id: new t.Type('id', t.number.is, parse, String), mail: t.string }))
@@ -45,7 +45,7 @@ describe('the error of an io-ts codec names the field', () => {
   })
 })
 
-describe('a record of io-ts', () => {
+describe('an io-ts record', () => {
   const byNumber = t.record(t.number, t.number)
   const lags = { 0: 12 }
 
@@ -58,13 +58,13 @@ describe('a record of io-ts', () => {
     ['in a union', t.union([t.null, byNumber]), lags],
     ['in an intersection', t.intersection([t.type({}), t.partial({ lags: byNumber })]), { lags }],
     ['in a recursive record', t.recursion('Lags', () => t.record(t.string, byNumber)), { lags }],
-  ])('that would drop a key is refused %s', (_, codec, value) => {
+  ])('that would drop a key makes set throw (%s)', (_, codec, value) => {
     const gossip = createGossip({ cluster: 'test', schema: { lags: codec } })
     expect(() => gossip.set('lags', value)).toThrow(/would drop the key "0".*use t\.record\(t\.string/)
     expect(gossip.get('lags')).toBeUndefined()
   })
 
-  test('that keeps its keys may strip the properties of its values', () => {
+  test('can strip properties from its values as long as it keeps its keys', () => {
     const { encode } = valueCodecOf(t.record(t.string, t.strict({ lag: t.number })))
     expect(encode({ 0: { lag: 12, secret: 1 } })).toEqual({ 0: { lag: 12 } })
   })

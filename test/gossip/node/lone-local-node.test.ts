@@ -5,7 +5,7 @@ import { record } from '../../support/virtual-cluster.js'
 test.each([
   ['127.0.0.1', ['info memory-only']],
   ['10.0.0.1', ['warning not-handed-over']],
-])('a lone node on %s reports the map in its memory as %j', async (host, expected) => {
+])('a lone node on %s that leaves with an in-memory map reports %j', async (host, expected) => {
   const cluster = new SimulatedCluster()
   const gossip = cluster.start(host)
   const diagnostics = record(gossip.diagnostics$, ({ severity, kind }) => `${severity} ${kind}`)

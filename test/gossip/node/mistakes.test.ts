@@ -22,7 +22,7 @@ class Money {
   }
 }
 
-describe('a value that cannot be published', () => {
+describe('set', () => {
   test.each<[string, unknown, RegExp]>([
     ['NaN', NaN, /the value is NaN, which JSON cannot represent/],
     ['an infinity', { x: [1, -Infinity] }, /the value\.x\[1\] is -Infinity/],
@@ -43,7 +43,7 @@ describe('a value that cannot be published', () => {
       'x'.repeat(9000),
       /the entry is \d+ bytes, more than maxEntryBytes = 8192; store the value elsewhere and publish a reference/,
     ],
-  ])('%s: set throws a ValueError and writes nothing', async (_, value, message) => {
+  ])('throws a ValueError and keeps the old value when given %s', async (_, value, message) => {
     const a = (await cluster.start('a')) as unknown as Untyped
     a.set('key', 'before')
     expect(() => a.set('key', value)).toThrow(ValueError)
@@ -52,13 +52,13 @@ describe('a value that cannot be published', () => {
     expect(a.get('key')).toBe('before')
   })
 
-  test('is also refused before start', async () => {
+  test('rejects invalid values even before start', async () => {
     const a = cluster.make('a') as unknown as Untyped
     for (const value of [NaN, undefined, cycle, deep(33)]) expect(() => a.set('key', value)).toThrow(ValueError)
     expect(a.get('key')).toBeUndefined()
   })
 
-  test('set accepts a value just within the limits', async () => {
+  test('accepts values just within the limits', async () => {
     const { a, b } = await cluster.pair()
     a.set('deep', deep(32) as never)
     a.set('large', 'x'.repeat(8100))
@@ -72,8 +72,8 @@ describe('a value that cannot be published', () => {
   })
 })
 
-describe('a key that cannot be published', () => {
-  test('causes an UnknownKeyError that lists the keys of the schema', async () => {
+describe('a key', () => {
+  test("that isn't in the schema causes an UnknownKeyError listing the valid keys", async () => {
     const a = (await cluster.start('a', { schema: { load: t.number, role: t.string } })) as unknown as Untyped
     for (const act of [
       () => a.set('laod', 1),
@@ -90,7 +90,7 @@ describe('a key that cannot be published', () => {
     }
   })
 
-  test('is refused if it is not a string', async () => {
+  test("is rejected if it isn't a string", async () => {
     const a = (await cluster.start('a')) as unknown as Untyped
     expect(() => a.set(5 as never, 1)).toThrow('a key must be a string, not number')
     expect(() => a.get(Object.create(null) as never)).toThrow('a key must be a string, not object')
@@ -104,7 +104,7 @@ describe('a key that cannot be published', () => {
     expect(() => a.set('ü'.repeat(257), 1)).toThrow(ValueError)
   })
 
-  test('is refused if it exceeds maxKeysPerPeer', async () => {
+  test('is rejected if adding it would exceed maxKeysPerPeer', async () => {
     const a = await cluster.start('a', { limits: { maxKeysPerPeer: 2 } })
     a.set('x', 1)
     a.set('y', 1)
@@ -114,7 +114,7 @@ describe('a key that cannot be published', () => {
     expect([a.get('x'), a.get('z')]).toEqual([2, undefined])
   })
 
-  test('__proto__ and the like are ordinary keys without a schema', async () => {
+  test('such as __proto__ works like any other when there is no schema', async () => {
     const { a, b } = await cluster.pair()
     for (const key of ['__proto__', 'constructor', 'hasOwnProperty', '']) a.set(key, key)
     cluster.run(5000)
@@ -122,12 +122,12 @@ describe('a key that cannot be published', () => {
   })
 })
 
-describe('an invalid expiry', () => {
+describe('set with an expiry', () => {
   test.each([
     ['NaN', NaN],
     ['endless', Infinity],
     ['beyond all numbers', 1e300],
-  ])('%s: set throws a ValueError that lists the valid forms', async (_, inMs) => {
+  ])('that is %s throws a ValueError listing the valid forms', async (_, inMs) => {
     const a = await cluster.start('a')
     const act = () => a.set('lease', 'me', cluster.nowMs + inMs)
     expect(act).toThrow(ValueError)
@@ -142,7 +142,7 @@ describe('an invalid expiry', () => {
     ['nothing', () => null],
     ['a Date that is none', () => new Date(NaN)],
     ['a time to live without its unit', () => ({ ttl: 10 })],
-  ])('%s: set refuses it', async (_, at) => {
+  ])('given as %s throws a ValueError', async (_, at) => {
     const a = await cluster.start('a')
     const act = () => a.set('lease', 'me', at(cluster.nowMs) as number)
     expect(act).toThrow(ValueError)
@@ -151,7 +151,7 @@ describe('an invalid expiry', () => {
   })
 })
 
-describe('a value that fails validation', () => {
+describe('set with a schema', () => {
   const schema = { load: t.number, role: t.union([t.literal('api'), t.literal('worker')], 'Role') }
 
   test.each<[string, string, unknown, string]>([
@@ -161,7 +161,7 @@ describe('a value that fails validation', () => {
     ['something that JSON drops', 'load', { toJSON: () => undefined }, 'the schema expects number, not '],
     ['undefined', 'load', undefined, 'the schema expects number, not undefined'],
     ['NaN, which io-ts takes for a number', 'load', NaN, 'the value is NaN'],
-  ])('%s: set throws an error that describes the value', async (_, key, value, message) => {
+  ])('throws a ValueError describing the value when given %s', async (_, key, value, message) => {
     const a = (await cluster.start('a', { schema })) as unknown as Untyped
     expect(() => a.set(key, value)).toThrow(ValueError)
     expect(() => a.set(key, value)).toThrow(message)
@@ -169,7 +169,7 @@ describe('a value that fails validation', () => {
   })
 })
 
-test('a refused write never reaches a peer', async () => {
+test('a rejected write never reaches a peer', async () => {
   const { a, b } = await cluster.pair()
   const untyped = a as unknown as Untyped
   const updates = record(b.updates$)
@@ -182,7 +182,7 @@ test('a refused write never reaches a peer', async () => {
   expect(updates).toMatchObject([{ key: 'x', value: 1, version: 1 }])
 })
 
-test('each error has a stable code and its name', () => {
+test('ValueError, UnknownKeyError and LifecycleError are GossipErrors with stable names and codes', () => {
   const errors = [new ValueError('x'), new UnknownKeyError('x'), new LifecycleError('x')]
   expect(errors.map(({ name, code }) => [name, code])).toEqual([
     ['ValueError', 'VALUE'],

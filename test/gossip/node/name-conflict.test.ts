@@ -4,7 +4,7 @@ import type { Diagnostic } from '../../../src/gossip/node/contract/diagnostic.js
 import { NameConflictError } from '../../../src/lib/errors.js'
 import { closeAll, cleanUp, next } from '../network/transport/sockets.js'
 
-/** Real sockets: nodes in different processes meet as these do. */
+/** Creates a node that uses real sockets, so nodes connect as they would across processes. */
 const make = (name: string, seeds: readonly string[] = []) => {
   const node = createGossip({ cluster: 'test', name, seeds })
   cleanUp(() => node.stop())
@@ -16,7 +16,7 @@ const addressOf = ({ address }: { address: { host: string; port: number } }): st
 
 afterEach(closeAll)
 
-test('the second process that starts under a name fails to start, and the first one goes on', async () => {
+test('a node fails to start if its name is already in use, and the original keeps running', async () => {
   const first = make('api-1')
   await first.start()
   const other = make('api-2', [addressOf(first)])
@@ -41,13 +41,13 @@ test('the second process that starts under a name fails to start, and the first 
   expect([first.status, events]).toEqual(['ready', []])
 })
 
-test('a process that comes back at a new address takes its name over', async () => {
+test('a node that restarts at a new address reclaims its name', async () => {
   const seed = make('seed')
   await seed.start()
   const former = make('api-1', [addressOf(seed)])
   await former.start()
   await next(seed.peers$, ({ size }) => size === 1)
-  await former.stop() // without a goodbye: the seed still holds it alive
+  await former.stop() // no leave message, so the seed still considers it alive
   const again = make('api-1', [addressOf(seed)])
   await again.start()
   await next(seed.peers$, (peers) => peers.get('api-1')?.address.port === again.address.port)

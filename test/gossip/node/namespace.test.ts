@@ -17,7 +17,7 @@ const startTwo = () => {
   return { cluster, a, b }
 }
 
-test('writes, deletions and expiry in a namespace reach the same namespace of a peer', () => {
+test('writes, deletions and expiries in a namespace reach the same namespace on a peer', () => {
   const { cluster, a, b } = startTwo()
   const writer = a.namespace('rooms')
   const reader = b.namespace('rooms')
@@ -40,50 +40,56 @@ test('a key in a namespace is hidden from the application, its schema and other 
   expect([events, b.entries(a.name).size, a.get('load')]).toEqual([[], 0, undefined])
 })
 
-describe.each([undefined, { load: t.number }])('with the schema %p, the key of a namespace is refused by', (schema) => {
-  const key = '\0rooms/lobby'
-  test.each(
-    Object.entries<(gossip: Gossip) => unknown>({
-      set: (gossip) => gossip.set(key, 2),
-      delete: (gossip) => gossip.delete(key),
-      sink: (gossip) => gossip.sink(key),
-      get: (gossip) => gossip.get(key),
-      value: (gossip) => gossip.value(gossip.name, key),
-      values$: (gossip) => gossip.values$(key),
-      clusterFeed: (gossip) => clusterFeed(gossip, { keys: [key] }),
-    }),
-  )('%s', (_, use) => {
-    const gossip = new SimulatedCluster({ options: { schema } }).start('a')
-    gossip.namespace('rooms').set('lobby', 1)
-    expect(() => use(gossip)).toThrow(UnknownKeyError)
-    expect(gossip.namespace('rooms').get('lobby')).toBe(1)
-  })
-})
+describe.each([undefined, { load: t.number }])(
+  "with the schema %p, a namespace's internal key is rejected by",
+  (schema) => {
+    const key = '\0rooms/lobby'
+    test.each(
+      Object.entries<(gossip: Gossip) => unknown>({
+        set: (gossip) => gossip.set(key, 2),
+        delete: (gossip) => gossip.delete(key),
+        sink: (gossip) => gossip.sink(key),
+        get: (gossip) => gossip.get(key),
+        value: (gossip) => gossip.value(gossip.name, key),
+        values$: (gossip) => gossip.values$(key),
+        clusterFeed: (gossip) => clusterFeed(gossip, { keys: [key] }),
+      }),
+    )('%s', (_, use) => {
+      const gossip = new SimulatedCluster({ options: { schema } }).start('a')
+      gossip.namespace('rooms').set('lobby', 1)
+      expect(() => use(gossip)).toThrow(UnknownKeyError)
+      expect(gossip.namespace('rooms').get('lobby')).toBe(1)
+    })
+  },
+)
 
-test.each([undefined, { load: t.number }])('with the schema %p, messages refuse a reserved topic', async (schema) => {
-  const messages = createMessages(new SimulatedCluster().start('a'), { schema })
-  const topic = '\0drain'
-  const uses = [
-    () => messages.of$(topic),
-    () => messages.send('b', topic, 1),
-    () => messages.sendPaced('b', topic, 1),
-    () => messages.broadcast(topic, 1),
-    () => messages.broadcastPaced(topic, 1),
-    () => messages.request('b', topic, 1),
-    () => messages.requestAny(topic, 1),
-    () => messages.stream('b', topic, 1),
-    () => messages.streamAny(topic, 1),
-    () => messages.answer(topic, () => 1),
-    () => messages.answerStream(topic, () => EMPTY),
-  ]
-  for (const use of uses) await expect(Promise.resolve().then<unknown>(use)).rejects.toThrow(UnknownKeyError)
-})
+test.each([undefined, { load: t.number }])(
+  'with the schema %p, the messaging methods reject a reserved topic',
+  async (schema) => {
+    const messages = createMessages(new SimulatedCluster().start('a'), { schema })
+    const topic = '\0drain'
+    const uses = [
+      () => messages.of$(topic),
+      () => messages.send('b', topic, 1),
+      () => messages.sendPaced('b', topic, 1),
+      () => messages.broadcast(topic, 1),
+      () => messages.broadcastPaced(topic, 1),
+      () => messages.request('b', topic, 1),
+      () => messages.requestAny(topic, 1),
+      () => messages.stream('b', topic, 1),
+      () => messages.streamAny(topic, 1),
+      () => messages.answer(topic, () => 1),
+      () => messages.answerStream(topic, () => EMPTY),
+    ]
+    for (const use of uses) await expect(Promise.resolve().then<unknown>(use)).rejects.toThrow(UnknownKeyError)
+  },
+)
 
-test.each(['', 'a/b', 7])('namespace refuses the name %p', (name) => {
+test.each(['', 'a/b', 7])('namespace() rejects the name %p', (name) => {
   expect(() => startTwo().a.namespace(name as string)).toThrow(ValueError)
 })
 
-test('the timers and the clock of a namespace follow the virtual time of its node', () => {
+test("a namespace's scheduler and clock follow its node's virtual time", () => {
   const { cluster, a } = startTwo()
   const { scheduler, clock } = a.namespace('rooms')
   const startMs = clock().wallMs

@@ -3,7 +3,7 @@ import { closeAll, cleanUp, next } from '../network/transport/sockets.js'
 
 afterEach(closeAll)
 
-test('the start, the restart and the leave of three nodes report no warning and no error', async () => {
+test('three nodes start, restart and leave without reporting any warnings or errors', async () => {
   const reports: string[] = []
   const start = async (name: string, port: number, seeds: readonly string[]) => {
     const node = createGossip({ cluster: 'test', name, port, seeds })

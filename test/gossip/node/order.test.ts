@@ -5,15 +5,15 @@ import { SimulatedCluster, withCluster } from '../../../src/tools/testing/index.
 
 const pair = { nodes: ['a', 'b'], columnMs: 1000 }
 
-/** The updates and membership events of a node, each with the status that `peers$` has last shown for its peer. */
+/** Emits a node's updates and membership events, each with the peer's latest status from `peers$`. */
 const eventsWithStatus$ = ({ updates$, membership$, peers$ }: Gossip): Observable<string> =>
   merge(updates$, membership$).pipe(
     withLatestFrom(peers$),
     map(([{ kind, peer }, peers]) => `${kind}: ${peers.get(peer)?.status}`),
   )
 
-describe('the state streams emit before the events of the same step', () => {
-  test('a node that joins lists each peer before its values, and reaches "ready" and an owner after them', () =>
+describe('state streams emit before events in the same step:', () => {
+  test('a joining node lists a peer, then emits its values, then becomes "ready" and has an owner', () =>
     withCluster(pair, ({ cluster, timeline, expectStream }) => {
       const node = cluster.prepare('new', { seeds: ['a'] })
       const joined$ = node.status$.pipe(filter((status) => status === 'ready'))
@@ -31,7 +31,7 @@ describe('the state streams emit before the events of the same step', () => {
       expectStream(merge(discovered$, joined$, owned$)).toBe('--(ujo)--', values)
     }))
 
-  test('the last writes of a peer that leaves come before "left", and peers$ shows it as left already', () =>
+  test('a leaving peer\'s last writes come before "left", but peers$ already shows it as left', () =>
     withCluster(pair, ({ cluster, timeline, expectStream }) => {
       const writeAndLeave = (): void => {
         cluster.gossip('b').set('last', 1)
@@ -44,7 +44,7 @@ describe('the state streams emit before the events of the same step', () => {
       expectStream(events$, gone).toBe('-(sl) 56s (ef) 5s -', values)
     }))
 
-  test('the successor of a failed owner sees itself as the owner when failures$ emits', () =>
+  test("a failed owner's successor already sees itself as the owner when failures$ emits", () =>
     withCluster(pair, ({ cluster, timeline, expectStream }) => {
       const a = cluster.gossip('a')
       const key = ['p', 'q', 'r', 's', 't', 'u'].find((key) => a.owner(key) === 'b:7000')!
@@ -54,10 +54,13 @@ describe('the state streams emit before the events of the same step', () => {
     }))
 })
 
-/** `since` is left out, because a later report may correct it without an emission. */
+/** Lists the peers with `since` zeroed, because a later report can correct it without an emission. */
 const listed = (peers: ReadonlyMap<string, Peer>) => [...peers.values()].map((peer) => ({ ...peer, since: 0 }))
 
-/** Subscribes to a node, and adds a line to `faults` whenever a stream disagrees with a getter. Returns the number of checks. */
+/**
+ * Adds a line to `faults` whenever one of the node's streams disagrees with its getter. Returns a function that counts
+ * the checks so far.
+ */
 const checkOrder = (node: Gossip, faults: string[]): (() => number) => {
   const space = node.namespace('library')
   const liveValues = (of: Pick<Gossip, 'value'>, key: string) =>
@@ -112,13 +115,13 @@ const actions = {
   drainWatcher: (cluster) => void cluster.gossip('watcher').drain(),
 } satisfies Record<string, (cluster: SimulatedCluster, name: string, n: number) => void>
 
-test('in any history, withLatestFrom gives each stream the state that the getters show [slow]', () => {
+test('withLatestFrom on a state stream matches its getter, for any sequence of writes and faults [slow]', () => {
   const step = fc.tuple(
     fc.constantFrom(...(Object.keys(actions) as (keyof typeof actions)[])),
     fc.constantFrom(...others),
     fc.constantFrom(0, 10, 1000, 12_000),
   )
-  // With a limit of two peers, a peer that is gone is forgotten as soon as a third one joins.
+  // With `maxPeers` at 2, a departed peer is forgotten as soon as a third one joins.
   const histories = [fc.array(step, { minLength: 4, maxLength: 10 }), fc.constantFrom(2, 10), fc.nat()] as const
   fc.assert(
     fc.property(...histories, (history, maxPeers, seed) => {

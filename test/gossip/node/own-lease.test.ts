@@ -1,7 +1,7 @@
 import { filter, take } from 'rxjs'
 import { record, VirtualCluster } from '../../support/virtual-cluster.js'
 
-/** `block` moves the clock of the worker and runs no timer, as synchronous work does. */
+/** Starts a worker that holds a lease. `block` advances its clock without running timers, as synchronous work would. */
 const leasing = async (otherLeases = 0) => {
   const cluster = new VirtualCluster()
   let blockedMs = 0
@@ -22,7 +22,7 @@ describe('a worker that blocks and then renews its lease', () => {
     ['lease:report', 0],
     ['lease:*', 0],
     ['lease:*', 2500],
-  ])('sees the end in values$(%j), beside %i other overdue values', async (key, otherLeases) => {
+  ])('sees the expiry in values$(%j), with %i other overdue values', async (key, otherLeases) => {
     const { worker, renew, block } = await leasing(otherLeases)
     const sizes = record(worker.values$(key), ({ size }) => size)
     block(3000)
@@ -30,7 +30,7 @@ describe('a worker that blocks and then renews its lease', () => {
     expect(sizes).toEqual([1, 0, 1])
   })
 
-  test('sees no end if the renewal is in time', async () => {
+  test("doesn't see an expiry if it renews in time", async () => {
     const { worker, renew, block } = await leasing(1)
     const sizes = record(worker.values$('lease:report'), ({ size }) => size)
     block(2999)
@@ -38,7 +38,7 @@ describe('a worker that blocks and then renews its lease', () => {
     expect(sizes).toEqual([1])
   })
 
-  test('sees the end if it works inside a subscriber', async () => {
+  test('sees the expiry even if it blocks inside a subscriber', async () => {
     const { worker, renew, block } = await leasing()
     const sizes = record(worker.values$('lease:report'), ({ size }) => size)
     worker.members$.pipe(take(1)).subscribe(() => {
@@ -48,7 +48,7 @@ describe('a worker that blocks and then renews its lease', () => {
     expect(sizes).toEqual([1, 0, 1])
   })
 
-  test('can delete the late renewal when it sees the end', async () => {
+  test('can delete the late renewal when it sees the expiry', async () => {
     const { worker, renew, block } = await leasing()
     const ended$ = worker.values$('lease:report').pipe(
       filter(({ size }) => size === 0),

@@ -12,7 +12,7 @@ const keys = Array.from({ length: 200 }, (_, i) => `job-${i}`)
 describe('rendezvous hashing', () => {
   const names = fc.uniqueArray(fc.string({ minLength: 1 }), { minLength: 1, maxLength: 30 })
 
-  test('the order of the names does not matter', () => {
+  test('picks the same owner regardless of the order of the names', () => {
     fc.assert(
       fc.property(fc.string(), names, (key, some) => {
         expect(highestScoring(key, [...some].reverse())).toBe(highestScoring(key, some))
@@ -20,7 +20,7 @@ describe('rendezvous hashing', () => {
     )
   })
 
-  test('each name of the ranking has the highest score once the names before it are removed', () => {
+  test('ranks names so that each one wins once those before it are removed', () => {
     fc.assert(
       fc.property(fc.string(), names, (key, some) => {
         const ranked = rankedByScore(key, some)
@@ -29,7 +29,7 @@ describe('rendezvous hashing', () => {
     )
   })
 
-  test('each name gets its share, and the keys of a removed name spread over all others', () => {
+  test("spreads keys evenly, and spreads a removed name's keys evenly over the rest", () => {
     const pods = Array.from({ length: 10 }, (_, i) => `pod-${i}`)
     const many = Array.from({ length: 5000 }, (_, i) => `key-${i}`)
     const count = (of: readonly string[], among: readonly string[]) => {
@@ -43,7 +43,7 @@ describe('rendezvous hashing', () => {
     for (const share of count(orphans, rest)) expect(Math.abs(share - orphans.length / 9)).toBeLessThan(35)
   })
 
-  test('the scores are part of the protocol: every version must find the same owner', () => {
+  test('picks the same owners in every version, since the scores are part of the protocol', () => {
     const owners = keys.slice(0, 12).map((key) => highestScoring(key, ['ada', 'bob', 'cem', 'dän']))
     expect(owners.join(' ')).toMatchInlineSnapshot(`"bob bob ada ada ada cem ada ada dän dän cem bob"`)
   })
@@ -56,14 +56,14 @@ describe('owner', () => {
   })
   afterEach(() => cluster.stop())
 
-  test('all nodes give the same answer, and each owns some keys', async () => {
+  test('gives the same answer on every node, and assigns some keys to each', async () => {
     const { a, b, c } = await cluster.trio()
     const owners = keys.map((key) => a.owner(key))
     expect(new Set(owners)).toEqual(new Set(['a', 'b', 'c']))
     for (const other of [b, c]) expect(keys.map((key) => other.owner(key))).toEqual(owners)
   })
 
-  test('the keys of a node that leaves or fails go to the others, and no other key moves', async () => {
+  test('reassigns the keys of a node that leaves or fails, without moving any other keys', async () => {
     const { a, b, c } = await cluster.trio()
     const before = keys.map((key) => a.owner(key))
     await b.leave()
@@ -78,7 +78,7 @@ describe('owner', () => {
     expect(new Set(keys.map((key) => a.owner(key)))).toEqual(new Set(['a']))
   })
 
-  test('a node that joins takes over its share of the keys, and no other key moves', async () => {
+  test('assigns a new node its share of the keys, without moving any other keys', async () => {
     const { a } = await cluster.trio()
     const before = keys.map((key) => a.owner(key))
     await cluster.start('d', { seeds: ['a:9000'] })
@@ -88,7 +88,7 @@ describe('owner', () => {
     expect(newOwners.length / keys.length).toBeCloseTo(1 / 4, 1)
   })
 
-  test('a node that does not take part knows no owner', async () => {
+  test('returns undefined before the node starts and after it leaves', async () => {
     const a = cluster.make('a')
     const owners = record(a.owner$('job'))
     expect(a.owner('job')).toBeUndefined()
@@ -99,7 +99,7 @@ describe('owner', () => {
     expect([a.owner('job'), owners]).toEqual([undefined, ['a', undefined, 'end']])
   })
 
-  test('owner$ emits the current owner, then each change, and completes on stop', async () => {
+  test('is tracked by owner$, which emits the current owner and each change, and completes on stop', async () => {
     const { a, b } = await cluster.trio()
     const key = keys.find((candidate) => a.owner(candidate) === 'b') as string
     const owners = record(a.owner$(key))
@@ -109,7 +109,7 @@ describe('owner', () => {
     expect(owners).toEqual(['b', a.owner(key) ?? expect.stringMatching(/^[ac]$/), undefined, 'end'])
   })
 
-  test('all nodes choose the owner for a role among the members with that role, and never choose a tool without a role', async () => {
+  test('picks only members with the given role, and skips tools if no role is given', async () => {
     const a = await cluster.start('a', { roles: ['worker'] })
     const b = await cluster.start('b', { seeds: ['a:9000'], roles: ['api', 'worker'] })
     const c = await cluster.start('c', { seeds: ['a:9000'] })
@@ -132,7 +132,7 @@ describe('owner', () => {
     }
   })
 
-  test('a draining node gives its keys to the next in owners, and still names their owner', async () => {
+  test("moves a draining node's keys to the next in owners(), and still works on that node", async () => {
     const { a, b, c } = await cluster.trio()
     const successors = keys.map((key) => a.owners(key).find((name) => name !== 'b'))
     const drained = b.drain()
@@ -142,7 +142,7 @@ describe('owner', () => {
     for (const node of [a, c]) expect(keys.map((key) => node.owner(key))).toEqual(successors)
   })
 
-  test('throws if the role is given without its options object', async () => {
+  test('throws if the role is passed as a string instead of in an options object', async () => {
     const a = await cluster.start('a')
     expect(() => a.owner('job', 'worker' as never)).toThrow("must look like { role: 'worker' }")
   })
@@ -162,7 +162,7 @@ describe('suspect', () => {
   })
   afterEach(() => cluster.stop())
 
-  test('probes the peer at once, and not again while the ack is pending', async () => {
+  test('probes the peer immediately, but not again while the ack is pending', async () => {
     const sent: string[] = []
     const watch: GossipEnvironment['watch'] = (_node, input, effects) => {
       if (input.kind === 'suspected')
@@ -179,7 +179,7 @@ describe('suspect', () => {
     expect(sent).toEqual(['b', 'b'])
   })
 
-  test('a peer that answers stays alive, however often it is reported', async () => {
+  test("doesn't fail a responsive peer, no matter how often it's called", async () => {
     const { a } = await cluster.pair()
     const failures = record(a.failures$)
     for (let i = 0; i < 100; i++) {
@@ -191,7 +191,7 @@ describe('suspect', () => {
   })
 })
 
-test('owner returns undefined directly after a subscriber has called leave', async () => {
+test('owner returns undefined immediately after a subscriber calls leave', async () => {
   const cluster = new VirtualCluster()
   const a = await cluster.start('a')
   const owners: unknown[] = []
@@ -204,7 +204,7 @@ test('owner returns undefined directly after a subscriber has called leave', asy
   expect(owners).toEqual(['a', undefined])
 })
 
-test('owner reads the state of the peers again only after they have changed', async () => {
+test("owner rereads the peers' state only after it changes", async () => {
   const cluster = new VirtualCluster()
   const { a, b } = await cluster.pair()
   a.owner('job')
@@ -217,7 +217,7 @@ test('owner reads the state of the peers again only after they have changed', as
   expect(a.owners('job')).toEqual(['a'])
 })
 
-test('a role keeps its owner after calls about 100 other roles', () => {
+test("owner still returns a role's owner after lookups for 100 other roles", () => {
   const cluster = new SimulatedCluster()
   const gossip = cluster.start('a', { options: { roles: ['worker'] } })
   cluster.advanceBy(1000)

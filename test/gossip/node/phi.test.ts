@@ -8,7 +8,7 @@ beforeEach(() => {
 afterEach(() => cluster.stop())
 
 describe('phi$', () => {
-  test('emits all live peers every evaluationIntervalMs, from the first subscription on', async () => {
+  test('emits all live peers every evaluationIntervalMs, starting from the first subscription', async () => {
     const { a } = await cluster.pair()
     const startMs = cluster.nowMs
     const samples = record(a.phi$, (phis) => [cluster.nowMs - startMs, ...phis.keys()])
@@ -16,17 +16,17 @@ describe('phi$', () => {
     expect(samples).toEqual([250, 500, 750, 1000].map((ms) => [ms, 'b']))
   })
 
-  test('grows while a peer is silent, also between one evaluation and the next', async () => {
+  test('rises with every sample while a peer is silent, even between evaluations', async () => {
     const { a, b } = await cluster.pair()
     await b.stop()
     const phis = record(a.phi$, (sample) => sample.get('b')!)
-    cluster.run(750) // then it has failed
+    cluster.run(750) // any longer and the peer would be marked as failed
     expect(phis).toHaveLength(3)
     expect([...phis].sort((one, other) => one - other)).toEqual(phis)
     expect(new Set(phis).size).toBe(3)
   })
 
-  test('is shared, silent before the start, and completes with the node', async () => {
+  test('is shared, emits nothing before start, and completes when the node stops', async () => {
     const a = cluster.make('a')
     const samples = record(a.phi$)
     const others = record(a.phi$)
@@ -41,7 +41,7 @@ describe('phi$', () => {
     expect([samples.slice(4), others.slice(4), record(a.phi$)]).toEqual([['end'], ['end'], ['end']])
   })
 
-  test('does not change a simulated run', () => {
+  test("doesn't affect a simulated run when subscribed to", () => {
     const stepsOf = (isWatched: boolean): string[] => {
       const steps: string[] = []
       const simulated: SimulatedCluster = new SimulatedCluster({
@@ -59,7 +59,7 @@ describe('phi$', () => {
     expect(stepsOf(true)).toEqual(stepsOf(false))
   })
 
-  test.each([0, 30, 300, 600, 900])('does not count a pause of this node as silence, %p ms later [slow]', (ms) => {
+  test.each([0, 30, 300, 600, 900])("doesn't count a local pause as peer silence (pause offset %p ms) [slow]", (ms) => {
     const simulated = new SimulatedCluster()
     const [a] = simulated.startMany(['a', 'b', 'c'])
     simulated.advanceBy(20_000 + ms)

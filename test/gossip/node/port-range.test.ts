@@ -17,7 +17,7 @@ const start = async (port: number | string): Promise<Gossip> => {
   return gossip
 }
 
-test('each node takes the first free port of its range, and start rejects if all are in use', async () => {
+test('a node binds to the first free port in its range, and start rejects if all are in use', async () => {
   const first = await start(await reservePorts())
   const { port } = first.address
   const range = `${port}-${port + 1}`
@@ -28,7 +28,7 @@ test('each node takes the first free port of its range, and start rejects if all
   expect((await start(range)).address.port).toBe(port)
 })
 
-test('a range skips a port that Windows has reserved', async () => {
+test('a node skips a port in its range that Windows has reserved', async () => {
   const port = await reservePorts()
   jest.spyOn(Server.prototype, 'listen').mockImplementationOnce(function (this: Server) {
     setImmediate(() => this.emit('error', Object.assign(new Error('listen EACCES'), { code: 'EACCES' })))
@@ -37,7 +37,7 @@ test('a range skips a port that Windows has reserved', async () => {
   expect((await start(`${port}-${port + 1}`)).address.port).toBe(port + 1)
 })
 
-test('a node does not try to bind the port of a server on all interfaces, which macOS and Windows would allow', async () => {
+test("a node doesn't bind to a port that a server uses on all interfaces, though macOS and Windows allow it", async () => {
   const { port } = (await rawServer(await unusedAddress('0.0.0.0'))).address
   const listen = jest.spyOn(Server.prototype, 'listen')
   await expect(start(port)).rejects.toThrow('the port is in use')
@@ -45,7 +45,7 @@ test('a node does not try to bind the port of a server on all interfaces, which 
   expect(listen.mock.calls[0]).toMatchObject([{ port: port + 1 }])
 })
 
-test('an HTTP server in the range causes one warning, and the first node does not wait for it', async () => {
+test("an HTTP server in the port range causes one warning, and doesn't delay the first node", async () => {
   const { server, address } = await rawServer(await unusedAddress())
   server.on('connection', (socket) => socket.once('data', () => socket.end('HTTP/1.1 400 Bad Request\r\n\r\n')))
   const range = `${address.port}-${address.port + 2}`

@@ -16,14 +16,14 @@ const setUp = () => {
   return { time, gossip, library: gossip.namespace('library') }
 }
 
-test('a node prints warnings and errors, but no infos, also while it has metrics', () => {
+test('a node prints warnings and errors but not info diagnostics, even with metrics enabled', () => {
   const { gossip, library } = setUp()
   nodeMetrics(gossip)
   for (const kind of ['own-pause', 'transport', 'keys'] as const) library.report({ kind, message: 'act' })
   expect(lines).toEqual(['grapevine-rx warning (transport): act', 'grapevine-rx error (keys): act'])
 })
 
-test('a node prints nothing while the application subscribes', () => {
+test("a node doesn't print diagnostics while the application subscribes to diagnostics$", () => {
   const { gossip, library } = setUp()
   const subscription = gossip.diagnostics$.subscribe()
   library.report({ kind: 'library', message: 'during' })
@@ -32,7 +32,7 @@ test('a node prints nothing while the application subscribes', () => {
   expect(lines).toEqual(['grapevine-rx warning (library): after'])
 })
 
-test('a repeated problem is printed once a minute, and hides no other problem', () => {
+test('a repeated diagnostic is printed once a minute, without suppressing other diagnostics', () => {
   const { time, library } = setUp()
   for (let run = 0; run < 20; run++) library.report({ kind: 'job-failed', key: 'often', message: `run ${run}` })
   library.report({ kind: 'job-failed', key: 'nightly', message: 'run 7' })
@@ -46,7 +46,7 @@ test('a repeated problem is printed once a minute, and hides no other problem', 
   ])
 })
 
-test('a count of suppressed lines tells their age, because it may follow them by days', () => {
+test('the count of suppressed messages says how old they are, since it can be printed days later', () => {
   const { time, library } = setUp()
   for (let run = 0; run < 20; run++) library.report({ kind: 'job-failed', key: 'often', message: `run ${run}` })
   time.monotonicMs = 3 * 86_400_000
@@ -54,14 +54,14 @@ test('a count of suppressed lines tells their age, because it may follow them by
   expect(lines[1]).toContain('suppressed 19 more of these messages in a one-minute window starting 3 days ago')
 })
 
-test('a flood of one kind prints ten lines, and hides no other kind', () => {
+test('a flood of one diagnostic kind prints ten lines, without suppressing other kinds', () => {
   const { library } = setUp()
   for (let i = 0; i < 50; i++) library.report({ kind: 'wrong-cluster', peer: `p${i}`, message: 'flood' })
   library.report({ kind: 'keys', message: 'act' })
   expect(lines.slice(10)).toEqual(['grapevine-rx error (keys): act'])
 })
 
-test('a simulated node prints only the errors of user code', async () => {
+test('a simulated node prints only errors from user code', async () => {
   const cluster = new SimulatedCluster()
   const gossip = cluster.start('a')
   gossip.namespace('library').report({ kind: 'store-failed', message: 'a simulated fault' })
@@ -71,7 +71,7 @@ test('a simulated node prints only the errors of user code', async () => {
   expect(lines.filter((line) => !line.includes('(job-failed)'))).toEqual([])
 })
 
-test('neither an unknown kind nor a missing message of a library stops the node', () => {
+test("a library's diagnostic with an unknown kind or no message doesn't stop the node", () => {
   const { gossip, library } = setUp()
   library.report({ kind: 'stale' as never, message: 'the board is old' })
   expect(() => library.report({ kind: 'library' } as never)).toThrow(ConfigError)
@@ -81,7 +81,7 @@ test('neither an unknown kind nor a missing message of a library stops the node'
 const forged = 'x\nFORGED\n    at FORGED \u001b\u009b\u2028'
 const escaped = String.raw`x\nFORGED\n    at FORGED \u001b\u009b\u2028`
 
-test('a diagnostic has its control characters escaped, for the printer and for subscribers', () => {
+test('control characters in a diagnostic are escaped, both when printed and for subscribers', () => {
   const { gossip, library } = setUp()
   library.report({ kind: 'library', message: forged })
   gossip.diagnostics$.subscribe(({ message }) => lines.push(message))
@@ -89,7 +89,7 @@ test('a diagnostic has its control characters escaped, for the printer and for s
   expect(lines).toEqual([`grapevine-rx warning (library): ${escaped}`, escaped])
 })
 
-test('neither the name nor the error of a job adds a line to its stack trace', async () => {
+test("a job's name or error message can't inject lines into the printed stack trace", async () => {
   const cluster = new SimulatedCluster()
   const done = createJobs(cluster.start('a')).once(forged, () => Promise.reject(new Error(forged)))
   await cluster.settle(done.catch(() => undefined))

@@ -9,17 +9,17 @@ const problem = (kind: TransportProblem['kind'], refused = false): TransportProb
   detail: 'so it was',
 })
 
-test('an unreachable address becomes an input for the failure detector', () => {
+test('problemInput turns an unreachable address into a failure detector input', () => {
   const input = { kind: 'unreachable', address: 'b:9000', detail: 'so it was', isClosed: true }
   expect(problemInput(problem('unreachable', true))).toEqual(input)
 })
 
-test('a local send failure does not count against the peer', () => {
+test("problemInput doesn't count a local send failure against the peer", () => {
   expect(problemInput(problem('not-sent'))).toEqual({ kind: 'unsent', address: 'b:9000', detail: 'so it was' })
 })
 
 test.each(['slow-reader', 'oversized', 'stalled', 'too-many-connections', 'socket-error'] as const)(
-  '%s: what happened, and what to do',
+  'problemInput turns a %s problem into a diagnostic with details and advice',
   (kind) => {
     expect(problemInput(problem(kind))).toEqual({
       kind: 'reported',
@@ -32,7 +32,7 @@ test.each(['slow-reader', 'oversized', 'stalled', 'too-many-connections', 'socke
   },
 )
 
-test('inbound problems are grouped by host, because the port varies', () => {
+test('problemInput groups inbound problems by host, because the port varies', () => {
   expect(problemInput({ ...problem('stalled'), address: '[fd00::2]:41000', outbound: false })).toMatchObject({
     diagnostic: { address: '[fd00::2]:41000' },
     about: '[fd00::2]',

@@ -13,14 +13,14 @@ const others = [
 ]
 const odd = ['127', '127.0.0.1.nip.io', '0.example', '00x', '%', 'a_b', 'xn--a']
 
-test.each(wildcards)('%s is a wildcard, and no loopback', (host) => {
+test.each(wildcards)('%s is a wildcard address, not a loopback address', (host) => {
   expect([isWildcard(host), isLoopback(host)]).toEqual([true, false])
 })
 
-test.each(loopback)('%s is loopback, and no wildcard', (host) => {
+test.each(loopback)('%s is a loopback address, not a wildcard address', (host) => {
   expect([isWildcard(host), isLoopback(host)]).toEqual([false, true])
 })
 
-test.each([...others, ...odd])('%s is neither', (host) => {
+test.each([...others, ...odd])('%s is neither a wildcard nor a loopback address', (host) => {
   expect([isWildcard(host), isLoopback(host)]).toEqual([false, false])
 })

@@ -24,13 +24,13 @@ const settled = (size: number, pauseToleranceMs: number | undefined) => {
 }
 
 describe.each([2, 3, 10, 30])('in a cluster of %d nodes', (size) => {
-  // Among 30 nodes, about one hang in ten takes over 4 s longer than the tolerance to reach the last peer.
+  // With 30 nodes, about one hang in ten takes over 4 s longer than the tolerance for the last peer to report it.
   const marginS = size < 30 ? 4 : 10
 
-  describe.each([1000, 2000, undefined, 30_000])('with pauseToleranceMs %p', (given) => {
+  describe.each([1000, 2000, undefined, 30_000])('with pauseToleranceMs %p,', (given) => {
     const toleranceMs = given ?? defaults.pauseToleranceMs
 
-    test('no node reports a pause that is 1 ms shorter, wherever in a round it begins', () => {
+    test("a pause 1 ms under the tolerance isn't reported, wherever in a round it starts", () => {
       const { cluster, log, pause } = settled(size, given)
       for (let i = 0; i < 8; i++) {
         pause(`n${i % size}`, toleranceMs - 1)
@@ -39,7 +39,7 @@ describe.each([2, 3, 10, 30])('in a cluster of %d nodes', (size) => {
       expect(log.of('failed')).toEqual([])
     })
 
-    test(`every peer reports a pause that is ${marginS} s longer, and then the recovery`, () => {
+    test(`every peer reports a pause ${marginS} s over the tolerance, and then the recovery`, () => {
       const { cluster, log } = settled(size, given)
       const everyPeer = Array<string>(size - 1).fill('n1:7000')
       cluster.pause('n1')
@@ -53,20 +53,20 @@ describe.each([2, 3, 10, 30])('in a cluster of %d nodes', (size) => {
     })
   })
 
-  test('a high pauseToleranceMs does not delay the report of a crash', () => {
+  test("a high pauseToleranceMs doesn't delay crash detection", () => {
     const byDefaultMs = settled(size, undefined).crashDetectionMs()
     expect(byDefaultMs).toBeLessThan(3000)
     expect(settled(size, 60_000).crashDetectionMs()).toBe(byDefaultMs)
   })
 
-  test('a high pauseToleranceMs does not apply to a crash just after a refuted suspicion', () => {
+  test("a high pauseToleranceMs doesn't apply to a crash just after a refuted suspicion", () => {
     const { cluster, pause, crashDetectionMs } = settled(size, 60_000)
     pause('n1', 10_000)
     cluster.advanceBy(500)
     expect(crashDetectionMs()).toBeLessThan(6000)
   })
 
-  test('a process that is killed while it hangs is reported without waiting for pauseToleranceMs', () => {
+  test('a hung process that is killed is reported without waiting for pauseToleranceMs', () => {
     const { cluster, crashDetectionMs } = settled(size, 60_000)
     cluster.pause('n0')
     cluster.advanceBy(10_000)
@@ -74,20 +74,23 @@ describe.each([2, 3, 10, 30])('in a cluster of %d nodes', (size) => {
   })
 })
 
-describe.each([2, 12])('among %d machines', (size) => {
-  test.each(['a frozen machine', 'an outage'])('a raised pauseToleranceMs covers %s, but no later crash', (fault) => {
-    const { cluster, log, crashDetectionMs } = settled(size, 8000)
-    if (fault === 'a frozen machine') cluster.pause('n0')
-    cluster.network.partition(['n0'])
-    cluster.advanceBy(7999)
-    cluster.network.heal()
-    cluster.resume('n0')
-    cluster.advanceBy(15_000)
-    expect(log.of('failed')).toEqual([])
-    expect(crashDetectionMs()).toBeLessThan(2000)
-  })
+describe.each([2, 12])('in a cluster of %d machines', (size) => {
+  test.each(['a frozen machine', 'an outage'])(
+    'a higher pauseToleranceMs tolerates %s without slowing detection of a later crash',
+    (fault) => {
+      const { cluster, log, crashDetectionMs } = settled(size, 8000)
+      if (fault === 'a frozen machine') cluster.pause('n0')
+      cluster.network.partition(['n0'])
+      cluster.advanceBy(7999)
+      cluster.network.heal()
+      cluster.resume('n0')
+      cluster.advanceBy(15_000)
+      expect(log.of('failed')).toEqual([])
+      expect(crashDetectionMs()).toBeLessThan(2000)
+    },
+  )
 
-  test('a raised pauseToleranceMs delays the report of a vanished machine by that time, and keeps its evidence', () => {
+  test('a higher pauseToleranceMs delays reporting an unreachable machine, but keeps the evidence', () => {
     const { cluster, log } = settled(size, 8000)
     cluster.pause('n0')
     cluster.network.partition(['n0'])

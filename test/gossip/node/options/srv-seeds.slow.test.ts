@@ -1,4 +1,4 @@
-// Real nodes, and dnsmasq as their name server. `npm run test:hosts` also covers the name servers of the system.
+// Uses real nodes with dnsmasq as their name server. `npm run test:hosts` also covers the system's name servers.
 import { filter, firstValueFrom } from 'rxjs'
 import { runProgram } from '../../../../src/tools/cli/program.js'
 import { createGossip, type Gossip, type GossipOptions } from '../../../../src/gossip/index.js'
@@ -24,7 +24,7 @@ const stopDnsmasq = async (): Promise<void> => {
   dnsmasq = undefined
 }
 
-/** Starts dnsmasq anew for the domain `test`, in which only it knows the address of `host.test`. */
+/** Restarts dnsmasq with these records for the `test` domain. No other name server can resolve `host.test`. */
 const serve = async (records: readonly string[]): Promise<void> => {
   await stopDnsmasq()
   const place = [`port=${dnsPort}`, 'listen-address=127.0.0.1', 'bind-interfaces', 'local=/test/']
@@ -54,11 +54,11 @@ const start = async (port: number, options: Partial<GossipOptions> = {}) => {
 const untilPeers = (node: Gossip, count: number) =>
   firstValueFrom(node.peers$.pipe(filter(({ size }) => size === count)))
 
-describe('a lookup of SRV records', () => {
+describe('lookUpSrv', () => {
   const lookUp = async (name: string, signal = new AbortController().signal) =>
     [...(await lookUpSrv({ name, server: `127.0.0.1:${dnsPort}` }, signal))].sort()
 
-  test('returns the targets of all priorities, also behind a CNAME and with IPv6, and skips those without an address', async () => {
+  test('returns targets of every priority, follows CNAMEs, supports IPv6 and skips targets without an address', async () => {
     await serve([
       `${srv(1)},20,0`,
       `${srv(2, 'six.test')},10,5`,
@@ -70,12 +70,12 @@ describe('a lookup of SRV records', () => {
     expect(await lookUp('alias.test')).toEqual(['127.0.0.1:1', '[fd00::6]:2'])
   })
 
-  test('returns all of 100 records, which do not fit into a datagram', async () => {
+  test("returns all 100 records even though they don't fit in one datagram", async () => {
     await serve(Array.from({ length: 100 }, (_, i) => srv(9000 + i)))
     expect(await lookUp('orders.test')).toHaveLength(100)
   })
 
-  test('returns nothing for an unknown name, a name without SRV records, and a service that is marked as absent', async () => {
+  test('returns nothing for an unknown name, a name without SRV records, or a service marked unavailable', async () => {
     await serve(['srv-host=absent.test'])
     expect(await Promise.all(['orders.test', 'host.test', 'absent.test'].map((name) => lookUp(name)))).toEqual([
       [],
@@ -84,13 +84,13 @@ describe('a lookup of SRV records', () => {
     ])
   })
 
-  test('rejects if the server refuses the name or one of its targets, because the list would be incomplete', async () => {
+  test('rejects if the server refuses the query for the name or a target, rather than return a partial list', async () => {
     await serve([srv(1), srv(2, 'host.elsewhere')])
     await expect(lookUp('orders.elsewhere')).rejects.toThrow('querySrv EREFUSED')
     await expect(lookUp('orders.test')).rejects.toThrow('queryA EREFUSED')
   })
 
-  test('ends when its signal aborts, although the server is silent', async () => {
+  test("rejects when its signal aborts, even if the server isn't responding", async () => {
     await serve([])
     dnsmasq?.kill('SIGSTOP')
     const waiting = new AbortController()
@@ -100,7 +100,7 @@ describe('a lookup of SRV records', () => {
   })
 })
 
-test('nodes that start before their records exist report that, and then bootstrap one cluster', async () => {
+test('nodes that start before their SRV records exist report it, then bootstrap a single cluster', async () => {
   await serve([])
   const started = await Promise.all(ports.map((port) => start(port)))
   for (const { node, problem } of started) {
@@ -112,7 +112,7 @@ test('nodes that start before their records exist report that, and then bootstra
   expect(await Promise.all(peersAtJoin)).toEqual([2, 2, 2])
 })
 
-test('a node reports a name server that has stopped, and joins through the last records', async () => {
+test('a node reports a name server outage, and joins using the last SRV records it got', async () => {
   await serve([srv(ports[0])])
   const { node, problem, contact } = await start(ports[1])
   await contact
@@ -122,7 +122,7 @@ test('a node reports a name server that has stopped, and joins through the last 
   await Promise.all([node.joined(), untilPeers(node, 1)])
 })
 
-test('--seed takes an SRV name, and a command explains one without records', async () => {
+test("the CLI's --seed accepts an SRV name, and explains the problem if it has no records", async () => {
   await Promise.all([serve([srv(ports[0]), srv(ports[1])]), start(ports[0], { seeds: [] })])
   const run = async (seed: string): Promise<string> => {
     let text = ''
