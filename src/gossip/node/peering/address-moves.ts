@@ -16,10 +16,10 @@ import {
   startWith,
 } from 'rxjs'
 import type { Address } from '../../../lib/pure/address.js'
-import { isLoopback } from '../../../lib/hosts.js'
 import { messageOf } from '../../../lib/show.js'
 import type { Driver } from '../runtime/driver.js'
 import { externalHosts } from './local-address.js'
+import { type AddressFacts, hostOnRoute, planMove } from './next-host.js'
 import { sourceAddressesFor } from './routes.js'
 
 /**
@@ -44,35 +44,17 @@ export const addressMoves$ = (
   const { scheduler } = driver.environment
   const original = current().host
   const hasSameVersion = (host: string): boolean => isIP(host) === isIP(original)
-  /** The machine's addresses when it last had the advertised one. */
-  let known: readonly string[] = []
-  const isNew = (host: string): boolean => !known.includes(host)
-  /** The addresses that the node has advertised so far. */
-  const used = new Set<string>()
-  const isNewOrUsed = (host: string): boolean => isNew(host) || used.has(host)
+  const advertised = new Set<string>()
+  let lastAvailable: readonly string[] = []
 
-  /**
-   * A node keeps its original address for as long as the machine has it. Otherwise, it uses the address from which the
-   * OS would reach its peers. Being the only address left isn't enough: during an outage, that may be Docker's bridge.
-   */
-  const nextHost$ = (host: string): Observable<string | undefined> => {
-    const hosts = externalHosts(bound).filter(hasSameVersion)
-    const only = onlyOf(hosts)
-    const isHeld = hosts.includes(host)
-    used.add(host)
-    if (isHeld) known = hosts
-    if (isHeld && (host === original || host === only)) return EMPTY
-
-    const isRemote = (peer: string): boolean => !isLoopback(peer) && !hosts.includes(peer) && peer !== host
-    const peers = peerHosts(driver).filter(hasSameVersion).filter(isRemote)
-    if (only !== undefined && (isNew(only) || peers.length === 0)) return of(only)
-    // During an outage, the default route is no reason to switch to one of several addresses that we've never needed.
-    const candidates = isHeld || only !== undefined ? hosts : hosts.filter(isNewOrUsed)
-    if (candidates.length === 0 || peers.length === 0) return EMPTY
-    return from(sourceAddressesFor(peers)).pipe(
-      filter((sources) => !sources.includes(host)),
-      map((sources) => onlyOf(candidates.filter((candidate) => sources.includes(candidate)))),
-    )
+  /** Reads the machine's addresses, and updates the history that later checks rely on. */
+  const gatherFacts = (): AddressFacts => {
+    const { host } = current()
+    const available = externalHosts(bound).filter(hasSameVersion)
+    advertised.add(host)
+    if (available.includes(host)) lastAvailable = available
+    const peers = peerHosts(driver).filter(hasSameVersion)
+    return { current: host, original, advertised, available, lastAvailable, peers }
   }
 
   const reportError$ = (cause: unknown): Observable<never> => {
@@ -80,18 +62,25 @@ export const addressMoves$ = (
     return EMPTY
   }
   return merge(interval(addressCheckMs, scheduler), unanswered$.pipe(auditTime(promptCheckMs, scheduler))).pipe(
-    startWith(undefined), // the first check fills `known`
-    exhaustMap(() => defer(() => nextHost$(current().host)).pipe(catchError(reportError$))),
+    startWith(undefined), // the first check fills `lastAvailable`
+    exhaustMap(() => defer(() => nextHost$(gatherFacts())).pipe(catchError(reportError$))),
     filter((host) => host !== undefined),
     map((host) => Object.freeze({ host, port: bound.port })),
   )
 }
 
-/** The hosts of the live peers or, if an outage has made them all fail, of the failed ones. */
+/** Emits the address to move to, if there is one, and completes. */
+const nextHost$ = (facts: AddressFacts): Observable<string | undefined> => {
+  const plan = planMove(facts)
+  if (plan.kind === 'stay') return EMPTY
+  if (plan.kind === 'move') return of(plan.host)
+  const sources$ = from(sourceAddressesFor(plan.peers))
+  return sources$.pipe(map((sources) => hostOnRoute(facts.current, plan.candidates, sources)))
+}
+
+/** Returns the live peers' hosts. If no peer is alive, as after a long outage, returns the failed peers' hosts. */
 const peerHosts = ({ node }: Driver): readonly string[] => {
   if (node === undefined) return []
   const { live, failed } = node.peers
   return [...new Set(Array.from(live.size > 0 ? live : failed, ({ address }) => address.host))]
 }
-
-const onlyOf = (hosts: readonly string[]): string | undefined => (hosts.length === 1 ? hosts[0] : undefined)
