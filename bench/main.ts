@@ -65,6 +65,18 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
     needsBuild: true,
     load: () => import('./subscribers/main.js'),
   },
+  members: {
+    description: 'CPU per write for a values$ subscriber, when 200 members publish the same key',
+    page: 'docs/reference/benchmarks.md',
+    needsBuild: true,
+    load: () => import('./members/main.js'),
+  },
+  import: {
+    description: "CPU time to import the package, compared with RxJS's",
+    page: 'docs/reference/benchmarks.md',
+    needsBuild: true,
+    load: () => import('./import/main.js'),
+  },
   pages: {
     description: 'one server that feeds many pages, beside plain writes and a Socket.IO broadcast',
     page: 'docs/reference/benchmarks.md',
@@ -186,7 +198,7 @@ export const parseFlags = (argv: readonly string[], program = new Command('npm r
     .addOption(
       new Option(
         '--baseline <folder>',
-        'compare with another built checkout: real processes (Linux), or else the tables of --scale, --host, --shared-map, --subscribers or --pages',
+        'compare with another built checkout: real processes (Linux), or else the tables of --scale, --host, --shared-map, --subscribers, --members, --import or --pages',
       ).conflicts('write'),
     )
     .option('--nodes <list>', 'the cluster sizes of --scale, --growth and --serf, such as 10,100', (list) =>
@@ -237,7 +249,7 @@ export const main = async (argv: readonly string[]): Promise<void> => {
   }
   if (
     baseline !== undefined &&
-    !names.some((name) => ['scale', 'host', 'shared-map', 'subscribers', 'pages'].includes(name))
+    !names.some((name) => ['scale', 'host', 'shared-map', 'subscribers', 'members', 'import', 'pages'].includes(name))
   ) {
     const { compareWith } = await import('./baseline/main.js')
     await print('baseline', () => compareWith(baseline, options))

@@ -20,6 +20,7 @@ const rows: readonly Row[] = [
   ['stall when all values expire at once', 'ms', 'expiryStallMs'],
   ['stall when `values$` of a family gets a subscriber', 'ms', 'familyStallMs'],
   ['stall when the writer of that family fails', 'ms', 'familyFailureStallMs'],
+  ["stall when that family's only writer recovers", 'ms', 'familyRecoveryStallMs'],
   ["stall for a save of a map's file", 'ms', 'saveStallMs'],
   ['stall while a node starts with that file', 'ms', 'loadStallMs'],
   ['stall while a node copies a map from its peers', 'ms', 'copyStallMs'],

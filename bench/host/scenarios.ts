@@ -121,7 +121,7 @@ const values = async (plan: Plan) => {
   return { resyncStallMs, expiryStallMs: await stallOf(reader, () => reader('holds', 'values', 0)) }
 }
 
-/** A process has copied the values of a peer, and subscribes to `values$` of their family. Then the peer is killed. */
+/** A process copies a peer's values and subscribes to their family. The peer then hangs, recovers and is killed. */
 const family = async (plan: Plan) => {
   const writer = await startProcess(plan)
   const reader = await startWatched(plan)
@@ -134,12 +134,15 @@ const family = async (plan: Plan) => {
     () => reader('watchFamily'),
     () => reader('holds', 'family', plan.entries),
   )
-  const familyFailureStallMs = await stallOf(
-    reader,
-    () => writer.signal('SIGKILL'),
-    () => reader('holds', 'family', 0),
-  )
-  return { familyStallMs, familyFailureStallMs }
+  const stallAfter = (signal: NodeJS.Signals, entries: number): Promise<number> =>
+    stallOf(
+      reader,
+      () => writer.signal(signal),
+      () => reader('holds', 'family', entries),
+    )
+  await stallAfter('SIGSTOP', 0)
+  const familyRecoveryStallMs = await stallAfter('SIGCONT', plan.entries)
+  return { familyStallMs, familyRecoveryStallMs, familyFailureStallMs: await stallAfter('SIGKILL', 0) }
 }
 
 /** Sends a request every 5 ms, whether or not the earlier ones have been answered. The result ends that, and gives the sorted times. */

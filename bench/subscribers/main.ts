@@ -4,13 +4,19 @@ import * as t from 'io-ts'
 import { type Observable, take } from 'rxjs'
 import type * as Testing from '../../src/tools/testing/index.js'
 import { inChildProcess } from '../lib/child.js'
-import { digits, kilobytes, median, mediansByCheckout, paragraphs, progress, type Run } from '../lib/report.js'
+import {
+  kilobytes,
+  median,
+  mediansByCheckout,
+  microseconds,
+  paragraphs,
+  type Run,
+  sampleCheckouts,
+} from '../lib/report.js'
 import { cpuMs, liveHeapBytes } from '../lib/usage.js'
 
 const keys = 1000
 const subscribers = 1000
-
-const microseconds = (us: number): string => `${digits(us)} µs`
 
 const rows = {
   warmReadUs: ['read the family while another subscription is open', microseconds],
@@ -30,16 +36,11 @@ interface Plan {
 }
 
 /** Measures what each subscriber costs its process. With `--baseline`, it measures another checkout side by side. */
-export const run: Run = async ({ quick, runs, baseline }) => {
-  const checkouts = baseline === undefined ? ['.'] : ['.', baseline]
-  const results = new Map(checkouts.map((checkout) => [checkout, [] as Figures[]]))
-  for (let sample = 1; sample <= (quick ? 1 : 3 * runs); sample++) {
-    for (const [checkout, figures] of results) {
-      progress(`${checkout}: run ${sample}`)
-      const plan = { checkout, windowMs: quick ? 5 : 100 }
-      figures.push(await inChildProcess(import.meta.url, measure, plan, ['--single-threaded']))
-    }
-  }
+export const run: Run = async (options) => {
+  const windowMs = options.quick ? 5 : 100
+  const results = await sampleCheckouts(options, (checkout) =>
+    inChildProcess(import.meta.url, measure, { checkout, windowMs }, ['--single-threaded']),
+  )
   return paragraphs(
     `The family has ${keys.toLocaleString('en')} keys and an io-ts schema, and "many" means ${subscribers.toLocaleString('en')}. The network is simulated, and all times are CPU times.`,
     mediansByCheckout(rows, results),
