@@ -63,7 +63,7 @@ const steps = {
 
   'a busy port is reported with a fix': async () => {
     const second = startJobBoard({ PORT: port }).demo
-    await second.prints(/already in use[^]*PORT=\d+ npm run example/)
+    await second.prints(/already in use[^]*PORT=\d+ npm start --prefix examples\/fleet/)
     assert.equal((await second.exited).exitCode, 1)
   },
 

@@ -20,7 +20,9 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => p
 const app = express().use(sameOriginOnly)
 const server = app.listen(Number(PORT), host)
 await once(server, 'listening').catch((error: unknown) =>
-  fail(`${String(error)}\nFree that port or pick another one: PORT=${Number(PORT) + 1} npm run example`),
+  fail(
+    `${String(error)}\nFree that port or pick another one: PORT=${Number(PORT) + 1} npm start --prefix examples/fleet`,
+  ),
 )
 
 /** Lets the system pick the gateway's gossip port, so that the demo doesn't join another copy of the app. */

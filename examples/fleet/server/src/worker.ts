@@ -1,4 +1,5 @@
-import { createGossip, ofKey, shutDownOnSignal } from 'grapevine-rx'
+import { createGossip, shutDownOnSignal } from 'grapevine-rx'
+import { ofKey } from 'grapevine-rx/operators'
 import { catchError, EMPTY, filter, finalize, map, mergeMap, NEVER, takeWhile, tap, timer } from 'rxjs'
 import { lease$ } from './leases.js'
 import { options } from './options.js'
