@@ -1,4 +1,4 @@
-// The formats of the NestJS transport, the PubSub, the tags of Next.js and the feed.
+// Pins the formats used by the NestJS transport, the GraphQL PubSub, Next.js cache tags and the cluster feed.
 import { clusterFeed, type ClusterFeedMessage, type Gossip } from 'grapevine-rx'
 import { createPubSub } from 'grapevine-rx/graphql'
 import { createMessages } from 'grapevine-rx/messages'
@@ -21,7 +21,7 @@ import { goldenExamples } from './golden.js'
 let cluster: SimulatedCluster
 let a: Gossip
 let b: Gossip
-/** What `a` has reported as `unknown-format`. */
+/** The messages of the `unknown-format` diagnostics that `a` has emitted. */
 let unknown: string[]
 const bothVersions = expect.stringMatching(/uses version 2 .* only version 1/) as string
 
@@ -38,7 +38,7 @@ beforeEach(() => {
 describe('the NestJS transport', () => {
   const golden = goldenExamples(nestjsFormat)
 
-  test('writes and reads the examples', () => {
+  test('writes and reads the golden route, packet and queue topic', () => {
     const route = { pattern: 'user.*', takesCalls: true, queue: 'mail' }
     const broker = brokerOf(a, {})
     broker.publish(route)
@@ -54,7 +54,7 @@ describe('the NestJS transport', () => {
     expect(queueTopic('user.*', 'mail')).toBe(golden['topic of a queue'])
   })
 
-  test('keeps a route of another version, and refuses such a packet', () => {
+  test('keeps a route with an unknown format version, but rejects a packet with one', () => {
     const broker = brokerOf(a, {})
     b.namespace('nestjs-routes').set('order', { format: 2 })
     cluster.advanceBy(1000)
@@ -64,7 +64,7 @@ describe('the NestJS transport', () => {
   })
 })
 
-describe('the PubSub', () => {
+describe('the GraphQL PubSub', () => {
   const golden = goldenExamples(graphqlFormat)
   const payload = { at: new Date(0), text: '\0a' }
   const start = () => {
@@ -74,7 +74,7 @@ describe('the PubSub', () => {
     return { pubsub, messages }
   }
 
-  test('writes and reads the example', async () => {
+  test('writes and reads the golden event', async () => {
     const { pubsub, messages } = start()
     const seen: unknown[] = []
     messages.of$('event').subscribe(({ value }) => seen.push(value))
@@ -86,7 +86,7 @@ describe('the PubSub', () => {
     expect(seen).toEqual([golden['event'], payload])
   })
 
-  test('takes an event of another version for a missed one', async () => {
+  test('treats an event with an unknown format version as a missed event', async () => {
     const { pubsub, messages } = start()
     const next = pubsub.asyncIterableIterator('posted').next()
     messages.broadcast('event', { format: 2 })
@@ -96,7 +96,7 @@ describe('the PubSub', () => {
   })
 })
 
-describe('the tags of Next.js', () => {
+describe('SharedTags for Next.js', () => {
   const golden = goldenExamples(nextFormat)
   const start = async () => {
     const tags = new SharedTags(a, () => undefined, 2)
@@ -110,7 +110,7 @@ describe('the tags of Next.js', () => {
     return { tags, map, calls }
   }
 
-  test('have the entries and the hashes of the examples', async () => {
+  test('writes and reads the golden entries, and computes the golden hashes', async () => {
     const { tags, map, calls } = await start()
     await cluster.settle(tags.publish(['price'], { expire: 60 }))
     const at = expect.any(Number) as number
@@ -122,7 +122,7 @@ describe('the tags of Next.js', () => {
     expect({ key: keyOf('writer', 'price'), checksum: checksumOf(new Map([['key', 1]])) }).toEqual(golden['hashes'])
   })
 
-  test('expire everything for an entry of another version, and keep it', async () => {
+  test('expires every tag when an entry has an unknown format version, and keeps that entry', async () => {
     const { tags, map, calls } = await start()
     map.set('later', { format: 2, tag: 'price', at: 0 })
     await cluster.advanceByAsync(100)
@@ -132,13 +132,13 @@ describe('the tags of Next.js', () => {
   })
 })
 
-describe('the feed', () => {
+describe('the cluster feed', () => {
   const golden = goldenExamples(new Format('feed', feedVersion)) as unknown as Record<
     'snapshot' | 'changes' | 'values',
     ClusterFeedMessage
   >
 
-  test('writes and reads the examples', async () => {
+  test('writes and reads the golden snapshot and changes messages', async () => {
     const flags = createSharedMap(a, 'flags')
     await cluster.settle(flags.ready())
     flags.set('beta', true)
@@ -152,7 +152,7 @@ describe('the feed', () => {
     expect([...state.maps.get('flags')!]).toEqual([['dark', 1]])
   })
 
-  test('writes and reads the details of values', () => {
+  test('writes and reads the golden message for node values, including their TTLs', () => {
     const alone = new SimulatedCluster()
     const node = alone.start('a')
     node.set('load', 1)
@@ -166,7 +166,7 @@ describe('the feed', () => {
     expect(applyMessage(emptyState, golden.values, 100).writes.get(node.name)?.get('lease')?.expiresAt).toBe(3000)
   })
 
-  test('a browser refuses another version, and names both', () => {
+  test('rejects an unknown format version in the client, with an error that names both versions', () => {
     expect(versionError(golden.snapshot)).toBeUndefined()
     expect(versionError({ format: 2, kind: 'all' })?.message).toEqual(bothVersions)
   })

@@ -33,10 +33,10 @@ const start = (name: string) => {
 const bothVersions = expect.stringMatching(/uses version 2 .* reads only version 1/) as string
 const anyNumber = expect.any(Number) as number
 
-describe('the format of shared maps', () => {
+describe('the shared map format', () => {
   const golden = goldenExamples(mapFormat)
 
-  it('has the golden buckets and hashes', () => {
+  it('matches the golden buckets and root hash', () => {
     const store = new EntryTable()
     const entries = entriesOf(golden['entries'], 0) ?? []
     for (const entry of entries) store.put(entry)
@@ -45,7 +45,7 @@ describe('the format of shared maps', () => {
     )
   })
 
-  it('registers a replica, and answers the golden requests', async () => {
+  it('matches the golden replica registration, requests and responses', async () => {
     const gossip = start('a')
     const map = createSharedMap(gossip, 'flags')
     const peer = createMessages(start('b'), { namespace: 'map:flags' })
@@ -62,7 +62,7 @@ describe('the format of shared maps', () => {
     }
   })
 
-  it('says in a comparison that the replica is catching up', async () => {
+  it('flags a replica that is still catching up in its `compare` response', async () => {
     const { request, response } = golden['comparison during a catch-up'] as { request: Json; response: object }
     const map = createSharedMap(start('a'), 'flags')
     const peer = createMessages(start('b'), { namespace: 'map:flags' })
@@ -75,7 +75,7 @@ describe('the format of shared maps', () => {
     expect(await cluster.settle(answer)).toEqual({ ...response, id: anyNumber, wallMs: anyNumber })
   })
 
-  it('makes a map and jobs wait for a replica of a later version', () => {
+  it("makes maps and jobs wait while a peer's replica uses a newer version", () => {
     const later = start('later')
     for (const name of ['flags', recordsName]) later.namespace(`shared-map:${name}`).set('replica', { format: 2 })
     const gossip = start('a')
@@ -91,7 +91,7 @@ describe('the format of shared maps', () => {
   })
 })
 
-describe('the format of the file of a map', () => {
+describe("a shared map's file", () => {
   const text = (goldenExamples(fileFormat)['lines'] as Json[]).map((line) => `${JSON.stringify(line)}\n`).join('')
   let file: string
   beforeEach(() => {
@@ -99,7 +99,7 @@ describe('the format of the file of a map', () => {
   })
   afterEach(() => rmSync(join(file, '..'), { recursive: true }))
 
-  it('is read and written as in the golden example', async () => {
+  it('is read and written in the golden format', async () => {
     writeFileSync(file, text)
     const replica = new MapReplica(start('a'), 'flags', { file })
     cluster.advanceBy(100)
@@ -110,7 +110,7 @@ describe('the format of the file of a map', () => {
     expect(readFileSync(file, 'utf8')).toBe(text.replace(String(entry.stamp), String(entry.stamp + 1)))
   })
 
-  it('is refused in a later version, and the file stays', () => {
+  it('is rejected and left untouched if it has a newer format version', () => {
     const later = text.replace('"format":1', '"format":2')
     writeFileSync(file, later)
     const create = () => createSharedMap(cluster.prepare('a'), 'flags', { file })
@@ -119,7 +119,7 @@ describe('the format of the file of a map', () => {
   })
 })
 
-describe('the format of jobs', () => {
+describe('the jobs format', () => {
   const golden = goldenExamples(jobsFormat)
   const completed = golden['once:import'] as Record<string, Json>
   const withRecord = (key: string, record: Json, ttlMs = Infinity): MapReplica => {
@@ -128,7 +128,7 @@ describe('the format of jobs', () => {
     return replica
   }
 
-  it('is written and read as in the golden example', async () => {
+  it('matches the golden record, for both reading and writing', async () => {
     const other = withRecord('once:known', completed)
     const jobs = createJobs(start('a'))
     const work = jest.fn()
@@ -140,7 +140,7 @@ describe('the format of jobs', () => {
     ])
   })
 
-  it('is stored as in the golden example', async () => {
+  it('matches the golden row when a record is saved to a store', async () => {
     const store = memoryStore()
     await cluster.settle(createJobs(start('a'), { store }).once('import', jest.fn()))
     const [row] = store.load(recordsName, ['once:import']) as [StoreRow]
@@ -151,7 +151,7 @@ describe('the format of jobs', () => {
     )
   })
 
-  it('has the golden order of the nodes that claim a run', () => {
+  it('matches the golden order in which nodes claim a run', () => {
     expect(rankedByScore('schedule:report', ['a', 'b', 'c', 'd', 'e'])).toEqual(golden['ranking of schedule:report'])
   })
 
@@ -162,7 +162,7 @@ describe('the format of jobs', () => {
       { state: 'archived' },
       expect.stringMatching(/version 1 .* does not match this release's definition/) as string,
     ],
-  ])('does not run once again for a record with %s', async (_, change, message) => {
+  ])('keeps `once` from rerunning a job whose record has %s', async (_, change, message) => {
     const other = withRecord('once:import', { ...completed, ...change })
     const work = jest.fn()
     await expect(cluster.settle(createJobs(start('a')).once('import', work))).rejects.toThrow(JobError)
@@ -172,7 +172,7 @@ describe('the format of jobs', () => {
     expect(other.table.get('once:import')?.value).toMatchObject(change)
   })
 
-  it('runs a schedule only after its unreadable record has expired', () => {
+  it('keeps a scheduled job from running until its unreadable record expires', () => {
     withRecord('schedule:report', { format: 2, epoch: 3 }, 10_000)
     const work = jest.fn()
     createJobs(start('a')).schedule('report', '* * * * * *', work)
@@ -183,17 +183,17 @@ describe('the format of jobs', () => {
   })
 })
 
-describe('the format of presence', () => {
+describe('presence', () => {
   const golden = goldenExamples(presenceFormat)['keys'] as Record<string, Json>
 
-  it('is written as in the golden example', () => {
+  it('writes the golden keys and metadata', () => {
     const gossip = start('a')
     createPresence(gossip).track('room:1', 'ada', { typing: false })
     cluster.advanceBy(100)
     expect(Object.fromEntries(gossip.namespace('presence').entries('a:7000'))).toEqual(golden)
   })
 
-  it('is read as in the golden example, and a later version is reported', () => {
+  it('reads the golden keys, and reports a key with a newer format version', () => {
     const keys = start('other').namespace('presence')
     for (const [key, meta] of Object.entries(golden)) keys.set(key, meta)
     keys.set('2000000016:room:1bob', {})

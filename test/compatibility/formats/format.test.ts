@@ -4,7 +4,7 @@ import { SimulatedCluster } from '../../../src/tools/testing/index.js'
 const format = new Format('notes', 1)
 const unreadable = { subject: 'the note of b', version: 2, consequence: 'this node hides it', peer: 'b' }
 
-describe('data that a node cannot read', () => {
+describe('data in an unreadable format', () => {
   it.each([
     [{ format: 2 }, 'uses version 2 of the "notes" format, but this release reads only version 1'],
     [
@@ -12,13 +12,13 @@ describe('data that a node cannot read', () => {
       `claims to be version 1 of the "notes" format, but does not match this release's definition of that version`,
     ],
     [null, 'uses an unspecified version of the "notes" format, but this release reads only version 1'],
-  ])('is explained with both versions: %j', (json, problem) => {
+  ])('gets an explanation of the version problem: %j', (json, problem) => {
     expect(format.explain({ ...unreadable, version: versionOf(json) })).toBe(
       `the note of b ${problem}, so this node hides it; run a release that can read it`,
     )
   })
 
-  it('is reported as an error, once a minute for each finding', () => {
+  it('is reported as an error, at most once a minute for the same problem', () => {
     const cluster = new SimulatedCluster()
     const gossip = cluster.start('a')
     const reports: unknown[] = []

@@ -4,10 +4,12 @@ import type { Json } from '../../../src/gossip/index.js'
 import type { Format } from '../../../src/gossip/node/contract/format.js'
 
 /**
- * The golden examples of a format, by their titles: what a node writes, and the results of each hash that decides where something lives.
+ * Loads a format's golden examples, keyed by title. They record what a node writes, and the output of every hash that
+ * decides where data lives.
  *
- * A test checks that the code writes exactly these, and that it reads them. Once a version is released, its file only gains examples.
- * So no command regenerates it: any other change needs a new version, and with it a new file.
+ * Tests check that the code writes exactly these examples and can read them back. Once a version is released, you may
+ * only add examples to its file, which is why there's no command to regenerate it. Any other change needs a new format
+ * version and a new file.
  */
 export const goldenExamples = ({ name, version }: Format): Readonly<Record<string, Json>> =>
   JSON.parse(readFileSync(join(__dirname, `${name}-v${version}.json`), 'utf8')) as Record<string, Json>

@@ -1,4 +1,5 @@
-// Two releases in one cluster must agree on where each thing lives. So these results never change within a protocol version.
+// Different releases in the same cluster must agree on where data lives, so these results must not change within a
+// protocol version.
 import { fnv, highestScoring, mixed, rankedByScore } from '../../../src/lib/pure/hash.js'
 import { RecordedCluster } from '../../gossip/clusters/recorded-cluster.js'
 
@@ -8,7 +9,7 @@ test.each([
   { text: 'foobar', hash: 0xbf9cf968, mix: 0x0c0da6dc },
   { text: 'zoë', hash: 0x167d0bf7, mix: 0xddcefcb5 },
   { text: '😀', hash: 0xcb31c4b8, mix: 0x6a85a426 },
-])('the hash of "$text" and its mix are pinned', ({ text, hash, mix }) => {
+])('the FNV hash of "$text" is pinned, both before and after mixing', ({ text, hash, mix }) => {
   expect(fnv(text) >>> 0).toBe(hash)
   expect(mixed(fnv(text))).toBe(mix)
 })
@@ -21,12 +22,12 @@ const rankings = [
   { key: '😀', ranking: ['bob', 'cleo', 'zoë', '10.0.0.1:9000', 'ada'] },
 ]
 
-test.each(rankings)('the ranking for the key "$key" is pinned', ({ key, ranking }) => {
+test.each(rankings)('the owner ranking for the key "$key" is pinned', ({ key, ranking }) => {
   expect(rankedByScore(key, names)).toEqual(ranking)
   expect(highestScoring(key, names)).toBe(ranking[0])
 })
 
-test('a node chooses the owners of a key by that ranking of the names of its members', () => {
+test('owner() and owners() follow the pinned rankings on every node', () => {
   const cluster = new RecordedCluster()
   const nodes = names.map((name, i) => cluster.add(name, { host: `host-${i}` }))
   cluster.advanceBy(5000)

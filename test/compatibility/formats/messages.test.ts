@@ -36,13 +36,16 @@ const envelopes: { readonly [Kind in Envelope['kind']]: Envelope & { kind: Kind 
   reset: { kind: 'reset', lastId: 6 },
 }
 
-describe('the golden examples of messages', () => {
-  test.each(Object.entries(envelopes))('a node writes and reads the envelope %s', (kind, envelope) => {
-    expect(String(frameOf([encode(envelope)]))).toBe(golden[kind])
-    expect(envelopesIn(Buffer.from(golden[kind] as string))).toEqual([envelope])
-  })
+describe('the messages format', () => {
+  test.each(Object.entries(envelopes))(
+    'matches the golden %s envelope, for both encoding and decoding',
+    (kind, envelope) => {
+      expect(String(frameOf([encode(envelope)]))).toBe(golden[kind])
+      expect(envelopesIn(Buffer.from(golden[kind] as string))).toEqual([envelope])
+    },
+  )
 
-  test('a node writes and reads binary parts', () => {
+  test('matches the golden frame with binary parts, for both encoding and decoding', () => {
     const parts = [Buffer.from('ab'), Buffer.from('c')]
     const end = { kind: 'complete', id: 3 } as const
     const frame = frameOf([
@@ -53,7 +56,7 @@ describe('the golden examples of messages', () => {
     expect(envelopesIn(frame)).toEqual([{ kind: 'next', id: 3, body: { value: parts } }, end])
   })
 
-  test('a node writes and reads the registration', () => {
+  test('matches the golden endpoint registration and keys', () => {
     const { cluster } = startThree()
     cluster.start('d')
     attach(cluster, 'd')
@@ -88,7 +91,7 @@ describe.each([
   }
   const explained = expect.stringMatching(explanation) as string
 
-  test('is present, and is reported with both versions and a possible gap', () => {
+  test('is listed in peers$, but triggers an unknown-format diagnostic and a gap report', () => {
     const { cluster, a, peer, reports } = startPeer()
     cluster.advanceBy(3000)
     expect(outcomeOf(a.peers$)[0]).toContain(peer)
@@ -96,7 +99,7 @@ describe.each([
     expect(a.received).toEqual([{ peer, count: undefined }])
   })
 
-  test.each([0, 3000])('gets no call and no message %i ms after its start, and does not count as gone', (ms) => {
+  test.each([0, 3000])('causes requests and sends to fail as incompatible, %i ms after it starts', (ms) => {
     const { cluster, a, peer } = startPeer()
     cluster.advanceBy(ms)
     const error = jest.fn()

@@ -17,21 +17,24 @@ import { goldenExamples } from './golden.js'
 const golden = goldenExamples(rateLimitFormat)
 const nowMs = 5000
 
-test('the key and the slot of a client are pinned', () => {
+test("each client's key and slot match the golden examples", () => {
   const clients = ['', 'ada', 'default:10.0.0.1', 'zoë']
   expect(clients.map((client) => ({ client, key: keyOf(client), slot: slotIndexOf(keyOf(client)) }))).toEqual(
     golden['keys'],
   )
 })
 
-test('a process reads the golden registration', () => {
+test('the registration schema accepts the golden registration', () => {
   expect(registration.is(golden['registration'])).toBe(true)
 })
 
-test.each(['replicate', 'release', 'fetch'] as const)('a process reads the golden call "%s"', (topic) => {
-  const { request, response } = golden[topic] as Record<string, unknown>
-  expect([schema[topic].request.is(request), schema[topic].response.is(response)]).toEqual([true, true])
-})
+test.each(['replicate', 'release', 'fetch'] as const)(
+  'the schema accepts the golden "%s" request and response',
+  (topic) => {
+    const { request, response } = golden[topic] as Record<string, unknown>
+    expect([schema[topic].request.is(request), schema[topic].response.is(response)]).toEqual([true, true])
+  },
+)
 
 describe.each([
   { title: 'a fixed window', algorithm: fixedWindow },
@@ -39,7 +42,7 @@ describe.each([
 ])('$title', ({ title, algorithm }) => {
   const { update, answer } = golden[title] as { update: Update; answer: { counter: string } }
 
-  test('turns the golden update into the golden answer', () => {
+  test('produces the golden response from the golden update', () => {
     const counter: Counter = []
     const writer = { id: 7, version: 0 }
     for (const group of decodeGroups(update.admitted, nowMs)) algorithm.add(counter, writer, group, update.command)
@@ -51,7 +54,7 @@ describe.each([
   })
 
   test.each<object>([{ key: 1 }, { admitted: [0.5, 1] }, { command: { windowMs: 1 } }])(
-    'refuses an update with %j',
+    'rejects an update containing %j',
     (fields) => {
       expect(schema.update.request.is([{ ...update, ...fields }])).toBe(false)
     },
@@ -59,7 +62,7 @@ describe.each([
 })
 
 test.each(['7,2,0,0,0', '7,2,0,0,0,x', '7,2,0,0,0,01', '7,2,0,0,0,0;'])(
-  'a process refuses the counter %s',
+  'the schema rejects the malformed counter %s',
   (counter) => {
     expect(schema.replicate.request.is([{ key: 'a', counter, ageMs: 0 }])).toBe(false)
   },

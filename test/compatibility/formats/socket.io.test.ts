@@ -1,4 +1,4 @@
-// A real server `a`, and a node `b` that speaks only the golden examples.
+// These tests run a real server, `a`, against a plain node, `b`, that sends messages based on the golden examples.
 import type { Diagnostic } from 'grapevine-rx'
 import { createMessages } from 'grapevine-rx/messages'
 import { EMPTY, firstValueFrom, merge, type Observable, toArray } from 'rxjs'
@@ -23,7 +23,7 @@ const start = async (options: SiteOptions = {}, report = golden['sync']) => {
   const ask = (topic: string, value?: unknown) => site.settle(firstValueFrom(b.request(a.gossip.name, topic, value)))
   const synced = (await ask('sync', report)) as { lastId: string }
   const client = await site.connect(a, ['room'])
-  // The examples have placeholders for what is random.
+  // The examples use placeholders for random IDs.
   const ids = {
     SENDER: synced.lastId.slice(0, 8),
     PID: Reflect.get(client.socket, '_pid') as string,
@@ -38,7 +38,7 @@ const start = async (options: SiteOptions = {}, report = golden['sync']) => {
 
 const all = (values$: Observable<unknown>) => site.settle(firstValueFrom(values$.pipe(toArray())))
 
-test('a server writes the examples of its messages', async () => {
+test("a server's outgoing messages match the golden examples", async () => {
   const { a, b, example } = await start()
   const sent: unknown[] = []
   merge(b.of$('event'), b.of$('control')).subscribe(({ value }) => sent.push(value))
@@ -53,7 +53,7 @@ test('a server writes the examples of its messages', async () => {
   expect(sent.slice(-titles.length)).toEqual(titles.map(example))
 })
 
-test('a server reads the examples of the messages', async () => {
+test('a server acts on the golden event and control messages', async () => {
   const { a, b, client, ask, example } = await start()
   const socket = client.onServer()
   const heard = jest.fn()
@@ -68,7 +68,7 @@ test('a server reads the examples of the messages', async () => {
   expect([client.heard, heard.mock.calls, socket.connected]).toEqual([[1, 2], [[1]], false])
 })
 
-test('a server answers the examples of the requests with those of the responses', async () => {
+test('a server answers the golden requests with the golden responses', async () => {
   const { a, b, client, ask, synced, example } = await start()
   const { generation } = a.gossip.members.get(a.gossip.name)!
   expect(synced).toEqual({ ...example('sync response'), generation })
@@ -86,13 +86,13 @@ test('a server answers the examples of the requests with those of the responses'
   expect(parts).toEqual([positions, event, { ...session, remainingMs: expect.closeTo(120_000, -3) as number }])
 })
 
-test('a server reads the example of a missing server, and recovers no client', async () => {
+test("a server doesn't recover a client's session after the golden sync response that lists a missing server", async () => {
   const { a, client } = await start({}, golden['sync response with a missing server and a departure'])
   client.drop()
   expect(await site.reconnect(client, a)).toBe(false)
 })
 
-test('the hashes are those of the examples', async () => {
+test('the room, server list and long name hashes match the golden examples', async () => {
   const { a, b } = await start({ routeByRoom: true })
   const hashes = {
     room: hashOf('/', 'room'),
@@ -105,20 +105,20 @@ test('the hashes are those of the examples', async () => {
   expect(rooms).toEqual({ ...(golden['rooms response'] as object), added: expect.arrayContaining(added) as number[] })
 })
 
-test('a server of another version is reported, its packets end the sessions, and no client recovers', async () => {
+test('a server with an unknown format version is reported, blocks recovery, and its events disconnect clients', async () => {
   const { a, b, client, ask, example } = await start({}, { format: 2 })
   const reports: Diagnostic[] = []
   a.gossip.diagnostics$.subscribe((diagnostic) => reports.push(diagnostic))
   await expect(ask('fetch', example('fetch'))).rejects.toThrow(/version 2 .* only version 1/)
   client.drop()
   expect(await site.reconnect(client, a)).toBe(false)
-  site.cluster.advanceBy(61_000) // equal diagnostics come once a minute
+  site.cluster.advanceBy(61_000) // duplicate diagnostics are suppressed for a minute
   b.broadcast('event', example('event'))
   await site.until(() => !client.socket.connected)
   expect([client.heard, reports]).toMatchObject([[], [{ kind: 'unknown-format', peer: 'b:7000' }]])
 })
 
-test('a control message of an unknown kind ends the sessions', async () => {
+test('a control message of an unknown kind disconnects the clients', async () => {
   const { b, client } = await start()
   b.broadcast('control', { kind: 'later' })
   await site.advance(100)

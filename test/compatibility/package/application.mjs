@@ -1,5 +1,6 @@
-// Two nodes use the installed package over each transport. `.ci/run package` runs this on each runtime, and from each bundler.
-// It prints nothing, and ends by itself: nothing that the library opened may remain.
+// Smoke test that runs two nodes from the installed package over each transport. `.ci/run package` runs it on every
+// runtime and with every bundler. It should print nothing and exit on its own, which shows that the library leaves no
+// handles open.
 import { createGossip, nssocketTransport } from 'grapevine-rx'
 import { memoryStore } from 'grapevine-rx/testing'
 import { inspect } from 'grapevine-rx/inspector'
@@ -27,7 +28,7 @@ const first = (stream$, fits) => firstValueFrom(stream$.pipe(filter(fits)))
 async function start(name, seeds, store, { transport, options }) {
   const gossip = createGossip({ cluster: 'package', name, seeds, ...options }, { transport: transport(name) })
   gossip.diagnostics$.subscribe(({ severity, message }) => {
-    if (severity === 'error') console.error(message) // warnings are expected, because the last node cannot hand its data over
+    if (severity === 'error') console.error(message) // warnings are expected: the last node has nobody to hand its data to
   })
   const file = process.argv.includes('--no-file') ? undefined : join(mkdtempSync('map-'), 'flags.json')
   const flags = createSharedMap(gossip, 'flags', { file })
@@ -78,14 +79,14 @@ async function use(network) {
   await left
   await bob.gossip.leave()
 
-  // Only the store has the entry now.
+  // Both nodes have left, so the entry now exists only in the store.
   const successor = await start('ada', [], store, network)
   await successor.counters.ready()
   assert.equal(successor.counters.get('visits'), 1)
   await successor.gossip.leave()
 }
 
-// No top-level `await`, which a CommonJS bundle cannot contain.
+// Avoid top-level `await`, because CommonJS bundles don't support it.
 for (const [name, network] of Object.entries(networks)) {
   use(network).catch((error) => {
     console.error(`${name}:`, error)

@@ -1,4 +1,5 @@
-// Prints the result of loading each entry point that needs another package. The paths are literal, so that a bundler finds them.
+// Loads the entry point named on the command line and prints the result, to test the entry points that depend on other
+// packages. The paths are string literals so that bundlers can resolve them.
 const entryPoints = {
   core: () => require('grapevine-rx'),
   graphql: () => require('grapevine-rx/graphql'),

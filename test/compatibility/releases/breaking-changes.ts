@@ -1,10 +1,10 @@
 import type { Edit } from './builds.js'
 
-/** A change of today's sources that breaks a deploy. */
+/** A deliberate change to the current source that should break a rolling deploy. */
 interface BreakingChange {
   readonly change: string
   readonly edits: readonly Edit[]
-  /** Where the test must notice it: see `Breakage`. */
+  /** The stage at which the test must detect the breakage. See `Breakage`. */
   readonly stage: string
   readonly feature: string
 }
@@ -43,7 +43,7 @@ export const breakingChanges: readonly BreakingChange[] = [
     change: 'the next version of the file of a map',
     edits: [
       { file: 'features/shared-map/format.ts', before: "'map-file', 1", after: "'map-file', 2" },
-      // The changed build still reads version 1, so only the rollback meets a file that it cannot read.
+      // Let the modified build read version 1 as well, so that only the rollback encounters an unreadable file.
       {
         file: 'features/shared-map/persistence/map-file.ts',
         before: 't.literal(fileFormat.version)',

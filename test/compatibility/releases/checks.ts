@@ -1,15 +1,16 @@
-// What each feature promises during a deploy. Each check remembers what it has done, so a later stage finds what a deploy has lost.
+// Checks each feature's guarantees during a deploy. The checks remember what they wrote, so a later stage can detect
+// data that the deploy lost.
 import { io, type Socket } from 'socket.io-client'
 import { until } from '../../support/polling.js'
 import type { Storage } from './application/features.js'
 import { type Fleet, names } from './fleet.js'
 import type { Replica } from './replica.js'
 
-/** Uses one feature. Its functions reject if the feature breaks a promise. */
+/** Exercises one feature. Its methods reject if the feature violates a guarantee. */
 export interface Check {
-  /** Runs while the process of this name leaves. */
+  /** Runs while the named process is leaving. */
   duringLeave?(name: string): Promise<unknown>
-  /** Runs when all three processes run. `stage` is a new text each time. */
+  /** Runs once all three processes are up. `stage` is unique to each call. */
   atRest(stage: string): Promise<unknown>
   close?(): void
 }
@@ -32,7 +33,7 @@ const eventually = (assert: () => unknown): Promise<void> => {
 const expectSameItems = (actual: readonly unknown[], expected: readonly unknown[]): void =>
   expect(actual.toSorted()).toEqual(expected.toSorted())
 
-/** One text for each process. */
+/** Returns the strings that the processes send in a stage, one per process. */
 const textsOf = (stage: string): string[] => names.map((name) => textOf(stage, { name }))
 const textOf = (stage: string, { name }: { readonly name: string }): string => `${stage}/${name}`
 const inStage = (stage: string, texts: readonly string[]): string[] =>
@@ -41,7 +42,7 @@ const inStage = (stage: string, texts: readonly string[]): string[] =>
 /** Enough keys for each process to own some of them. */
 const keys = Array.from({ length: 30 }, (_, i) => `key-${i}`)
 
-/** Each process sends a text, and each must then have each text once. */
+/** Builds a check in which every process sends a string, and must then see every process's string exactly once. */
 const spreading = (
   fleet: Fleet,
   send: (replica: Replica, text: string) => Promise<unknown>,
@@ -108,7 +109,7 @@ const jobs = (fleet: Fleet): Check => {
   const singles: string[] = []
   return {
     async atRest(stage) {
-      // The newest process goes first, so that each build writes records which the other one reads.
+      // Run the job on the newest process first, so that each build writes records for the other build to read.
       singles.push(stage)
       await fleet.running.at(-1)!.call('runOnce', stage)
       await fleet.each((replica) => Promise.all(singles.map((name) => replica.call('runOnce', name))))
@@ -133,7 +134,10 @@ const rateLimits = (fleet: Fleet): Check => {
   }
 }
 
-/** Each process has one client, which returns to its successor and must then get what it has missed. */
+/**
+ * Builds a check with one client per process. When a process is replaced, its client reconnects to the replacement and
+ * must receive the events that it missed.
+ */
 const socketIo = (fleet: Fleet): Check => {
   const clients = new Map<string, { readonly socket: Socket; readonly news: string[] }>()
   const sent: string[] = []
@@ -190,7 +194,7 @@ const nestCalls = (fleet: Fleet): Check => ({
   },
 })
 
-/** By the names of their features. */
+/** Returns all the checks, keyed by feature name. */
 export const checksOf = (fleet: Fleet): Readonly<Record<string, Check>> => ({
   values: spreading(
     fleet,

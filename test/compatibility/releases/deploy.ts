@@ -3,26 +3,32 @@ import { defer, firstValueFrom, timeout } from 'rxjs'
 import { type Check, checksOf } from './checks.js'
 import { Fleet, names, type Site } from './fleet.js'
 
-/** What has gone wrong in the first stage that has failed. */
+/** Describes the first stage of a deploy that failed. */
 export interface Breakage {
-  /** Such as `rollback of b`. */
+  /** The stage's name, such as `rollback of b`. */
   readonly stage: string
-  /** The error of each feature that has broken a promise. `start` and `leave` stand for the process as a whole. */
+  /** The errors, keyed by feature. The keys `start` and `leave` refer to the process as a whole. */
   readonly errors: Readonly<Record<string, string>>
 }
 
-/** The bundles of the application. */
+/** The paths of the two application bundles. */
 export interface Builds {
   readonly previous: string
   readonly today: string
 }
 
-/** Ends a step that hangs. It is longer than the waits of the checks and of the application, whose errors say more. */
+/**
+ * The timeout for a step that hangs. It's longer than the timeouts in the checks and the application, because their
+ * errors are more informative.
+ */
 const maxStepMs = 70_000
 
 type Tasks = Readonly<Record<string, () => Promise<unknown> | undefined>>
 
-/** Starts the previous release, replaces each process by today's build and back, and checks all features after each replacement. */
+/**
+ * Starts a cluster on the previous release, upgrades the processes one by one to the current build, then rolls them
+ * back. Checks every feature after each replacement, and returns the first failure, if any.
+ */
 export const upgradeAndRollBack = async ({ previous, today }: Builds, site: Site): Promise<Breakage | undefined> => {
   const fleet = new Fleet(site)
   const checks = checksOf(fleet)
@@ -60,7 +66,7 @@ export const upgradeAndRollBack = async ({ previous, today }: Builds, site: Site
   }
 }
 
-/** Begins the tasks in their order, and waits for all of them. */
+/** Starts the tasks in order, waits for all of them, and returns their errors by task name. */
 const errorsOf = async (tasks: Tasks): Promise<Record<string, string>> => {
   const errors: Record<string, string> = {}
   const attempts = Object.entries(tasks).map(async ([name, run]) => {

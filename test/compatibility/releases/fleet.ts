@@ -4,18 +4,18 @@ import { Replica } from './replica.js'
 
 export const names = ['a', 'b', 'c']
 
-/** Where the processes of a fleet keep their data and listen. */
+/** Where a fleet's processes store their data, and which ports they use. */
 export interface Site {
   readonly folder: string
   readonly firstPort: number
   readonly connectionString: string
 }
 
-/** Three processes, each of which is replaced under its name, as in a StatefulSet. */
+/** Three processes that keep their names when they're replaced, as in a StatefulSet. */
 export class Fleet {
-  /** The processes that have started and do not leave. */
+  /** The processes that have finished starting and aren't leaving. */
   running: readonly Replica[] = []
-  /** Each process that has ever run. */
+  /** Every process started so far, including those that have exited. */
   readonly all: Replica[] = []
 
   constructor(private readonly site: Site) {}
@@ -35,7 +35,7 @@ export class Fleet {
     this.running = [...this.running, replica]
   }
 
-  /** Takes the process out of `running` at once, and resolves when it has left and ended. */
+  /** Removes the process from `running` immediately, and resolves once it has left the cluster and exited. */
   async stop(name: string): Promise<void> {
     const replica = this.running.find((one) => one.name === name)!
     this.running = this.running.filter((one) => one !== replica)
@@ -43,12 +43,12 @@ export class Fleet {
     await replica.kill()
   }
 
-  /** Runs something for all running processes at the same time. */
+  /** Calls `run` for all running processes concurrently. */
   each<T>(run: (replica: Replica) => Promise<T>): Promise<T[]> {
     return Promise.all(this.running.map(run))
   }
 
-  /** The notes of all processes, also of those that have ended. */
+  /** Returns the values noted under a topic by all processes, including those that have exited. */
   noted<T = unknown>(topic: string): T[] {
     return this.all.flatMap((replica) => replica.noted<T>(topic))
   }

@@ -10,7 +10,7 @@ interface Waiting {
   readonly reject: (error: Error) => void
 }
 
-/** A process of the application, as the test sees it. */
+/** The test's handle on one application process. */
 export class Replica {
   readonly #process: RunningProcess
   readonly #notes: Note[] = []
@@ -34,7 +34,7 @@ export class Replica {
     return this.setting.name
   }
 
-  /** Waits for the start of the process. The arguments and the result travel as JSON. */
+  /** Calls an action in the process once it has started. The arguments and result are serialized as JSON. */
   call<A extends keyof Actions>(action: A, ...args: Parameters<Actions[A]>): Promise<Awaited<ReturnType<Actions[A]>>> {
     this.#lastId += 1
     const call: Call = { id: this.#lastId, action, args }
@@ -45,7 +45,7 @@ export class Replica {
     })
   }
 
-  /** The values of its notes with this topic so far, also after its end. */
+  /** Returns the values that the process has noted under a topic. Still works after the process has exited. */
   noted<T = unknown>(topic: string): T[] {
     return this.#notes.filter((note) => note.topic === topic).map(({ value }) => value as T)
   }

@@ -25,12 +25,13 @@ const deployWith = async (edits: readonly Edit[]): Promise<Breakage | undefined>
 }
 
 test(
-  "every feature works through an upgrade from the oldest compatible release to today's build, and through a rollback",
+  'every feature survives a rolling upgrade from the oldest compatible release, and a rollback',
   async () => expect(await deployWith([])).toBeUndefined(),
   timeoutMs,
 )
 
-// These test the test. They wait for timeouts, and must follow the sources, so CI leaves them out.
+// These tests check that the test above catches breaking changes. CI skips them because they wait for timeouts, and
+// their patches have to be kept in sync with the source.
 if (process.env['BREAKING_CHANGES'] !== undefined) {
   test.each(breakingChanges)(
     'the deploy fails with $change',

@@ -12,7 +12,7 @@ const schema = { load: t.number, 'lease:*': t.string }
 type Values = ValuesOf<typeof schema>
 const cluster = new SimulatedCluster({ options: { schema } })
 
-// A simulated or replayed node needs no cast in either framework.
+// A simulated or replayed node works in both NestJS and Angular without a cast.
 export const simulated: GossipService<Values> = cluster.start('a')
 export const replayed: GossipService<Values> = replay(cluster, '')
 provideGossip({ feed$: clusterFeed(replayed, { keys: ['load', 'lease:*'] }) })

@@ -1,4 +1,5 @@
-// Compiled by `npm run typecheck`, never run: the schema or the type argument of messages types their topics.
+// Checks that topics get their types from the schema or type argument passed to `createMessages`. Compiled by `npm run
+// typecheck`, never run.
 import { createGossip } from 'grapevine-rx'
 import { createMessages, type Messages } from 'grapevine-rx/messages'
 import type { MessagesService } from 'grapevine-rx/nestjs'
@@ -43,7 +44,7 @@ typed.answer('price', (sku) => sku)
 // @ts-expect-error there is no such topic
 typed.of$('rumor')
 
-// Senders pass the input of a schema, and receivers get its output.
+// Senders pass the schema's input type, and receivers get its output type.
 const length = z.string().transform((text) => text.length)
 const counted = createMessages(gossip, { schema: { chat: length, echo: { request: length, response: length } } })
 counted.broadcast('chat', 'hello')
@@ -53,5 +54,5 @@ export type Transformed = Expect<Equal<typeof count$, Observable<number>>>
 // @ts-expect-error that is the output
 counted.broadcast('chat', 5)
 
-// The service of NestJS takes the same type argument as `createMessages`.
+// The NestJS service takes the same type argument as `createMessages`.
 export type Injected = Expect<Equal<MessagesService<Topics>, typeof typed>>

@@ -1,4 +1,4 @@
-// Compiled by `npm run typecheck`, never run: how schemas and type arguments narrow values.
+// Checks how schemas and type arguments narrow values. Compiled by `npm run typecheck`, never run.
 import * as t from 'io-ts'
 import { map, type Observable } from 'rxjs'
 import { z } from 'zod'
@@ -20,7 +20,7 @@ export type Both = Expect<Equal<typeof both$, Observable<number | string | undef
 gossip.updates$.pipe(ofKey('laod'))
 export type Narrowed = Expect<Equal<typeof load$, Observable<number | undefined>>>
 
-// An interface is a value as any other, though TypeScript gives it no index signature.
+// A value typed as an interface is accepted, even though interfaces have no implicit index signature.
 interface State {
   readonly load: number
   readonly note?: string | undefined
@@ -30,7 +30,7 @@ const untyped = createGossip({ cluster: 'orders' })
 untyped.set('state', state)
 untyped.set('states', [state])
 
-// Without a schema a type argument says what the values are. The values may be interfaces, and so may the argument itself.
+// Without a schema, a type argument describes the values. Both the argument and its values can be interfaces.
 interface Values {
   readonly load: number
   readonly state: State
@@ -43,7 +43,7 @@ typed.set('load', 'high')
 // @ts-expect-error -- no such key
 typed.set('laod', 1)
 
-// A function that takes any node needs no type arguments, and one that takes any key may write.
+// A function can accept any node as a plain `Gossip`, without type arguments, and still write to it.
 export const publish = (gossip: Gossip): void => gossip.set('load', 1)
 publish(untyped)
 publish(typed)
@@ -58,7 +58,7 @@ export const json$ = untyped.updates$.pipe(
 )
 export type Untyped = Expect<Equal<typeof json$, Observable<Json | undefined>>>
 
-// Writers pass the input of a schema, and readers get its output.
+// Writers pass the schema's input type, and readers get its output type.
 const dated = createGossip({ cluster: 'orders', schema: { at: z.string().transform((text) => new Date(text)) } })
 dated.set('at', '2027-01-05')
 export type Output = Expect<Equal<ReturnType<typeof dated.get<'at'>>, Date | undefined>>

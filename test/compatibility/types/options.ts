@@ -1,4 +1,5 @@
-// Compiled by `npm run typecheck`, never run: under exactOptionalPropertyTypes, where `undefined` has to be allowed in words.
+// Checks the option types under `exactOptionalPropertyTypes`, where `undefined` must be allowed explicitly. Compiled by
+// `npm run typecheck`, never run.
 import * as t from 'io-ts'
 import { of } from 'rxjs'
 import {
@@ -11,7 +12,7 @@ import {
   type ValuesOf,
 } from '../../../src/gossip/index.js'
 
-// What comes from a variable may be missing, as in the README.
+// Options can come straight from environment variables, which may be undefined.
 createGossip({
   cluster: 'orders',
   name: process.env['POD_NAME'],

@@ -1,4 +1,5 @@
-// Compiled by `npm run typecheck`, never run: the schema or the type argument of a presence types its metadata.
+// Checks that presence metadata gets its type from the schema or type argument. Compiled by `npm run typecheck`, never
+// run.
 import { createGossip } from 'grapevine-rx'
 import { createPresence, type Presence } from 'grapevine-rx/presence'
 import * as t from 'io-ts'

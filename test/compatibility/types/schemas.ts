@@ -1,4 +1,5 @@
-// Compiled by `npm run typecheck`, never run: a validator describes one value, and a type argument describes values.
+// Checks that a validator describes a single value, and that type arguments describe values rather than schemas.
+// Compiled by `npm run typecheck`, never run.
 import { createGossip, type InputsOf, type ValuesOf } from 'grapevine-rx'
 import { injectCluster, provideGossip } from 'grapevine-rx/angular'
 import { createMessages, type TopicsOf } from 'grapevine-rx/messages'

@@ -1,4 +1,5 @@
-// Compiled by `npm run typecheck`, never run: the schema or the type argument of a shared map types its keys and values.
+// Checks that a shared map's keys and values get their types from the schema or type argument. Compiled by `npm run
+// typecheck`, never run.
 import { createGossip, ofKey } from 'grapevine-rx'
 import { createSharedMap, type SharedMap } from 'grapevine-rx/shared-map'
 import * as t from 'io-ts'
@@ -36,7 +37,7 @@ flags.set('beta', 'yes')
 // @ts-expect-error the key is not in the schema
 flags.get('gamma')
 
-// A key with a default is never absent, and writers pass the input of the schema.
+// A key with a default never reads as `undefined`, and writers pass the schema's input type.
 const settings = createSharedMap(gossip, 'settings', {
   schema: { beta: z.boolean().default(false), size: z.string().transform((text) => text.length) },
 })

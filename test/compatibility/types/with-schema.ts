@@ -20,7 +20,7 @@ export type Values = Expect<
   Equal<typeof gossip, Gossip<{ readonly load: number; readonly role: Role; readonly since: Date }>>
 >
 
-// Testing the key narrows the value; testing the kind too excludes `undefined`.
+// Checking `key` narrows the value's type. Checking `kind` as well rules out `undefined`.
 const load$ = gossip.updates$.pipe(filter((update) => update.key === 'load'))
 export const loadValue$ = load$.pipe(map(({ value }) => value))
 export const loadPrevious$ = load$.pipe(map(({ previous }) => previous))
@@ -107,7 +107,7 @@ gossip.value('b', 'laod')
 // @ts-expect-error -- a snapshot is not for writing
 export const writable: Map<string, Peer> = gossip.peers
 
-// A stream as the writer.
+// Writing from a stream.
 const sink = gossip.sink('load')
 export type Sink = Expect<Equal<typeof sink, Observer<number>>>
 of(0.1, 0.2).subscribe(sink)

@@ -14,7 +14,8 @@ import type { Equal, Expect } from './expect.js'
 const gossip = createGossip({ cluster: 'orders' })
 
 export const value$ = gossip.updates$.pipe(map(({ value }) => value))
-// Any text is a key here, so testing one narrows nothing: TypeScript wants the test of `kind` in a filter of its own.
+// Without a schema, any string is a valid key, so checking `key` narrows nothing. TypeScript only narrows on `kind` if
+// that check has its own filter.
 export const load$ = gossip.updates$.pipe(
   filter((update) => update.key === 'load'),
   filter((update) => update.kind === 'set'),
@@ -63,7 +64,7 @@ createGossip({ cluster: 'orders', seeds: [9000] })
 createGossip({ cluster: 'orders', schema: { load: 'number' } })
 createGossip({ cluster: 'orders', schema: { load: t.number }, tuning: { phiDistribution: 'exponential' } })
 
-// It disposes of itself.
+// A node works with `await using`.
 export const scope = async (): Promise<void> => {
   await using scoped = createGossip({ cluster: 'orders' })
   await scoped.start()

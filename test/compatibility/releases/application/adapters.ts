@@ -1,4 +1,4 @@
-// Each function puts one adapter to use, and returns the actions with which the test drives it.
+// Each function sets up one adapter and returns the actions that the test uses to drive it.
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { Controller } from '@nestjs/common'

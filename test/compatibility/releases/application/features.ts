@@ -1,4 +1,4 @@
-// Each function puts one feature to use, and returns the actions with which the test drives it.
+// Each function sets up one feature and returns the actions that the test uses to drive it.
 import type { Gossip } from 'grapevine-rx'
 import type { Jobs } from 'grapevine-rx/jobs'
 import type { Messages } from 'grapevine-rx/messages'
@@ -35,12 +35,12 @@ export const usePresence = (gossip: Gossip, presence: Presence) => {
   }
 }
 
-/** Where a map keeps its entries. */
+/** Where a map persists its entries. */
 export type Storage = 'file' | 'store'
 
 export const useMaps = async (gossip: Gossip, { name, file, connectionString }: Setting) => {
   const shared = createSharedMap(gossip, 'shared')
-  // No other process holds these maps, so only the file or the store can bring their entries to a successor.
+  // No other process has these maps, so a replacement process can only get their entries from the file or the store.
   const store = postgresStore(new pg.Pool({ connectionString, max: 3 }))
   const own = {
     file: createSharedMap(gossip, `own-${name}`, { file }),

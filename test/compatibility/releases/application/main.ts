@@ -1,4 +1,5 @@
-// One process of an application that uses every feature, through the public API only. The test calls its actions.
+// The entry point of a test application that uses every feature through the public API. The test runs it as a child
+// process and calls its actions over IPC.
 import 'reflect-metadata'
 import { Module } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
@@ -55,7 +56,7 @@ const answer = async ({ id, action, args }: Call): Promise<void> => {
 
 process.on('message', (call: Call) => void answer(call))
 process.on('disconnect', () => process.exit())
-// Releases word the warning about an unreadable format differently.
+// Matches the warning about an unreadable format, whose wording differs between releases.
 const unreadableFormat = /of the ("[^"]+" )?format/
-// The node of Next.js has no other way to report.
+// The node that `shareTags` starts for Next.js only reports problems as process warnings.
 process.on('warning', ({ message }) => note(unreadableFormat.test(message) ? 'error' : 'warning', message))
