@@ -6,7 +6,7 @@ import { delta } from './support/make.js'
 import { nodeOf, rumor } from './support/scene.js'
 import { at } from './support/settings.js'
 
-/** Wakes the node whenever it wants, or a little earlier. Returns the effects. */
+/** Wakes the node at each time it asks for, or `earlyMs` sooner, until `endMs`. Returns the effects. */
 const runUntil = (node: GossipNode, endMs: number, earlyMs = 0): Effect[] => {
   const effects: Effect[] = []
   while (node.nextWakeMs < endMs)
@@ -14,13 +14,13 @@ const runUntil = (node: GossipNode, endMs: number, earlyMs = 0): Effect[] => {
   return effects
 }
 
-test('the same inputs and random numbers give the same effects', () => {
+test('a node produces the same effects given the same inputs and random seed', () => {
   const run = (seed: number): Effect[] => {
     const node = nodeOf(seededRandom(seed), ['s', 't'])
     for (const name of 'pqr') node.step({ kind: 'message', ...rumor(name, { deltas: [delta({ name })] }) }, at(0))
     return runUntil(node, 20_000)
   }
-  expect(run(1).filter(({ kind }) => kind === 'membership')).toHaveLength(3) // each peer has failed
+  expect(run(1).filter(({ kind }) => kind === 'membership')).toHaveLength(3) // all three peers were declared failed
   expect(run(1)).toEqual(run(1))
   expect(run(1)).not.toEqual(run(2))
 })
@@ -28,23 +28,20 @@ test('the same inputs and random numbers give the same effects', () => {
 test.each<[string, (node: GossipNode) => unknown]>([
   ['a timer', (node) => runUntil(node, 2000)],
   ['an input', (node) => node.step({ kind: 'moved', address: { host: 'new', port: 1 } }, at(0))],
-])(
-  'an error in the stream of %s makes this and each later step throw, and never reaches the process',
-  async (_, act) => {
-    let random = seededRandom(1)
-    const unhandled = await unhandledDuring(() => {
-      const node = nodeOf(() => random(), ['s'])
-      random = () => {
-        throw new Error('no entropy')
-      }
-      expect(() => act(node)).toThrow('no entropy')
-      expect(() => node.step({ kind: 'suspected', peer: 'unknown' }, at(2000))).toThrow('no entropy')
-    })
-    expect(unhandled).toEqual([])
-  },
-)
+])('an error triggered by %s makes that step and later ones throw, instead of going unhandled', async (_, act) => {
+  let random = seededRandom(1)
+  const unhandled = await unhandledDuring(() => {
+    const node = nodeOf(() => random(), ['s'])
+    random = () => {
+      throw new Error('no entropy')
+    }
+    expect(() => act(node)).toThrow('no entropy')
+    expect(() => node.step({ kind: 'suspected', peer: 'unknown' }, at(2000))).toThrow('no entropy')
+  })
+  expect(unhandled).toEqual([])
+})
 
-test('a wake that comes a fraction of a microsecond early ends the backoff of a seed, and the step returns', () => {
+test("waking a fraction of a microsecond early still ends a seed's backoff, and doesn't hang the step", () => {
   const attempts = (earlyMs: number): number =>
     runUntil(nodeOf(seededRandom(1), ['s']), 9500, earlyMs).filter(({ kind }) => kind === 'send').length
   expect(attempts(0.0005)).toBe(attempts(0))

@@ -1,4 +1,5 @@
-// RxJS subscribes to the arguments of `merge` from left to right. These tests run the protocol with other orders.
+// RxJS subscribes to `merge`'s arguments from left to right. These tests check that the protocol doesn't depend on that
+// order.
 import type * as Rx from 'rxjs'
 import { RecordedCluster } from '../clusters/recorded-cluster.js'
 
@@ -16,12 +17,12 @@ jest.mock('rxjs', () => {
   return { ...rx, merge: (...sources: Rx.ObservableInput<unknown>[]) => rx.merge(...mockOrder(sources)) }
 })
 
-describe.each(Object.entries(orders))('with the arguments of each merge %s', (_, order) => {
+describe.each(Object.entries(orders))("with merge()'s arguments %s,", (_, order) => {
   beforeEach(() => {
     mockOrder = order
   })
 
-  it('a reply is merged before its outcome is seen, so one digest completes all requested exchanges', () => {
+  it('a reply is merged before its outcome is emitted, so one digest completes all requested exchanges', () => {
     const cluster = new RecordedCluster()
     const [ada] = cluster.join('ada', 'bob')
     const complete = jest.fn()
@@ -32,7 +33,7 @@ describe.each(Object.entries(orders))('with the arguments of each merge %s', (_,
     expect(sent.filter(({ from, message }) => from === 'ada' && message.type === 'digest')).toHaveLength(1)
   })
 
-  it('nodes join, replicate, refuse a second process of a name, and tell a goodbye from a crash', () => {
+  it('nodes join, replicate, refuse a duplicate name, and tell a graceful leave from a crash', () => {
     const cluster = new RecordedCluster()
     const [ada, bob] = cluster.join('ada', 'bob', 'cleo')
     bob.gossip.set('load', 1)

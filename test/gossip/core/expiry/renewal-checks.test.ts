@@ -7,7 +7,10 @@ import { inFramesOf, rumor, type Scene, senderOf } from '../support/scene.js'
 const lease = (version: number) => [delta({ ...senderOf('p'), entries: [set(version, 'lease', 1, 1500)] })]
 const otherWrite = [delta({ ...senderOf('p'), fromVersion: 1, entries: [set(2, 'other')] })]
 
-/** The writer `p` has a lease of 10 frames, which arrives through the relay `h`. Its last 6 frames are the margin. */
+/**
+ * Runs renewal checks for a lease that `p` wrote and `h` relayed. The lease lasts 10 frames, and the last 6 are the
+ * renewal margin. Emits the name of each peer that we ask, and `e` when the lease expires.
+ */
 const reader = (scene: Scene, { writes = 'a', pauses = '', answers = {} }) => {
   const { state, scheduler, hot, effects$ } = scene
   scene.peers('p', 'h')
@@ -27,29 +30,29 @@ const reader = (scene: Scene, { writes = 'a', pauses = '', answers = {} }) => {
   return merge(asked$, expiries$, checkRenewals({ steps$, delays$, merged$ }, ask, state, scheduler))
 }
 
-test('a node asks nothing while renewals arrive in time', () =>
+test('checkRenewals sends no requests while renewals arrive on time', () =>
   inFramesOf(150, (scene) => scene.see(reader(scene, { writes: 'a--b' }), '------')))
 
-test('a value that runs out costs one exchange with its writer', () =>
+test('checkRenewals asks a responsive writer only once before its value expires', () =>
   inFramesOf(150, (scene) => scene.see(reader(scene, { answers: { p: 'r' } }), '----p-----e---')))
 
-test('a write of another key counts as an answer if it comes directly from the writer', () =>
+test("checkRenewals doesn't ask the writer after a write to another key arrives directly from it", () =>
   inFramesOf(150, (scene) => scene.see(reader(scene, { writes: 'a--p', answers: { p: 'r' } }), '--------')))
 
-test('a write of another key does not count as an answer if it comes through a relay', () =>
+test('checkRenewals still asks the writer after a write to another key arrives through a relay', () =>
   inFramesOf(150, (scene) => scene.see(reader(scene, { writes: 'a--h', answers: { p: 'r' } }), '----p---')))
 
-test('while the writer is silent, a node asks another peer, and the value still expires on time', () =>
+test("checkRenewals asks another peer if the writer doesn't answer, and the value still expires on time", () =>
   inFramesOf(150, (scene) => scene.see(reader(scene, {}), '----ph-h-h(pe)')))
 
-test('a node asks nothing about a writer that has failed', () =>
+test('checkRenewals sends no requests about a writer that has failed', () =>
   inFramesOf(150, (scene) => {
     const { peers } = scene.state
     scene.act('--f', { f: () => peers.setStatus(peers.get('p')!, 'failed') })
     scene.see(reader(scene, {}), '----------e---')
   }))
 
-test('a node asks again after its own pause, and the answer ends its hold', () =>
+test('checkRenewals asks again after a local pause, and the answer lets the value expire on time', () =>
   inFramesOf(150, (scene) => {
     const pauses = '  -------x------'
     const expected = '----p--p--e---'

@@ -9,7 +9,7 @@ const silence = { merged$: NEVER, outcomes$: NEVER, probeMessages$: NEVER }
 test.each([
   ['with each heartbeat', 1, '                    p-p-p-p-p-', '--n-n-n-n-'],
   ['every 8 round trips if those are long', 250, 'p---p---p-', '----n---n-'],
-])('a catch-up asks a silent peer and its helpers %s', (_, roundTripMs, probes, helpRequests) =>
+])('catchUpWithPeers retries an unresponsive peer and its helpers %s', (_, roundTripMs, probes, helpRequests) =>
   inFramesOf(500, ({ state, scheduler, peers, network, hot, act, counts, see }) => {
     const { p } = peers('p', 'a', 'b', 'c')
     const { ask, asked$ } = network()
@@ -22,7 +22,7 @@ test.each([
   }),
 )
 
-test('a catch-up asks again soon after the round trips have fallen', () =>
+test('catchUpWithPeers retries soon after a slow network recovers', () =>
   inFramesOf(500, ({ state, scheduler, peers, network, hot, act, see }) => {
     const { ask, asked$ } = network()
     const roundTrips = '-----f----'
@@ -34,7 +34,7 @@ test('a catch-up asks again soon after the round trips have fallen', () =>
     see(asked$, expected)
   }))
 
-test('a catch-up asks less often while the timers of the node are late', () =>
+test("catchUpWithPeers retries less often while the node's timers are running late", () =>
   inFramesOf(500, ({ state, scheduler, peers, network, hot, see }) => {
     const { ask, asked$ } = network()
     lagTwice(state.roundTrips, 250)

@@ -8,9 +8,9 @@ import { digest, inFramesOf, requestTo, type Scene } from '../support/scene.js'
 import { measureRoundTrip } from '../support/round-trips.js'
 
 const failed = ({ liveness: { failedProbes } }: Replica) => [failedProbes?.unanswered, failedProbes?.unreachable]
-const counts = { s: [1, 0], u: [0, 1], b: [1, 1] } // silent, unreachable, both
+const counts = { s: [1, 0], u: [0, 1], b: [1, 1] } // s: unanswered, u: unreachable, b: both
 
-/** The doubts about p, with which an exchange starts at each `x`. */
+/** Starts an exchange with `p` at each `x` in `exchanges`, and emits `p` whenever a failed probe is recorded. */
 const doubtsOf = ({ state, act, network }: Scene, p: Replica, exchanges: string, answer: string) => {
   const { requests, outcomes$ } = network({ p: answer })
   act(exchanges, { x: () => requests.next(requestTo(p)) })
@@ -27,20 +27,20 @@ test.each([
   ['the reply of another process as unreachable', '       -o----', '-u----'],
   ['its own digest as unreachable', '                     -e----', '-u----'],
   ['a digest that it could not send as no failed probe', '-n----', '------'],
-])('a node counts %s', (_, answer, expected) =>
+])('recordProbeResults counts %s', (_, answer, expected) =>
   inFramesOf(125, (scene) => {
     const { p } = scene.peers('p')
     scene.see(doubtsOf(scene, p, 'x', answer).pipe(map(failed)), expected, counts)
   }),
 )
 
-test('one failed attempt to connect counts once, however many exchanges wait for it', () =>
+test('a failed connection attempt counts once, no matter how many exchanges were waiting on it', () =>
   inFramesOf(125, (scene) => {
     const { p } = scene.peers('p')
     scene.see(doubtsOf(scene, p, '(xxx)', '-u').pipe(map(failed)), '-u--', counts)
   }))
 
-test('after a false alarm, failed probes count only when the peer is silent too', () =>
+test('after a false alarm, failed probes only count once the peer is also silent', () =>
   inFramesOf(1000, (scene) => {
     const { p } = scene.peers('p')
     p.liveness.falseAlarm()
@@ -53,16 +53,18 @@ test('after a false alarm, failed probes count only when the peer is silent too'
 test.each([
   ['2 s after a few slow replies', [1, 1, 1, 1, 1, 500, 500, 500, 500], '--pppppppp'],
   ['8 s on a slow network', [500], '                                     --------pp'],
-])('a node that has probed a peer for another node ignores its failed probes for %s', (_, roundTripsMs, expected) =>
-  inFramesOf(1000, (scene) => {
-    const { p } = scene.peers('p')
-    for (const ms of roundTripsMs) measureRoundTrip(scene.state.roundTrips, ms)
-    p.liveness.askedToProbe(0)
-    scene.see(doubtsOf(scene, p, 'xxxxxxxxxx', 'u'), expected)
-  }),
+])(
+  "after probing a peer on another node's behalf, a node ignores that peer's failed probes for %s",
+  (_, roundTripsMs, expected) =>
+    inFramesOf(1000, (scene) => {
+      const { p } = scene.peers('p')
+      for (const ms of roundTripsMs) measureRoundTrip(scene.state.roundTrips, ms)
+      p.liveness.askedToProbe(0)
+      scene.see(doubtsOf(scene, p, 'xxxxxxxxxx', 'u'), expected)
+    }),
 )
 
-test('the backoff after false alarms doubles up to 64 rounds, and begins again when the peer answers this node', () =>
+test('the backoff after false alarms doubles up to 64 rounds, and resets when the peer answers us directly', () =>
   inFramesOf(8000, (scene) => {
     const { p } = scene.peers('p')
     const answers = ' -------------------------x--'
@@ -80,7 +82,7 @@ test('the backoff after false alarms doubles up to 64 rounds, and begins again w
     scene.see(lengths$, expected, { a: 8000, b: 16_000, c: 32_000, d: 64_000 })
   }))
 
-test('the ack of a probe ends the doubts and the silence of a peer, even after its timeout', () =>
+test("an ack clears a peer's failed probes and resets its silence, even if it arrives after the timeout", () =>
   inFramesOf(250, ({ state, peers, act, network, hot, see }) => {
     const { p } = peers('p')
     const { requests, outcomes$ } = network({ p: '--r' })
@@ -97,7 +99,7 @@ test('the ack of a probe ends the doubts and the silence of a peer, even after i
     })
   }))
 
-test('a node doubts a peer that another node has declared failed, unless it has a newer heartbeat', () =>
+test('a node doubts a peer that another node reports as failed, unless the report has an outdated heartbeat', () =>
   inFramesOf(250, ({ state, peers, receive, see }) => {
     peers('p')
     const failedAt = (heartbeat: number) => digest('q', { rows: [row({ status: 'failed', heartbeat })] })
@@ -107,8 +109,11 @@ test('a node doubts a peer that another node has declared failed, unless it has 
     see(recordProbeResults(NEVER, receive(digests, { o: failedAt(0), f: failedAt(1) }), state), expected)
   }))
 
-describe('a reply without a newer heartbeat', () => {
-  /** The state after p has replied 200 ms after a request. It has this status by then. */
+describe('a reply with no new heartbeat', () => {
+  /**
+   * Has `p` reply 200 ms after a request, changing its status to `status` just before. Returns its final status, how
+   * long it has been silent, and whether the loss rate fell.
+   */
   const repliedTo = (purpose: 'probe' | 'peer', status: Status) => {
     let result = {}
     inFramesOf(100, ({ state, peers, act, network }) => {

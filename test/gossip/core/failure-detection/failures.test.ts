@@ -10,15 +10,15 @@ import { measureRoundTrip } from '../support/round-trips.js'
 const told = (...report: Parameters<typeof suspicion>) => rumor('a', { suspicions: [suspicion(...report)] })
 
 const messages = {
-  1: told('a'), // p did not answer one, two or three nodes
+  1: told('a'), // 1, 2, 3: that many nodes got no answer from p
   2: told('ab'),
   3: told('abc'),
-  u: told('', 'b'), // one or two nodes cannot connect to p
+  u: told('', 'b'), // u, U: one or two nodes can't connect to p
   U: told('', 'bc'),
   H: told('abc', '', 60), // p is suspected at a higher heartbeat
-  o: rumor('a', { deltas: [delta({ heartbeat: 50 })] }), // an old heartbeat
-  r: rumor('a', { deltas: [delta({ heartbeat: 51 })] }), // the refutation
-  a: rumor('a', { deltas: [delta({ status: 'failed' })] }), // a or b has declared p failed
+  o: rumor('a', { deltas: [delta({ heartbeat: 50 })] }), // a heartbeat too old to refute the suspicion
+  r: rumor('a', { deltas: [delta({ heartbeat: 51 })] }), // a heartbeat that refutes the suspicion
+  a: rumor('a', { deltas: [delta({ status: 'failed' })] }), // a, b: that node has declared p failed
   b: rumor('b', { deltas: [delta({ status: 'failed' })] }),
   l: rumor('a', { deltas: [delta({ status: 'left' })] }),
 }
@@ -53,7 +53,7 @@ test.each([
                                                                  '---p-'],
   ['does not fail if it leaves',                                 'U-l--',
                                                                  '-----'],
-])('a suspect %s', (_, reports, expected) => inFramesOf(200, (scene) => scene.see(failuresAfter(scene, reports), expected)))
+])("a suspect %s", (_, reports, expected) => inFramesOf(200, (scene) => scene.see(failuresAfter(scene, reports), expected)))
 
 test.each([
   ['two declarations end a suspicion', '3---aab-', '------p-'],
@@ -69,7 +69,7 @@ test.each([
 test.each([
   ['6 s with one reporter', '1', 6000],
   ['4.1 s with two reporters', '2', 4108],
-])('the suspicion of a peer that has been silent for 10 s expires after %s', (_, reporters, afterMs) =>
+])('a peer that has already been silent for 10 s is declared failed after %s', (_, reporters, afterMs) =>
   inFramesOf(10_000, (scene) => {
     const waitedMs$ = failuresAfter(scene, `-${reporters}`).pipe(map(() => Math.round(scene.scheduler.now() - 10_000)))
     scene.see(waitedMs$.pipe(sample(scene.hot('--s'))), '--w', { w: afterMs })
@@ -79,7 +79,7 @@ test.each([
 test.each([
   ['does not fail by one report', '1', '-------------------------'],
   ['fails by three reports', '     3', '---p---------------------'],
-])('a suspect whose heartbeats still arrive %s', (_, reports, expected) =>
+])('a suspect whose heartbeats keep arriving %s', (_, reports, expected) =>
   inFramesOf(1000, (scene) => {
     scene.see(failuresAfter(scene, reports), expected)
     scene.act('h'.repeat(25), { h: () => meet(scene.state, 'p', { heartbeat: 1 + scene.scheduler.now() / 1000 }) })
@@ -89,14 +89,14 @@ test.each([
 test.each([
   [4999, '3 s', '  ---------------p-'],
   [5000, '0.6 s', '---p-------------'],
-])('a crash that is reported %i ms after a refutation has %s', (agoMs, _, expected) =>
+])('a crash reported %i ms after a recent refutation gets a timeout of %s', (agoMs, _, expected) =>
   inFramesOf(200, (scene) => {
     scene.state.peers.refutedMs = -agoMs
     scene.see(failuresAfter(scene, 'U'), expected)
   }),
 )
 
-test('the only peer fails 0.6 s after one node cannot connect, and the event has the evidence', () =>
+test("a node's only peer is declared failed 0.6 s after one connection failure, and the event includes the evidence", () =>
   inFramesOf(200, (scene) => {
     const failures$ = failuresAfter(scene, 'u', '').pipe(map(({ lastFailure }) => lastFailure))
     scene.see(failures$, '---f-', {

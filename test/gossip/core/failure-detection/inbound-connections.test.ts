@@ -1,7 +1,7 @@
 import { InboundConnections } from '../../../../src/gossip/core/failure-detection/inbound-connections.js'
 import { digest, origin } from '../support/scene.js'
 
-test('a peer that keeps dialling stays reachable over its last four connections while 100 others come and go', () => {
+test("InboundConnections keeps a regular peer's last four connections while 100 other peers come and go", () => {
   const connections = new InboundConnections()
   const dial = (name: string, port: number): void =>
     connections.note({ ...digest(name), origin: { ...origin, from: `${name}:${port}`, reply: () => undefined } })

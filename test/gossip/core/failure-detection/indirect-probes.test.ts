@@ -16,8 +16,11 @@ import { lagTwice, measureRoundTrip } from '../support/round-trips.js'
 const probe = (sender: string, result: IndirectProbe['result'], generation = generationAt(0)) =>
   rumor(sender, { probes: [{ name: 'p', generation, result, version: 0 }] })
 
-describe('a node whose probe of p has failed', () => {
-  /** Each `h` of the evaluations has a phi of `suspectPhi`, each `l` a lower one. */
+describe('after a failed probe, probeIndirectly', () => {
+  /**
+   * Runs `probeIndirectly` for a peer `p` that has failed a probe. In `evaluations`, `h` is a phi equal to
+   * `suspectPhi`, and `l` is just below it.
+   */
   const probing = (
     scene: Scene,
     helpers: string,
@@ -44,7 +47,7 @@ describe('a node whose probe of p has failed', () => {
     [0, 3],
     [3, 10],
     [8, 12],
-  ])('asks helpers once, when phi reaches suspectPhi: at %i lost exchanges in ten, %i helpers', (lost, helpers) =>
+  ])('asks helpers once phi reaches suspectPhi: with %i in 10 exchanges lost, it asks %i', (lost, helpers) =>
     inFramesOf(250, (scene) => {
       for (let i = 0; i < 200; i++) scene.state.lossRate.record(i % 10 < lost)
       const evaluations = 'llhhh'
@@ -55,7 +58,7 @@ describe('a node whose probe of p has failed', () => {
     }),
   )
 
-  test('asks only three helpers while its own timers are late', () =>
+  test("asks only three helpers while the node's timers are running late", () =>
     inFramesOf(250, (scene) => {
       const { lossRate, roundTrips } = scene.state
       for (let i = 0; i < 200; i++) lossRate.record(i % 10 < 8)
@@ -65,7 +68,7 @@ describe('a node whose probe of p has failed', () => {
       scene.see(scene.counts(requests$), 'n', { n: 3 })
     }))
 
-  // The columns: the results of the helpers, the answer to the node's own new connection, and when it gives up.
+  // Columns: the helpers' results, p's answer over our own new connection, and when we give up.
   test.each([
     ['gives up after 1 s, even if phi falls meanwhile', '           ----------', '----', '--------n-'],
     ['is content with the ack of a helper', '                       ---k------', '----', '----------'],
@@ -80,7 +83,7 @@ describe('a node whose probe of p has failed', () => {
     }),
   )
 
-  test('gives up sooner if the round-trip times fall meanwhile', () =>
+  test("gives up sooner if round-trip times drop while it's waiting", () =>
     inFramesOf(500, (scene) => {
       const { roundTrips } = scene.state
       const evaluations = 'h-l-l-l-l'
@@ -96,7 +99,7 @@ describe('a node whose probe of p has failed', () => {
   test.each([
     ['1 s after a few slow replies', 4, '  --n------'],
     ['8 round trips if most are slow', 6, '--------n'],
-  ])('waits for silent helpers for %s', (_, slowReplies, expected) =>
+  ])('waits for unresponsive helpers for %s', (_, slowReplies, expected) =>
     inFramesOf(500, (scene) => {
       for (let i = 0; i < 10; i++) measureRoundTrip(scene.state.roundTrips, i < slowReplies ? 500 : 1)
       const unreached$ = probing(scene, 'abc', 'unanswered', 'hllllllll').pipe(ofKind('unreached'))
@@ -104,14 +107,15 @@ describe('a node whose probe of p has failed', () => {
     }),
   )
 
-  test('gives up at once if it cannot connect and has no helper', () =>
+  test("gives up immediately if it can't connect to the peer and has no helpers", () =>
     inFramesOf(125, (scene) =>
       scene.see(probing(scene, '', 'unreachable', '-h').pipe(map(({ kind }) => kind)), '-u-', { u: 'unreached' }),
     ))
 })
 
-describe('a helper', () => {
-  // In the last column, p is a probe. The others are results for a requester: k for an ack, u for unreachable.
+describe('a helper for an indirect probe', () => {
+  // Columns: the incoming requests, p's answer, and what the helper sends. In the last column, p is a probe, and k
+  // (ack) and u (unreachable) are results sent to a requester.
   test.each([
     ['tells the ack', '                                        a-----------', '--r', '        p-k---------'],
     ['shares one probe, and probes again after its result', '  ab-----a----', '--u', '        p-(uu)-p-u--'],
@@ -129,7 +133,7 @@ describe('a helper', () => {
     }),
   )
 
-  test('dials a new connection, unless its own timers are late', () =>
+  test('probes over a new connection, unless its timers are running late', () =>
     inFramesOf(100, ({ state, scheduler, peers, receive, network, act, see }) => {
       peers('p')
       const { ask, outcomes$ } = network({ p: '-r' })
@@ -143,7 +147,7 @@ describe('a helper', () => {
       see(outcomes$.pipe(map(({ request }) => request.route ?? 'open')), expected, { n: 'new', o: 'open' })
     }))
 
-  test('asks no helpers itself for 2 s', () =>
+  test('waits 2 s before asking for indirect probes of the same peer itself', () =>
     inFramesOf(250, ({ state, scheduler, peers, receive, network, hot, see }) => {
       const { p } = peers('p', 'a')
       failedProbesOf(state, p).unanswered = 1

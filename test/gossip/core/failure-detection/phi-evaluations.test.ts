@@ -6,7 +6,7 @@ import { declareFailed } from '../../../../src/gossip/core/state/peers/status-ch
 import { inFramesOf } from '../support/scene.js'
 import { meet } from '../support/state.js'
 
-test('phi of a peer in doubt rises with its silence and with each failed probe, until a fresh heartbeat arrives', () =>
+test("a doubted peer's phi rises with silence and with each failed probe, until a fresh heartbeat arrives", () =>
   inFramesOf(125, ({ state, scheduler, peers, act, hot, see }) => {
     const { p } = peers('p')
     const fail = () => {
@@ -18,15 +18,15 @@ test('phi of a peer in doubt rises with its silence and with each failed probe, 
 
     act(events, { f: fail, o: () => meet(state, 'p', { heartbeat: 2 }), h: () => meet(state, 'p', { heartbeat: 99 }) })
     const evaluations$ = phiEvaluations(hot(doubts, { p }), state, scheduler)
-    const phis = { a: 1.13, b: 1.16, c: 1.2, d: 1.78, e: 1.8, f: 1.59, g: 1.61 } // o is too old to prove that p is alive
+    const phis = { a: 1.13, b: 1.16, c: 1.2, d: 1.78, e: 1.8, f: 1.59, g: 1.61 } // o: a heartbeat too old to prove p is alive
     see(evaluations$.pipe(map(({ phi }) => Number(phi.toFixed(2)))), expected, phis)
   }))
 
-test('a peer is evaluated at once and then with the others, until it answers or is declared failed', () =>
+test('a doubted peer is evaluated immediately, then on a shared timer until it answers or is declared failed', () =>
   inFramesOf(125, ({ state, scheduler, peers, act, hot, see }) => {
     const { p, q } = peers('p', 'q', 'healthy')
     failedProbesOf(state, p)
-    Object.assign(q.liveness, { suspicion: new Suspicion() }) // a failed peer keeps it
+    Object.assign(q.liveness, { suspicion: new Suspicion() }) // the suspicion remains after q is declared failed
     const doubts = '  p--q-----------'
     const events = '  ---a------f----'
     const expected = 'p-pqq-q-q------'
@@ -35,7 +35,7 @@ test('a peer is evaluated at once and then with the others, until it answers or 
     see(phiEvaluations(hot(doubts, { p, q }), state, scheduler).pipe(map(({ peer }) => peer)), expected)
   }))
 
-test('a healthy cluster is not evaluated, and leaves no timer that delays the completion', () =>
+test('phiEvaluations emits nothing in a healthy cluster, and completes as soon as its source does', () =>
   inFramesOf(1000, ({ state, scheduler, peers, hot, see }) => {
     const doubts = '  ------|'
     const expected = '------|'

@@ -13,7 +13,7 @@ import { inFramesOf, suspicion } from '../support/scene.js'
 
 const names = (count: number, prefix = 'n') => Array.from({ length: count }, (_, i) => `${prefix}${i}`)
 
-test('a peer gets one probe at a time, until that is answered or overdue, and none after it has left', () =>
+test("sendProbes doesn't probe a peer again until the last probe is answered or overdue, and skips peers that left", () =>
   inFramesOf(50, ({ state, peers, network, hot, see }) => {
     const { p, q, l } = peers('p', 'q', 'l')
     declareLeft(state, l, 0)
@@ -24,7 +24,7 @@ test('a peer gets one probe at a time, until that is answered or overdue, and no
     see(merge(asked$, sendProbes(hot(targets, { p, q, l }), ask, state)), expected)
   }))
 
-test('a peer that closed a connection is dialled again once, after 40 ms', () =>
+test('a peer that closes a connection is redialed once, 40 ms later', () =>
   inFramesOf(10, ({ state, scheduler, peers, hot, see }) => {
     peers('p')
     const closed = '  p-p--x--p-----'
@@ -34,7 +34,7 @@ test('a peer that closed a connection is dialled again once, after 40 ms', () =>
   }))
 
 describe('silent peers', () => {
-  test('are probed at each heartbeat, from when their silence is unusual until they answer or are suspected', () =>
+  test('are probed every heartbeat once their silence is unusual, until they answer or become suspects', () =>
     inFramesOf(1000, ({ state, peers, act, hot, see }) => {
       const { p } = peers('p')
       const events = '    -------a------s--'
@@ -54,18 +54,18 @@ describe('silent peers', () => {
     ['32 of 100', 100, 0, 32],
     ['all 4 of 4', 4, 0, 4],
     ['2 of 20 beside 79 others, which share the work', 20, 79, 2],
-  ])('are probed at one heartbeat: %s', (_, silent, others, count) =>
+  ])('are sampled for probing on each heartbeat: %s', (_, silent, others, count) =>
     inFramesOf(5000, ({ state, peers, act, hot, counts, see }) => {
       peers(...names(silent))
       act('-m', { m: () => peers(...names(others, 'other')) })
-      const random = chances(0.05, ...Array<number>(9).fill(0.15)) // one in ten is below the share of 8 in 80
+      const random = chances(0.05, ...Array<number>(9).fill(0.15)) // each peer has an 8 in 80 chance, and one draw in ten falls below it
       see(counts(silentPeers(hot('-h'), { ...state, random })), '-n', { n: count })
     }),
   )
 })
 
-describe('peers in doubt', () => {
-  test('are probed again at once, and then at most 8 of them in each evaluation interval', () =>
+describe('peers that failed a probe', () => {
+  test('are probed again immediately, but at most 8 per evaluation interval', () =>
     inFramesOf(50, ({ state, scheduler, peers, hot, counts, see }) => {
       const all = Object.values(peers(...names(20)))
       for (const peer of all) failedProbesOf(state, peer)
@@ -77,7 +77,7 @@ describe('peers in doubt', () => {
       see(counts(peersToReprobe(evaluations$, state, scheduler)), expected, { o: 1, m: 8 })
     }))
 
-  test('are not probed while helpers probe them, nor once their suspicion is confirmed', () =>
+  test("aren't probed again while helpers are probing them, or once the suspicion is confirmed", () =>
     inFramesOf(250, ({ state, scheduler, peers, act, hot, see }) => {
       const { p } = peers('p', 'a', 'b', 'c')
       const suspect = (reporters: string) => () => p.liveness.suspect(suspicion(reporters))
@@ -97,7 +97,7 @@ describe('peers in doubt', () => {
     }))
 })
 
-test('a node at maxPeers probes a confirmed suspect itself', () =>
+test('a node at maxPeers keeps probing a suspect even after the suspicion is confirmed', () =>
   inFramesOf(250, ({ state, scheduler, peers, hot, see }) => {
     const { p } = peers('p')
     peers(...Array.from({ length: state.settings.maxPeers - 1 }, (_, i) => `n${i}`))

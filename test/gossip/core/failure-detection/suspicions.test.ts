@@ -21,8 +21,14 @@ const told = (report: SuspicionReport) => rumor('a', { suspicions: [report] })
 const heartbeat = (heartbeat: number) => rumor('a', { deltas: [delta({ heartbeat })] })
 
 /**
- * s: a suspects p at heartbeat 50, c: b confirms it, o: an old heartbeat, r: the refutation, d: a digest of p.
- * p: a rumor of p over its pooled connection, e: a digest of p over a connection that has ended.
+ * Feeds messages to the node and records the suspicions in them:
+ * - `s`: a suspects p at heartbeat 50.
+ * - `c`: b confirms the suspicion.
+ * - `o`: an old heartbeat from p.
+ * - `r`: p's refutation.
+ * - `d`: a digest from p.
+ * - `p`: a rumor from p over its pooled connection.
+ * - `e`: a digest from p over a connection that has since closed.
  */
 const hearing = ({ state, peers, receive }: Scene, marbles: string, s = suspicion('a')) => {
   peers('p', 'a', 'b')
@@ -44,8 +50,8 @@ const rumorsOf = (scene: Scene, marbles: string) => {
   return suspicionRumors(suspects$, phiEvaluations(suspects$, scene.state, scene.scheduler), scene.state)
 }
 
-describe('the suspicion of a peer', () => {
-  test('is spread with each new report, and repeated every 250 ms until a higher heartbeat refutes it', () =>
+describe('a suspicion', () => {
+  test('is gossiped on each new report, and repeated every 250 ms until a higher heartbeat refutes it', () =>
     inFramesOf(50, (scene) => {
       const messages = 's-s----c----o----r--s-----'
       const expected = 'n----r-n-------r----------'
@@ -69,7 +75,7 @@ describe('the suspicion of a peer', () => {
     inFramesOf(50, (scene) => scene.see(hearing(scene, 's', { ...suspicion('a'), ...parts }).heard$, '--')),
   )
 
-  test('is sent to the suspect at once over its connection, and with each of its digests until it is refuted', () =>
+  test("is sent to the suspect immediately, and again in reply to each of its digests until it's refuted", () =>
     inFramesOf(50, (scene) => {
       const messages = 'd-s-c-d-r-d-'
       const expected = '--a---b-----'
@@ -81,7 +87,7 @@ describe('the suspicion of a peer', () => {
       scene.see(notices$, expected, { a: [suspicion('a')], b: [suspicion('ab')] })
     }))
 
-  test('is sent over the connection of a rumor of the suspect, if those of its exchanges with a seed have ended', () =>
+  test("is sent over the connection that carried the suspect's rumor if its other connections have closed", () =>
     inFramesOf(50, (scene) => {
       const { suspects$, merged$ } = hearing(scene, 'e-p-eeeee-s')
       scene.see(notifySuspects(suspects$, scene.hot(''), merged$, scene.state), '----------n', {
@@ -89,17 +95,17 @@ describe('the suspicion of a peer', () => {
       })
     }))
 
-  test('names a heartbeat that the peer cannot have reached, if this node raises it', () =>
+  test("raised by this node names a heartbeat that the peer can't have reached yet", () =>
     inFramesOf(1000, ({ state, peers, hot, see }) => {
       const { p } = peers('p')
       failedProbesOf(state, p).unreachable = 1
       const unreached$ = hot('-----u', { u: { kind: 'unreached', peer: p, unreachableFrom: ['a'] } as const })
       const reports$ = raiseSuspicions(unreached$, NEVER, state).pipe(map((peer) => peer.suspicionReport))
-      // 5 s of silence, and three intervals of 2 s under way
+      // The last known heartbeat, plus 5 s of silence, plus three 2 s intervals for heartbeats still in transit.
       see(reports$, '-----s', { s: like({ heartbeat: 1 + 5 + 6, unansweredBy: [], unreachableFrom: ['me', 'a'] }) })
     }))
 
-  test('is confirmed once by this node, when its own probe has failed', () =>
+  test('is confirmed by this node exactly once, after its own probe fails', () =>
     inFramesOf(250, (scene) => {
       const { state, act, hot, see } = scene
       const messages = '   s-----'
@@ -121,7 +127,7 @@ describe('the suspicion of a peer', () => {
     }))
 })
 
-describe('a refutation', () => {
+describe('refuteSuspicions', () => {
   const refuting = (scene: Scene, marbles: string, report?: SuspicionReport) =>
     refuteSuspicions(hearing(scene, marbles, report).heard$, scene.state).pipe(share())
   const ofMe = ({ state: { own } }: Scene, heartbeat: number) => ({
@@ -132,7 +138,7 @@ describe('a refutation', () => {
   })
   const deltasOf = map(({ message }: { message: unknown }) => (message as RumorMessage).deltas)
 
-  test('of this node has a higher heartbeat, goes to each sender, and is spread at most every 100 ms', () =>
+  test('replies to each suspicion about this node with a higher heartbeat, and gossips it at most every 100 ms', () =>
     inFramesOf(25, (scene) => {
       const messages = 's-s--s-'
       const replies = ' r-r--r-'
@@ -143,11 +149,11 @@ describe('a refutation', () => {
       scene.see(outputs$.pipe(ofKind('rumor')), rumors, { u: like({ topic: 'urgent' }) })
     }))
 
-  test.each([Number.MAX_SAFE_INTEGER, 70_000])('is not sent for the implausible heartbeat %d', (heartbeat) =>
+  test.each([Number.MAX_SAFE_INTEGER, 70_000])('ignores a suspicion with the implausible heartbeat %d', (heartbeat) =>
     inFramesOf(25, (scene) => scene.see(refuting(scene, 's', ofMe(scene, heartbeat)), '--')),
   )
 
-  test('of a peer is the reply to a node that still suspects it', () =>
+  test("replies with a peer's refutation when another node still suspects that peer", () =>
     inFramesOf(25, (scene) => {
       const messages = 's-r-s-'
       const expected = '----r-'

@@ -6,7 +6,10 @@ import type { Incoming } from '../../../../src/gossip/core/state/routing.js'
 import { addressOf } from '../support/make.js'
 import { digest, inFramesOf, like, origin, report, type Scene } from '../support/scene.js'
 
-/** Expects what passes the gate, the replies and the diagnostics. Each line is a marble, with the values of its letters. */
+/**
+ * Feeds inputs to `admitMessages` and asserts on what it admits, replies and reports. Takes a marble diagram for each
+ * of the four, and `values` maps their letters.
+ */
 const expectGate = (
   { state, hot, effects$, diagnostics$, see }: Scene,
   [inputs, passed, replies, reports]: readonly [string, string, string, string],
@@ -21,7 +24,7 @@ const expectGate = (
   see(diagnostics$, reports, values)
 }
 
-test('the gate reports invalid data with advice, and answers only another protocol version', () =>
+test('admitMessages reports invalid data with advice, and only replies to a protocol version mismatch', () =>
   inFramesOf(60_000, (scene) => {
     const inputs = ' j-b-t-v-'
     const passed = ' --------'
@@ -42,7 +45,7 @@ test('the gate reports invalid data with advice, and answers only another protoc
     })
   }))
 
-test('the gate tells an echo from similar digests, refuses a later process of its name, and answers an observer itself', () =>
+test("admitMessages detects echoes, refuses a later process with this node's name, and answers observers directly", () =>
   inFramesOf(1, (scene) => {
     const { name, address, generation } = scene.state.own
     const from = (parts: object) => digest('me', { sender: { name, address, generation, ...parts } })
@@ -64,13 +67,13 @@ test('the gate tells an echo from similar digests, refuses a later process of it
     })
   }))
 
-test('the gate remembers a bounded number of reported addresses', () =>
+test('admitMessages only remembers a limited number of the addresses it has reported', () =>
   inFramesOf(1, ({ state, diagnostics$, counts, see }) => {
     const senders = [...Array(1100).keys(), 1099, 0].map((i) => digest(`p${i}`, { cluster: 'staging' }))
     see(counts(merge(diagnostics$, admitMessages(of(...senders), NEVER, state))), 'n', { n: 1101 })
   }))
 
-test('the gate reports a misconfigured address again after an hour, so an old report hides no new fault', () =>
+test('admitMessages reports a misconfigured address again after an hour', () =>
   inFramesOf(1_200_000, (scene) => {
     const inputs = ' ssssssss'
     const passed = ' --------'

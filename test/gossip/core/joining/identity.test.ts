@@ -8,7 +8,10 @@ import { generationAt } from '../support/settings.js'
 
 const reports = { r: report('generation-raised', /check the clock/), c: report('name-conflict') }
 
-/** Each letter is gossip about `me`, made when it arrives. Returns the diagnostics, and the hosts that the node probes. */
+/**
+ * Delivers gossip about `me`, building each letter's message when it arrives. Returns streams of the diagnostics and of
+ * the hosts that the node probes.
+ */
 const hearing = (scene: Scene, marbles: string, gossip: Record<string, () => Arrival>, answers = {}) => {
   const { state, scheduler, hot, network, diagnostics$ } = scene
   const { ask, asked$ } = network(answers)
@@ -24,7 +27,7 @@ const hearing = (scene: Scene, marbles: string, gossip: Record<string, () => Arr
 const deltas = (...all: readonly Partial<Delta>[]) =>
   rumor('a', { deltas: all.map((parts) => delta({ name: 'me', ...parts })) })
 
-describe('gossip about the own name', () => {
+describe("gossip about a node's own name", () => {
   test.each<[string, Partial<Delta>, string]>([
     ['is ignored if it is an equal echo', {}, '--'],
     ['is ignored if it is an older echo', { heartbeat: 3, senderMaxVersion: 1 }, '--'],
@@ -46,7 +49,8 @@ describe('gossip about the own name', () => {
     }
   })
 
-  // h: a heartbeat that this node never had, g: a later generation at its address, 2: two of them, l: the node leaves
+  // h: a heartbeat that this node never reached, g: a later generation at its address, 2: two later generations in one
+  // message, l: the node leaves.
   test.each([
     ['raises the generation at most three times a minute', '        hhhhh---hh-', 'rrr-----rr-'],
     ['stops the node at the fourth later generation in a minute', ' gggg', '       rrrc'],
@@ -71,8 +75,11 @@ describe('gossip about the own name', () => {
   )
 })
 
-describe('a later process with the own name at another address', () => {
-  /** s: the same heartbeat again, h: a higher one, f: a higher one with the status `failed`, w: a row, which has no address. */
+describe("a later process using this node's name at another address", () => {
+  /**
+   * Delivers gossip about the later process. s: an unchanged heartbeat, h: a higher one, f: a higher one with status
+   * `failed`, w: a digest row, which has no address.
+   */
   const watching = (scene: Scene, marbles: string, generation = generationAt(0)) => {
     const other = { name: 'me', address: addressOf('other'), generation, heartbeat: 1 }
     return hearing(scene, marbles, {
@@ -93,7 +100,7 @@ describe('a later process with the own name at another address', () => {
     inFramesOf(3000, (scene) => scene.see(watching(scene, gossip).reports$, expected, reports)),
   )
 
-  test('is replaced although it answers each probe, because only a refusal shows that it keeps the name', () =>
+  test('is replaced if it answers probes without refusing them', () =>
     inFramesOf(3000, (scene) => {
       const s = () => deltas({ address: addressOf('other'), generation: generationAt(0), heartbeat: 1 })
       scene.see(hearing(scene, 's', { s }, { other: 'r' }).reports$, '----r-', reports)
@@ -102,7 +109,7 @@ describe('a later process with the own name at another address', () => {
   test('is ignored if its generation is more than 100 years ahead', () =>
     inFramesOf(3000, (scene) => scene.see(watching(scene, 's', Number.MAX_SAFE_INTEGER).reports$, '------')))
 
-  test('is probed with each heartbeat of the watch, once its address is known', () =>
+  test("is probed on every heartbeat while it's being watched, once its address is known", () =>
     inFramesOf(1000, (scene) => {
       const gossip = '  w--s-----------'
       const expected = '---ooooooooo---'

@@ -9,7 +9,7 @@ import { inFramesOf, reply, rumor } from '../support/scene.js'
 const joined = { j: { kind: 'joined' } }
 const own = { ...addressOf('me'), isOwn: true }
 
-// The columns: the seeds, the answer of the seed s, and when the node joins.
+// Columns: the seeds, how the seed `s` answers, and when the node joins.
 test.each<[string, SeedAddress[], string, string]>([
   ['at once if it is its only seed', [own], '                                    -', '(j|)'],
   ['after 3 s if DNS may show more seeds', [{ ...own, name: 'dns' }], '          -', '---(j|)'],
@@ -18,7 +18,7 @@ test.each<[string, SeedAddress[], string, string]>([
   ['after 10 s of failed attempts at another machine', [own, addressOf('s')], '  u', '-----------(j|)'],
   ['never if a seed refuses it', [own, addressOf('s')], '                        x', '--------------------'],
   ['never if it is none of its seeds', [addressOf('s')], '                       u', '--------------------'],
-])('a node bootstraps a cluster %s', (_, seeds, answer, expected) =>
+])('a node %s', (_, seeds, answer, expected) =>
   inFramesOf(1000, ({ state, scheduler, hot, network, see }) => {
     state.seeds.replace(seeds, 0)
     const { ask, outcomes$ } = network({ s: answer })
@@ -32,11 +32,12 @@ test.each<[string, SeedAddress[], string, string]>([
   }),
 )
 
-// The columns: when a certificate is refused, and when the node joins. The next attempt always begins before a failed dial is reported.
+// Columns: when a certificate is rejected, and when the node joins. The next attempt always starts before the failed
+// dial is reported.
 test.each([
   ['never while each of its dials fails at a certificate', 'xxxxxxxxxxxxxxxxxxxx', '--------------------'],
   ['10 s after the last refusal of an unreachable seed', '  xxxxx', '               ---------------(j|)'],
-])('a busy node bootstraps a cluster %s', (_, refusals, expected) =>
+])('a busy node %s', (_, refusals, expected) =>
   inFramesOf(1000, ({ state, scheduler, hot, act, network, see }) => {
     state.seeds.replace([own, addressOf('s')], 0)
     const { ask, outcomes$ } = network({ s: 'u' })
@@ -52,14 +53,14 @@ test.each([
   }),
 )
 
-describe('a node that finds a cluster', () => {
+describe('a node that finds a running cluster', () => {
   const request = { purpose: 'seed', to: addressOf('p'), digest: { complete: true, rows: [] } } as const
   const replied = (deltas: readonly Delta[], isJoining?: true) => ({ ...reply('p', { deltas, isJoining }), request })
   const messages = {
     r: replied([delta()]),
-    n: replied([delta()], true), // p has not joined
-    m: replied(['p', 'a', 'b', 'c'].map((name) => delta({ name }))), // so many new peers that there may be more
-    c: replied([delta({ toVersion: 0, senderMaxVersion: 1 })]), // a value of p is missing
+    n: replied([delta()], true), // p is still joining
+    m: replied(['p', 'a', 'b', 'c'].map((name) => delta({ name }))), // enough new peers to suggest that there may be more
+    c: replied([delta({ toVersion: 0, senderMaxVersion: 1 })]), // one of p's values is missing
     v: rumor('p', { deltas: [delta({ entries: [set(1, 'k')] })] }),
   }
 

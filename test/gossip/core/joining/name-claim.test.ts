@@ -3,13 +3,14 @@ import { checkOwnName, yieldNameIfRefused, probeIncumbent } from '../../../../sr
 import { addressOf, delta } from '../support/make.js'
 import { inFramesOf, like, refusal, rumor } from '../support/scene.js'
 
-// e: gossip about an earlier process at the host h, m: a message of another node at that host.
-// The other columns: the answer of h, and what the node does: it probes h, and takes the name over at t.
+// Columns: the incoming messages, how host h answers, and what the node does.
+// Messages: e is gossip about an earlier process at h, and m is a message from a different node at h.
+// Actions: h is a probe of that host, and t is the node taking over the name.
 test.each([
   ['after 4.25 s without an answer', '     e-e-----', '---', 'hhhhhhhhhhhhhhhhht--'],
   ['as soon as nobody listens there', '    e-------', '--u', 'hht-----------------'],
   ['as soon as another node lives there', 'e--m--e-', '---', 'hhht----------------'],
-])('a node takes its name over from an earlier process %s', (_, messages, answer, expected) =>
+])('a node takes over its name from an earlier process %s', (_, messages, answer, expected) =>
   inFramesOf(250, ({ state, scheduler, receive, network, see }) => {
     const { ask, asked$ } = network({ h: answer })
     const e = rumor('a', { deltas: [delta({ name: 'me', generation: 1, address: addressOf('h') })] })
@@ -22,7 +23,7 @@ test.each([
   ['that nobody knows yields to an earlier process', false, -1, '-y-'],
   ['that others know yields to a later process', true, 1, '      -y-'],
   ['that others know keeps it from an earlier one', true, -1, '  ---'],
-])('when its name is refused, a node %s', (_, isEstablished, later, expected) =>
+])('when its name is refused, %s', (_, isEstablished, later, expected) =>
   inFramesOf(100, ({ state, act, network, see }) => {
     state.claim.isEstablished = isEstablished
     const sender = { name: 'me', address: addressOf('h'), generation: state.own.generation + later }

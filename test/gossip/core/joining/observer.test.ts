@@ -7,7 +7,7 @@ import { inFramesOf, reply } from '../support/scene.js'
 const page = (name: string, next?: string) =>
   ({ kind: 'replied', ...reply('s', { deltas: [delta({ name })], next }) }) as const
 
-test('an observer reads page after page, and reports `joined` once, after the peers of the last page', () =>
+test("an observer reads the view page by page, and emits `joined` once, after the last page's peers", () =>
   inFramesOf(10, ({ state, hot, act, network, effects$, see }) => {
     state.seeds.replace([addressOf('s')], 0)
     const answers = { s: '-1' }
@@ -28,7 +28,7 @@ test('an observer reads page after page, and reports `joined` once, after the pe
     see(merge(peers$, observe(hot(rounds), ask, state).pipe(map(() => 'j'))), expected)
   }))
 
-test('an observer asks its source once for each page, and also its seeds and a peer after two rounds without a reply', () =>
+test('an observer requests each page once, and also tries its seeds and a peer after two rounds with no reply', () =>
   inFramesOf(250, ({ state, hot, act, network, see }) => {
     state.seeds.replace([addressOf('s')], 0)
     const answers = { s: '-1' }

@@ -3,7 +3,7 @@ import { handleAddressChanges, searchSeeds } from '../../../../src/gossip/core/j
 import { addressOf } from '../support/make.js'
 import { inFramesOf, requestTo, type Scene } from '../support/scene.js'
 
-/** Searches from each `x` of the occasions on. Returns a letter for each attempt. */
+/** Runs `searchSeeds`, triggering a search at each `x` in `occasions`. Emits `s` for each attempt. */
 const searching = ({ state, scheduler, hot, network }: Scene, seeds: string, answer: string, occasions = 'x') => {
   state.seeds.replace(seeds.split('').map(addressOf), 0)
   const { ask, asked$ } = network(Object.fromEntries(seeds.split('').map((host) => [host, answer])))
@@ -13,11 +13,11 @@ const searching = ({ state, scheduler, hot, network }: Scene, seeds: string, ans
 test.each([
   ['every 100 ms while they are silent', '--', 's---s---s-'],
   ['at once while their ports are closed', '-u', 'sss-------'],
-])('a node without a member asks another seed %s', (_, answer, expected) =>
+])('a node that knows no members tries the next seed %s', (_, answer, expected) =>
   inFramesOf(25, (scene) => scene.see(searching(scene, 'abc', answer), expected)),
 )
 
-test('a node asks a seed with a backoff of up to 4 s, until it knows a member, and again when it has lost that', () =>
+test('a node retries a seed with a backoff of up to 4 s until it finds a member, and resumes if it loses that member', () =>
   inFramesOf(250, (scene) => {
     const { state, peers, act, see } = scene
     const events = '   --------------------------------------------------m---------------l--'
@@ -34,7 +34,7 @@ test('a node asks a seed with a backoff of up to 4 s, until it knows a member, a
     see(searching(scene, 'a', '-', occasions), expected)
   }))
 
-test('a node that has moved asks a seed at once, and for five rounds whenever an exchange fails', () =>
+test('after its address changes, a node contacts a seed immediately, then after each failed exchange for five rounds', () =>
   inFramesOf(500, ({ state, scheduler, peers, act, hot, network, see }) => {
     const { p } = peers('p')
     state.seeds.replace([addressOf('s')], 0)
