@@ -11,7 +11,7 @@ const knownGeneration = generationAt(0)
 const laterGeneration = generationAt(1000)
 const farAhead = generationAt(101 * yearMs)
 
-/** A node that knows p, with a limit of three peers. */
+/** Creates a node that knows `p` and has room for three peers. */
 const node = () => {
   const clock = new VirtualTimeScheduler()
   const state = stateWith(clock, { failedGraceMs: graceMs, maxPeers: 3 })
@@ -35,12 +35,12 @@ describe('gossip about a peer', () => {
     expect(acceptsDelta(state, delta(life), 'p')).toBe(!isPassedOver)
   })
 
-  it('that left long ago is ignored, if this node does not know the peer', () => {
+  it("that left long ago is ignored if this node doesn't know the peer", () => {
     const gone = delta({ name: 'x', status: 'left', ageMs: graceMs })
     expect(acceptsDelta(node().state, gone, 'p')).toBe(false)
   })
 
-  it('that is unknown and long gone shows that the sender has a longer grace time', () => {
+  it('that is unknown and long gone stops this node from asking the sender for unknown peers', () => {
     const { state, isOpenToP } = node()
     isLongGone(state, row(failedFor(graceMs)), 'p')
     isLongGone(state, row({ name: 'x', ...failedFor(graceMs - 1) }), 'p')
@@ -51,7 +51,7 @@ describe('gossip about a peer', () => {
 })
 
 describe('an unknown peer', () => {
-  it('is requested after a later digest, if 1,024 others wait for their request', () => {
+  it('is only requested after a later digest if 1,024 requests are already queued', () => {
     const { state } = node()
     for (let i = 0; i <= 1024; i++) mergeRow(state, row({ name: `x${i}` }), 'p')
     expect(state.peers.takeRequested()).toHaveLength(1024)
@@ -65,13 +65,13 @@ describe('an unknown peer', () => {
     expect(acceptsDelta(state, delta({ name: 'x' }), 'p')).toBe(true)
   })
 
-  it('is refused if its clock is more than 100 years ahead', () => {
+  it('is rejected if its clock is more than 100 years ahead', () => {
     const { state } = node()
     expect(acceptsRow(state, row({ name: 'x', generation: farAhead }), 'p')).toBe(false)
     expect(acceptsDelta(state, delta({ name: 'x', generation: farAhead }), 'p')).toBe(false)
   })
 
-  it('is refused and reported at the limit, unless it can evict a departed peer', () => {
+  it("is rejected and reported at maxPeers, unless it's alive and can evict a failed peer", () => {
     const { state } = node()
     meet(state, 'q')
     const r = meet(state, 'r')
@@ -83,7 +83,7 @@ describe('an unknown peer', () => {
     expect(acceptsDelta(state, delta({ name: 'x', ...failedFor(10) }), 'p')).toBe(false)
   })
 
-  it('is refused if it was forgotten and the gossip is old', () => {
+  it('is rejected if it was forgotten and the gossip has no newer heartbeat', () => {
     const { clock, state, isOpenToP } = node()
     const x = meet(state, 'x', { heartbeat: 7 })
     state.peers.setStatus(x, 'failed')
@@ -96,7 +96,7 @@ describe('an unknown peer', () => {
   })
 })
 
-describe('a generation of a known peer', () => {
+describe("a known peer's generation", () => {
   it.each<[string, number, boolean]>([
     ['is accepted if it is the known one', knownGeneration, true],
     ['is accepted if it is later', laterGeneration, true],
@@ -108,13 +108,13 @@ describe('a generation of a known peer', () => {
     expect(acceptsDelta(state, delta({ generation }), 'p')).toBe(isTaken)
   })
 
-  it('stays accepted if it is the known one, however far ahead it looks', () => {
+  it("is still accepted if it's already known, no matter how far in the future it is", () => {
     const { state } = node()
     state.peers.add(delta({ name: 'broken', generation: farAhead }))
     expect(acceptsDelta(state, delta({ name: 'broken', generation: farAhead }), 'p')).toBe(true)
   })
 
-  it('is requested only if it is later and the peer is no longer gossiped', () => {
+  it("is only requested if it's newer and the peer is no longer being gossiped about", () => {
     const { clock, state, p } = node()
     for (const name of ['q', 'r']) meet(state, name)
     const isWanted = (generation: number): boolean => acceptsRow(state, row({ generation }), 'p')

@@ -7,7 +7,10 @@ import { delta, set } from '../support/make.js'
 import { deltas, rumor } from '../support/scene.js'
 import { meet, stateWith } from '../support/state.js'
 
-/** The keys that a node sends to one of its children, with batches of 5 ms. `p0` writes `a` and then `b`, and `p1` writes `o`. */
+/**
+ * Emits the keys in each message that the node sends to one of its children, with a 5 ms batch interval. `p0` writes
+ * `a` and then `b`, and `p1` writes `o`.
+ */
 const sentBy$ = ({ hot, scheduler }: VirtualTime, role: 'collector' | 'relay', heard: string) => {
   const state = stateWith(scheduler, { maxBatchMs: 5 })
   const names = Array.from({ length: 12 }, (_, i) => meet(state, `p${i}`).name)

@@ -10,7 +10,7 @@ import { digest, rumor, senderOf } from '../support/scene.js'
 import { delta } from '../support/make.js'
 import { meet, stateWith } from '../support/state.js'
 
-/** A node with the peer a, whose rounds and heartbeats take 5 ms. */
+/** Creates a node with one peer, `a`, and with round and heartbeat intervals of 5 ms. */
 const node = ({ scheduler }: VirtualTime): NodeState => {
   const state = stateWith(scheduler, { roundIntervalMs: 5, heartbeatIntervalMs: 5 })
   meet(state, 'a')
@@ -21,7 +21,7 @@ const write = ({ writes }: NodeState, count: number, bytes: number): void => {
   for (let i = 0; i < count; i++) writes.write({ key: `k${i}`, value: 1, deadlineMs: Infinity, bytes })
 }
 
-/** The receiver of a message, and the name, the status and the number of entries of each delta. */
+/** Formats a message as its recipient, followed by each delta's name, status and entry count. */
 const inWords = map((sent: Outgoing): string => {
   const told = (sent.message as RumorMessage).deltas.map(
     ({ name, status, entries }) => `${name} ${status} ${entries.length}`,
@@ -29,8 +29,8 @@ const inWords = map((sent: Outgoing): string => {
   return `${sent.kind === 'send' ? sent.to.host : ''}: ${told.join(', ')}`
 })
 
-describe('a node that leaves', () => {
-  it('says goodbye at once to its peers and to the last initiator, with its whole map and the writes that waited', () =>
+describe('announceLeave', () => {
+  it("immediately sends the whole map, including queued writes, to each peer and the last digest's sender", () =>
     inVirtualTime((time) => {
       const initiators = '-x-y-    '
       const leaves = '    -----l   '
@@ -43,7 +43,7 @@ describe('a node that leaves', () => {
       time.expectObservable(sent$).toBe(sent, { a: 'a: me left 20', y: 'y: me left 20' })
     }))
 
-  it('first pushes the writes that do not fit into the goodbye, whatever the credit is', () =>
+  it("first pushes the writes that don't fit in the goodbye, regardless of credit", () =>
     inVirtualTime((time) => {
       const leaves = '-l    '
       const sent = '  -(12g)'
@@ -53,7 +53,7 @@ describe('a node that leaves', () => {
       time.expectObservable(sent$).toBe(sent, { 1: 'a: me alive 65', 2: 'a: me alive 35', g: 'a: me left 16' })
     }))
 
-  it('passes on the goodbyes of the last round', () =>
+  it("passes on other peers' goodbyes from the last round", () =>
     inVirtualTime((time) => {
       const departures = '-xy----'
       const leaves = '    ------l'
@@ -73,7 +73,7 @@ describe('a node that leaves', () => {
     }))
 })
 
-test('a heartbeat after peers have recovered, a node asks three peers about those that failed long ago', () =>
+test('one heartbeat after failed peers recover, a node asks three peers about those that failed long ago', () =>
   inVirtualTime((time) => {
     const recoveries = '-x-y-z----------'
     const requests = '  ------(rrr)-----'

@@ -3,7 +3,7 @@ import { heartbeatTicks, raiseHeartbeat } from '../../../../src/gossip/core/repl
 import { inVirtualTime } from '../../../support/virtual-time.js'
 import { stateWith } from '../support/state.js'
 
-test('the heartbeat rises by one in each interval, and a refutation raises it without moving the ticks', () =>
+test('the heartbeat increments once per interval, and a refutation raises it without shifting the schedule', () =>
   inVirtualTime(({ hot, scheduler, expectObservable }) => {
     const refutation = '----------r-------'
     const heartbeats = '----2---3---8---9-'

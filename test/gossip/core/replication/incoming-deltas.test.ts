@@ -11,7 +11,7 @@ import { meet, stateWith } from '../support/state.js'
 
 const request: Request = { purpose: 'peer', to: addressOf('b'), digest: { complete: true, rows: [] } }
 
-/** A node that knows b, p and the failed peer f. Its ack timeout is 4 ms. */
+/** Creates a node that knows `b`, `p` and the failed peer `f`, with a 4 ms ack timeout. */
 const node = ({ hot, scheduler }: VirtualTime, arriving: string, arrivals: Record<string, Arrival>) => {
   const state = stateWith(scheduler, { probeTimeoutMs: 4 })
   for (const name of ['b', 'p']) meet(state, name)
@@ -22,13 +22,13 @@ const node = ({ hot, scheduler }: VirtualTime, arriving: string, arrivals: Recor
 const inWords = (changes: readonly PeerChange[]): string =>
   changes.map(({ peer, kind }) => `${peer.name} ${kind}`).join(', ')
 
-/** Expects what a part of the result is for a single message. */
+/** Merges one message and asserts on the part of the result that `partOf` selects. */
 const expectMerged = (arrival: Arrival, partOf: (merged: Merged) => unknown, expected: unknown): void =>
   inVirtualTime((time) =>
     time.expectObservable(node(time, '-m|', { m: arrival }).merged$.pipe(map(partOf))).toBe('-x|', { x: expected }),
   )
 
-test('each message causes one emission at once, however many entries it has, and even if it changes nothing', () =>
+test('incomingDeltas emits immediately and exactly once per message, even if the message changes nothing', () =>
   inVirtualTime((time) => {
     const arriving = '-m--m--g--n|'
     const written = ' -3--0--0--1|'
@@ -71,7 +71,7 @@ test.each<[string, Arrival, string]>([
   ['in a cut delta of their writer are no news', deltas('p', write('p', { toVersion: 1, senderMaxVersion: 9 })), ''],
 ])('writes %s', (_, arrival, news) => expectMerged(arrival, (merged) => inWords(merged.news), news))
 
-test("a delta about this node's own name is handed on, and not merged", () =>
+test("a delta about this node's own name is passed on in aboutOwnName instead of being merged", () =>
   expectMerged(rumor('b', write('me')), ({ changes, aboutOwnName }) => [changes, aboutOwnName], [
     [],
     write('me').deltas,
@@ -81,7 +81,7 @@ test.each<[string, Request, number, boolean]>([
   ['a round that introduces 3 peers shows', request, 3, true],
   ['a round that introduces 4 peers does not show', request, 4, false],
   ['a probe does not show', { ...request, purpose: 'probe' }, 0, false],
-])('the reply to %s that this node has all peers', (_, answered, length, expected) => {
+])('hasAllPeers is %s', (_, answered, length, expected) => {
   const introductions = Array.from({ length }, (_, i) => delta({ name: `new${i}` }))
   expectMerged(
     { ...reply('b', { deltas: introductions }), request: answered },
@@ -90,17 +90,18 @@ test.each<[string, Request, number, boolean]>([
   )
 })
 
-describe('an unrequested delta about an unknown third peer', () => {
+describe('an unsolicited delta about an unknown peer other than its sender', () => {
   const heard = ({ changes, indirectReports }: Merged) => [inWords(changes), indirectReports.map(({ name }) => name)]
 
-  it('is an indirect report, and is not merged', () => expectMerged(rumor('b', write('new')), heard, ['', ['new']]))
+  it("is treated as an indirect report and isn't merged", () =>
+    expectMerged(rumor('b', write('new')), heard, ['', ['new']]))
 
   it('is merged if the sender has a certificate', () => {
     const certified = { ...rumor('b', write('new')), origin: { ...origin, names: ['b'] } }
     expectMerged(certified, heard, ['new introduced, new written', []])
   })
 
-  it("is checked at the sender's address, once in each ack timeout", () =>
+  it('is verified by dialing the sender, at most once per ack timeout', () =>
     inVirtualTime((time) => {
       const arriving = 'x-xyx-x-d|'
       const requests = 'x--yx---d|'
@@ -119,7 +120,7 @@ describe('an unrequested delta about an unknown third peer', () => {
       })
     }))
 
-  it('is still checked after 1,024 others, which only makes the node check the oldest one again', () =>
+  it('is still verified after 1,024 others, by evicting the oldest pending check', () =>
     inVirtualTime((time) => {
       const arriving = 'xmyx|'
       const requests = 'xmyx|'

@@ -11,7 +11,7 @@ import { delta, set } from '../support/make.js'
 import { meet, stateWith } from '../support/state.js'
 import { measureRoundTrip } from '../support/round-trips.js'
 
-/** A node that knows a, b, p and q. Its pulls are late after 4 ms, and time out after 10 ms. */
+/** Creates a node that knows `a`, `b`, `p` and `q`. Its pulls are overdue after 4 ms and time out after 10 ms. */
 const node = ({ hot, scheduler }: VirtualTime, arriving: string, arrivals: Record<string, Arrival>) => {
   const state = stateWith(scheduler, { probeTimeoutMs: 2, exchangeTimeoutMs: 10 })
   for (const name of ['a', 'b', 'p', 'q']) meet(state, name)
@@ -21,7 +21,7 @@ const node = ({ hot, scheduler }: VirtualTime, arriving: string, arrivals: Recor
       way: sent.kind === 'send' ? `address ${sent.to.host}` : sent.origin.from,
     })),
   )
-  /** Where each pull goes, and the peers that it asks for, with the versions that this node has. */
+  /** Formats each pull as its destination, followed by each requested peer and the version we already have. */
   const pulls$ = sent$.pipe(
     map(({ way, rows }) => `${way}: ${rows.map(({ name, maxVersion }) => name + String(maxVersion)).join(' ')}`),
   )
@@ -30,13 +30,13 @@ const node = ({ hot, scheduler }: VirtualTime, arriving: string, arrivals: Recor
 
 const announcement = (name: string, version: number): Delta => delta({ name, fromVersion: version })
 
-/** A rumor that tells versions without their writes. */
+/** Builds a rumor that announces versions without including their writes. */
 const announces = (sender: string, ...told: readonly Delta[]): Arrival => ({
   ...rumor(sender, { deltas: told }),
   origin: { from: `connection ${sender}`, reply: () => undefined },
 })
 
-/** The answer to a pull, with one write of a peer that has `senderMaxVersion` of them. */
+/** Builds an answer to a pull. It contains one write from a peer whose latest version is `senderMaxVersion`. */
 const answer = (sender: string, pull: number, name: string, version: number, senderMaxVersion: number): Arrival => {
   const entries = [set(version, `k${version}`)]
   return deltas(sender, {
@@ -45,12 +45,12 @@ const answer = (sender: string, pull: number, name: string, version: number, sen
   })
 }
 
-/** a and b announce version 2 of p. */
+/** Rumors in which `a` and `b` each announce version 2 of `p`. */
 const offers = { a: announces('a', announcement('p', 2)), b: announces('b', announcement('p', 2)) }
 const firstPulls = { a: 'connection a: p0', b: 'connection b: p0', A: 'address a: p0' }
 
-describe('a node pulls', () => {
-  it('announced writes at once over the connection of the rumor, and the rest after each cut answer', () =>
+describe('pullMissingWrites', () => {
+  it("pulls announced writes immediately over the rumor's connection, and again after a truncated answer", () =>
     inVirtualTime((time) => {
       const arriving = '-a--1--2--a|'
       const expected = '-a--r------|'
@@ -58,7 +58,7 @@ describe('a node pulls', () => {
       time.expectObservable(pulls$).toBe(expected, { ...firstPulls, r: 'connection a: p1' })
     }))
 
-  it('again only after the last message of an answer', () =>
+  it("waits for an answer's last message before pulling again", () =>
     inVirtualTime((time) => {
       const arriving = 'a12-3|'
       const expected = 'a-r--|'
@@ -72,7 +72,7 @@ describe('a node pulls', () => {
       time.expectObservable(pulls$).toBe(expected, { ...firstPulls, r: 'connection a: p2' })
     }))
 
-  it('nothing twice while the messages of a slow answer keep arriving, and again when they stop', () =>
+  it("doesn't retry while a slow answer's messages keep arriving, but does once they stop", () =>
     inVirtualTime((time) => {
       const arriving = 'a-------1-------2-----------|'
       const expected = 'a-------------------------r-|'
@@ -84,7 +84,7 @@ describe('a node pulls', () => {
       time.expectObservable(pulls$, '^ 27ms !').toBe(expected.slice(0, -1), { ...firstPulls, r: 'address a: p2' })
     }))
 
-  it('the rest of a cut reply from the address of its sender', () =>
+  it("pulls the rest of a truncated reply from the sender's address", () =>
     inVirtualTime((time) => {
       const arriving = '-r-1|'
       const expected = '-A--|'
@@ -93,7 +93,7 @@ describe('a node pulls', () => {
       time.expectObservable(pulls$).toBe(expected, firstPulls)
     }))
 
-  it('the writes of one peer from one source at a time', () =>
+  it("pulls a peer's writes from only one source at a time", () =>
     inVirtualTime((time) => {
       const arriving = 'ab-1|'
       const expected = 'a---|'
@@ -101,7 +101,7 @@ describe('a node pulls', () => {
       time.expectObservable(node(time, arriving, { ...offers, 1: whole }).pulls$).toBe(expected, firstPulls)
     }))
 
-  it('from each source with one pull at a time, in which the peers take turns', () =>
+  it('keeps one pull in flight per source, and serves the peers in it round-robin', () =>
     inVirtualTime((time) => {
       const arriving = 'aq-1--2--3--4|'
       const expected = 'a--x--y--z---|'
@@ -117,14 +117,14 @@ describe('a node pulls', () => {
       time.expectObservable(pulls$).toBe(expected, { ...firstPulls, ...later })
     }))
 
-  it('nothing of a peer for which it has no capacity', () =>
+  it("doesn't pull the writes of a peer that it has no room for", () =>
     inVirtualTime((time) => {
       const { state, pulls$ } = node(time, 'a|', offers)
       state.peers.get('p')!.decline()
       time.expectObservable(pulls$).toBe('-|')
     }))
 
-  it('with a window that grows while answers are fast, and shrinks to what arrives in an ack timeout', () =>
+  it('grows its window while answers are fast, and shrinks it to what arrives within an ack timeout', () =>
     inVirtualTime((time) => {
       const arriving = 'a123-------4-5|'
       const expected = 'abcd-------e--|'
@@ -135,7 +135,7 @@ describe('a node pulls', () => {
     }))
 })
 
-describe('a pull without an answer', () => {
+describe('an unanswered pull', () => {
   const arrivals = {
     ...offers,
     1: deltas('a', { pull: 1, deltas: [delta({ entries: [set(2, 'k')] })] }),
@@ -170,7 +170,7 @@ describe('a pull without an answer', () => {
   ])('%s', (_, arriving, expected) =>
     inVirtualTime((time) => time.expectObservable(node(time, arriving, arrivals).pulls$).toBe(expected, firstPulls)))
 
-  it('times out as usual after a partition has delayed a few replies', () =>
+  it('still times out after the usual delay when a partition has slowed a few replies', () =>
     inVirtualTime((time) => {
       const arriving = 'a-------------------------|'
       const expected = 'a---------A---------------|'
@@ -195,7 +195,7 @@ describe('a pull without an answer', () => {
       time.expectObservable(pulls$, '^ 41ms !').toBe(expected, firstPulls)
     }))
 
-  it('leaves the writes to anti-entropy after its first timeout, even if the source keeps announcing them', () =>
+  it('lets anti-entropy fetch the writes after its first timeout, even if the source keeps announcing them', () =>
     inVirtualTime((time) => {
       const arriving = 'a----a----a----a----a-a--|'
       const digests = ' -d-------d-d-----------d-|'
@@ -207,7 +207,7 @@ describe('a pull without an answer', () => {
     }))
 })
 
-test('a node releases the connection of a source of pulls that is gone, when it gets a new source', async () => {
+test("pullMissingWrites releases a departed source's connection when a new source appears", async () => {
   setFlagsFromString('--expose-gc')
   const collectGarbage = runInNewContext('gc') as () => void
   const scheduler = new VirtualTimeScheduler()
@@ -223,13 +223,13 @@ test('a node releases the connection of a source of pulls that is gone, when it 
   const gone = offer('gone')
   state.peers.setStatus(state.peers.get('gone')!, 'left')
   const connections = [gone, offer('new')]
-  await new Promise(setImmediate) // until then the references count
+  await new Promise(setImmediate) // a WeakRef keeps its target alive until the current task ends
   collectGarbage()
   expect(connections.map((connection) => connection.deref() !== undefined)).toEqual([false, true])
   subscription.unsubscribe()
 })
 
-test('a node pulls from each of 100 sources, and again from the first one, which it has forgotten by then', () => {
+test('pullMissingWrites can pull from a source again after 99 newer sources have evicted it', () => {
   const scheduler = new VirtualTimeScheduler()
   const state = stateWith(scheduler)
   const arrivals = new Subject<Arrival>()

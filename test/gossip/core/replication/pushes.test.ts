@@ -11,16 +11,19 @@ import { row } from '../support/make.js'
 import { meet, stateWith } from '../support/state.js'
 
 interface Setup {
-  /** Each letter writes a key: a small letter 100 bytes, and a capital 6,000. The first credit of a target is 16,384 bytes. */
+  /**
+   * A marble diagram in which each letter writes that key: 100 bytes if it's lowercase, and 6,000 if it's uppercase. A
+   * target starts with 16,384 bytes of credit.
+   */
   readonly writes: string
-  /** The peer `p0` pulls the writes after the version of each digit. */
+  /** A marble diagram in which each digit is a pull from `p0`, asking for the writes after that version. */
   readonly pulls?: string
   readonly windowBytes?: number
   readonly peers?: number
   readonly settings?: Partial<Settings>
 }
 
-/** A node that collects writes for at most 4 ms. */
+/** Creates a node that buffers its writes for at most 4 ms. `sent$` emits its pushes and its answers to pulls. */
 const writer = (
   { hot, scheduler }: VirtualTime,
   { writes, pulls = '', windowBytes = 16_384, peers = 1, settings }: Setup,
@@ -35,7 +38,7 @@ const writer = (
     map((version) => pull('p0', { windowBytes, rows: [row({ name, generation, maxVersion: Number(version) })] })),
   )
   const answers$ = answerPulls(incomingDeltas(pulls$, state), state, scheduler).pipe(share())
-  // A node makes a step after each of its timers, too.
+  // A real node also runs a step after each timer, so add one step per millisecond.
   const steps$ = merge(writes$, answers$, timer(0, 1, scheduler).pipe(observeOn(scheduler), take(50)))
   return {
     state,
@@ -45,14 +48,14 @@ const writer = (
   }
 }
 
-/** The keys that a message carries, or else the version that it announces. */
+/** Returns the keys in a message, or the announced version if it has no entries. */
 const contentOf = (sent: Outgoing): string => {
   const { entries, senderMaxVersion } = (sent.message as RumorMessage).deltas[0]!
   const content = entries.map(({ key }) => key).join('') || `version ${senderMaxVersion}`
   return sent.kind === 'reply' ? `answer ${content}` : content
 }
 
-describe('a node pushes', () => {
+describe('pushLocalWrites', () => {
   // prettier-ignore
   it.each([
     ['each write at once and only once', 1,
@@ -70,7 +73,7 @@ describe('a node pushes', () => {
       time.expectObservable(toFirstPeer$.pipe(map(contentOf))).toBe(pushed, { a: 'a', b: 'b', c: 'c', x: 'bc', d: 'd', e: 'e' })
     }))
 
-  it('the writes of one turn of the event loop in one message, to each peer of a small cluster', () =>
+  it('sends the writes from one event loop turn in a single message to each peer of a small cluster', () =>
     inVirtualTime((time) => {
       const writes = '-(ab)'
       const pushed = '-(01)'
@@ -80,19 +83,19 @@ describe('a node pushes', () => {
       time.expectObservable(sent$).toBe(pushed, { 0: ['p0', 'ab'], 1: ['p1', 'ab'] })
     }))
 
-  it('only to its children in a large cluster', () =>
+  it("only pushes to the node's children in a large cluster", () =>
     inVirtualTime((time) => {
       const writes = '-a         '
       const pushed = '-(aaaaaaaa)'
       time.expectObservable(writer(time, { writes, peers: 33 }).sent$.pipe(map(contentOf))).toBe(pushed)
     }))
 
-  it('nothing if `rumorFanout` is 0', () =>
+  it('sends nothing if `rumorFanout` is 0', () =>
     inVirtualTime((time) =>
       time.expectObservable(writer(time, { writes: '-a', settings: { rumorFanout: 0 } }).sent$).toBe(''),
     ))
 
-  it('nothing while its name is contested, and the writes afterwards', () =>
+  it("holds writes while the node's name is contested, and sends them once that's resolved", () =>
     inVirtualTime((time) => {
       const writes = ' -a----b---'
       const settled = '-------s--'
@@ -106,17 +109,17 @@ describe('a node pushes', () => {
     }))
 })
 
-describe('beyond its credit, a target', () => {
+describe('a push target that has run out of credit', () => {
   const contents = { A: 'A', B: 'B', E: 'E', 3: 'version 3', 4: 'version 4', 5: 'version 5', 6: 'version 6' }
 
-  it('gets only announcements, with a backoff, and the last version is always announced', () =>
+  it('only gets announcements, which back off but always include the latest version in the end', () =>
     inVirtualTime((time) => {
       const writes = 'A----B----C----d----e----f-------------'
       const pushed = 'A----B----3----4-------5---------------6'
       time.expectObservable(writer(time, { writes }).sent$.pipe(map(contentOf))).toBe(pushed, contents)
     }))
 
-  it('hears of new writes soon after its first pull, even if that has waited in a connection and no second one follows', () =>
+  it('hears about new writes soon after a delayed pull, even if it never pulls again', () =>
     inVirtualTime((time) => {
       const writes = 'A----B----C----d----e----------f'
       const pulls = ' -------------------------0------'
@@ -125,7 +128,7 @@ describe('beyond its credit, a target', () => {
       time.expectObservable(sent$.pipe(map(contentOf))).toBe(pushed, { ...contents, a: 'answer A' })
     }))
 
-  it('pulls the writes, which renews the credit and ends the backoff', () =>
+  it('gets new credit and a reset backoff when it pulls the writes', () =>
     inVirtualTime((time) => {
       const writes = 'A----B----C----d----E----F'
       const pulls = ' -----------------2--------'
@@ -134,7 +137,7 @@ describe('beyond its credit, a target', () => {
       time.expectObservable(sent$.pipe(map(contentOf))).toBe(pushed, { ...contents, c: 'answer Cd' })
     }))
 
-  it('gets at least one write for each pull, however small its window is', () =>
+  it('gets at least one write per pull, no matter how small its window is', () =>
     inVirtualTime((time) => {
       const writes = '(ABC)---'
       const pulls = ' -0-1----'
@@ -160,7 +163,7 @@ describe('the answer to a pull', () => {
     }))
 })
 
-test('after congestion, a node publishes 1,000 waiting writes in each turn', () =>
+test('after congestion, a node publishes 1,000 queued writes per event loop turn', () =>
   inVirtualTime((time) => {
     const { state, sent$ } = writer(time, { writes: '', pulls: '-0' })
     state.writes.limitPerSecond = 1
@@ -174,8 +177,9 @@ test('after congestion, a node publishes 1,000 waiting writes in each turn', () 
     time.expectObservable(waiting$).toBe('abc(d|)', { a: 2500, b: 1499, c: 499, d: 0 })
   }))
 
-// A round takes 8 ms, and each pull takes one write. A target that is silent for 10 ms has stopped pulling.
-describe('the writes of a node', () => {
+// A round takes 8 ms, and each pull fetches one write. A target that is silent for 10 ms counts as having stopped
+// pulling. Each row gives the number of peers, then marbles for the writes, the pulls, and the number of queued keys.
+describe('throttleWrites', () => {
   // prettier-ignore
   it.each([
     ['wait after a round of cut answers, and go out when the target stops pulling', 1,
@@ -200,7 +204,7 @@ describe('the writes of a node', () => {
       const { state, sent$ } = writer(time, { writes, pulls, windowBytes: 7000, peers, settings })
       sent$.subscribe()
       const waiting$ = timer(0, 1, time.scheduler).pipe(
-        observeOn(time.scheduler), // after all else that happens in this millisecond
+        observeOn(time.scheduler), // sample after everything else in this millisecond
         map(() => String(state.writes.pressure.waitingKeys)),
         distinctUntilChanged(),
       )

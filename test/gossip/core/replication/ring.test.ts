@@ -15,15 +15,15 @@ const ringOf = (own: string, members: readonly string[]) =>
 
 const namesOf = (peers: readonly { name: string }[]): string[] => peers.map(({ name }) => name)
 
-/** Each path from the root to a node of its tree, without the root. */
+/** Returns the path to every node in the root's tree, leaving the root itself out of each path. */
 const pathsFrom = (root: string, members: readonly string[], path: string[] = []): string[][] =>
   namesOf(ringOf(path.at(-1) ?? root, members).childrenFor(root)).flatMap((child) => [
     [...path, child],
     ...pathsFrom(root, members, [...path, child]),
   ])
 
-describe('among nodes that know the same members', () => {
-  test('a tree reaches each other node once, in at most log4(n) hops', () =>
+describe('when all nodes know the same members,', () => {
+  test('a broadcast tree reaches every other node exactly once, in at most log4(n) hops', () =>
     fc.assert(
       fc.property(clusters, (members) => {
         const [root = '', ...others] = members
@@ -36,14 +36,14 @@ describe('among nodes that know the same members', () => {
       runs,
     ))
 
-  test('the paths to a node and to its two successors share no node, so one repair bypasses any two faulty nodes', () =>
+  test("the paths to a node and its two successors are disjoint, so two faulty nodes can't block all three", () =>
     fc.assert(
       fc.property(clusters, (members) => {
         const [root = '', ...others] = members
         const paths = new Map(pathsFrom(root, members).map((path) => [path.at(-1), path]))
         for (const name of others) {
           const neighbors = [name, ...namesOf(ringOf(name, members).successors)]
-          // The successors of the root are its children, and depend on no other node.
+          // The root's successors are its children, so they don't depend on any other node.
           if (neighbors.includes(root)) continue
           const onPaths = neighbors.flatMap((neighbor) => paths.get(neighbor)!)
           expect([neighbors.length, new Set(onPaths).size]).toEqual([3, onPaths.length])
@@ -52,7 +52,7 @@ describe('among nodes that know the same members', () => {
       runs,
     ))
 
-  test('a node sends only to the children of its own tree, whichever member is the root', () =>
+  test('a node only ever sends to its children in its own tree, no matter which member is the root', () =>
     fc.assert(
       fc.property(clusters, (members) => {
         const [own = ''] = members
@@ -64,7 +64,7 @@ describe('among nodes that know the same members', () => {
     ))
 })
 
-test('news reaches all nodes although their views differ, if each knows the next member and at most one that is gone', () =>
+test('a broadcast reaches all nodes despite differing views, if each knows its successor and at most one dead node', () =>
   fc.assert(
     fc.property(clusters, fc.infiniteStream(fc.boolean()), (members, coins) => {
       const [root = ''] = members
@@ -83,7 +83,7 @@ test('news reaches all nodes although their views differ, if each knows the next
     runs,
   ))
 
-test('two names with the same hash have the same order on all nodes', () => {
+test('all nodes agree on the ring order of two names with the same hash', () => {
   const members = ['costarring', 'liquid', 'other']
   const nextOfEach = members.map((own) => ringOf(own, members).successors[0]!.name)
   expect(nextOfEach.sort()).toEqual(members)

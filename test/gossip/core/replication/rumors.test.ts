@@ -12,11 +12,14 @@ import { delta, set } from '../support/make.js'
 import { generationAt } from '../support/settings.js'
 import { meet, stateWith } from '../support/state.js'
 
-/** A node with the peers a, b and some others. It pushes each rumor to one peer at a time, with a `rumorDelayMs` of 2. */
+/**
+ * Creates a node with peers `a` and `b`, plus `others` more. It pushes each rumor to one peer at a time, with a
+ * `rumorDelayMs` of 2.
+ */
 const node = ({ hot, scheduler }: VirtualTime, settings: Partial<Settings> = {}, others = 0) => {
   const state = stateWith(scheduler, { rumorDelayMs: 2, rumorFanout: 1, ...settings })
   for (const name of ['a', 'b', ...Array.from({ length: others }, (_, i) => `p${i}`)]) meet(state, name)
-  /** The messages for the rumors about the peers that each letter stands for. */
+  /** Starts a rumor about the peers that each letter stands for, and emits the resulting messages. */
   const spread$ = (marbles: string, rest: Pick<Rumor, 'topic' | 'pushes'>, names = (letter: string) => [letter]) => {
     const rumors$ = hot(marbles).pipe(
       mergeMap(names),
@@ -64,7 +67,7 @@ describe('a rumor', () => {
       time.expectObservable(node(time).spread$(heard, { topic }).pipe(names)).toBe(pushed, { a: 'a', b: 'b', x: 'ab' })
     }))
 
-  it("keeps its pushes while this node's name is contested", () =>
+  it("is held while this node's name is contested, and gets all its pushes afterwards", () =>
     inVirtualTime((time) => {
       const heard = '  a----------'
       const settled = '-----s-----'
@@ -77,7 +80,7 @@ describe('a rumor', () => {
       time.expectObservable(spread$(heard, { topic: 'urgent' }).pipe(names)).toBe(pushed)
     }))
 
-  it('about writes in a small cluster goes out once in twelve delays, only to peers with a broken link, and not to the writer', () =>
+  it('about writes in a small cluster only goes to non-writers with a broken link, once per 12 `rumorDelayMs`', () =>
     inVirtualTime((time) => {
       const heard = ' a---a---a---a--------------'
       const pushed = '--b-----------------------b'
@@ -86,7 +89,7 @@ describe('a rumor', () => {
       time.expectObservable(spread$(heard, { topic: 'bridge', pushes: 1 }).pipe(map(({ to }) => to))).toBe(pushed)
     }))
 
-  it('about writes in a small cluster goes to `rumorFanout` peers at most, and to none 256 rounds after their indirect probes', () =>
+  it('about writes in a small cluster goes to at most `rumorFanout` peers, for 256 rounds after a link breaks', () =>
     inVirtualTime((time) => {
       const heard = ' a----- 248ms a--'
       const pushed = '--(aa) 248ms ---'
@@ -95,7 +98,7 @@ describe('a rumor', () => {
       time.expectObservable(spread$(heard, { topic: 'bridge', pushes: 1 }).pipe(names)).toBe(pushed)
     }))
 
-  it('about a join in a large cluster goes to the two successors, too', () =>
+  it('about a join in a large cluster also goes to the two ring successors', () =>
     inVirtualTime((time) => {
       const heard = ' -a----'
       const pushed = '-(r01)'
@@ -105,7 +108,7 @@ describe('a rumor', () => {
       time.expectObservable(targets$).toBe(pushed, { r: expect.any(String) as string, 0: first, 1: second })
     }))
 
-  it('tells the state of its peer at the time of each push, and values only after the peer has left', () =>
+  it("carries the peer's state as of each push, and only includes values once the peer has left", () =>
     inVirtualTime((time) => {
       const heard = '  a----'
       const changes = '-r-l-'
@@ -124,7 +127,7 @@ describe('a rumor', () => {
 })
 
 describe('suspicions in rumors', () => {
-  /** The messages for one push of the suspicions of peers with such long names. */
+  /** Suspects `count` peers with names of the given length, and returns the messages from one push. */
   const messagesFor = (count: number, nameLength: number, rumorFanout = 1): RumorMessage[] => {
     const suspects = Array.from({ length: count }, (_, i) => `s${i}-`.padEnd(nameLength, 'x'))
     const messages: RumorMessage[] = []
@@ -136,14 +139,14 @@ describe('suspicions in rumors', () => {
     return messages
   }
 
-  it('are split over several messages of at most half the limit', () => {
+  it('are split across messages of at most half the size limit', () => {
     const messages = messagesFor(30, 100)
     const told = messages.flatMap(({ suspicions = [] }) => suspicions.map(({ name }) => name))
     expect([told.length, new Set(told).size]).toEqual([30, 30])
     expect(Math.max(...messages.map((message) => messageBytes(message)))).toBeLessThanOrEqual(2048)
   })
 
-  it('are dropped if a single one does not fit', () => expect(messagesFor(1, 2000)).toEqual([]))
+  it("are dropped if they're too large for a message on their own", () => expect(messagesFor(1, 2000)).toEqual([]))
 
   it('go to three peers even if `rumorFanout` is 0', () => expect(messagesFor(1, 5, 0)).toHaveLength(3))
 })
@@ -170,7 +173,7 @@ test.each<[string, object, number, Partial<Settings>, string[]]>([
   ['no write if `rumorFanout` is 0', written, 0, { rumorFanout: 0 }, []],
   ['a refutation even if `rumorFanout` is 0', { name: 'suspect', heartbeat: 51 }, 0, { rumorFanout: 0 }, ['status']],
   ['no failure', { name: 'a', status: 'failed' }, 0, {}, []],
-])('a node passes on %s', (_, parts, others, settings, topics) =>
+])('rumorsOfNews %s', (_, parts, others, settings, topics) =>
   inVirtualTime((time) => {
     const { state } = node(time, settings, others)
     suspect(meet(state, 'suspect'))

@@ -7,7 +7,7 @@ import { stateOn } from '../support/state.js'
 
 const names = (count: number, from = 0): string[] => Array.from({ length: count }, (_, i) => `p${from + i}`)
 
-/** A node with `live` peers, and functions that return the targets of its pushes. */
+/** Creates a node with `live` peers. `push` and `pushes` return the targets of its next rumor pushes. */
 const cluster = (live: number, seed = 1) => {
   const clock = new VirtualTimeScheduler()
   const state = stateOn(clock, {}, seed)
@@ -25,7 +25,7 @@ const cluster = (live: number, seed = 1) => {
   return { state, meet, push, pushes, setStatus, forget, waitEightRounds }
 }
 
-test('the targets of writes are all of 32 peers, and otherwise the live children in the tree', () => {
+test('directTargets returns all live peers if there are at most 32, and otherwise the live children in the tree', () => {
   const { state, meet, setStatus } = cluster(32)
   const direct = (): string[] => directTargets(state).map(({ name }) => name)
   expect(direct()).toEqual(names(32))
@@ -36,8 +36,8 @@ test('the targets of writes are all of 32 peers, and otherwise the live children
   expect(direct()).not.toContain(failed)
 })
 
-describe('the targets of rumors', () => {
-  it('take turns, so that repeated pushes reach different peers', () => {
+describe('rumor targets', () => {
+  it('are used round-robin, so repeated pushes reach different peers', () => {
     const { push, pushes } = cluster(100)
     const first = pushes(4)
     expect(new Set(first).size).toBe(12)
@@ -45,7 +45,7 @@ describe('the targets of rumors', () => {
     expect(push()).toHaveLength(3)
   })
 
-  it('are all peers in a small cluster', () => {
+  it('cover every peer in a small cluster', () => {
     const { pushes } = cluster(7)
     expect(new Set(pushes(4))).toEqual(new Set(names(7)))
     expect(cluster(2).push()).toHaveLength(2)
@@ -58,7 +58,7 @@ describe('the targets of rumors', () => {
     expect(first.size).toBe(12)
   })
 
-  it('include early and late peers with equal probability [slow]', () => {
+  it('include peers that joined early and late with equal probability [slow]', () => {
     const chosen = new Map<string, number>()
     const runs = 1500
     for (let seed = 1; seed <= runs; seed++) {
@@ -72,7 +72,7 @@ describe('the targets of rumors', () => {
     for (const name of names(60)) expect(Math.abs((chosen.get(name) ?? 0) / runs - 12 / 60)).toBeLessThan(0.04)
   })
 
-  it('include their share of new peers while others leave [slow]', () => {
+  it('include a proportional share of new peers as old ones leave [slow]', () => {
     const runs = 200
     let fromNew = 0
     for (let seed = 1; seed <= runs; seed++) {
@@ -87,7 +87,7 @@ describe('the targets of rumors', () => {
     expect(Math.abs(fromNew / runs - 1 / 2)).toBeLessThan(0.04)
   })
 
-  it('change little while the cluster grows', () => {
+  it('only partly change as the cluster grows', () => {
     const { meet, pushes } = cluster(50)
     const before = new Set(pushes(4))
     meet(names(25, 50))
@@ -106,7 +106,7 @@ describe('the targets of rumors', () => {
     for (const name of [failed, gone]) expect(next).not.toContain(name)
   })
 
-  it.each([13, 16, 40])('are refilled to twelve of %i when half of them are gone', (live) => {
+  it.each([13, 16, 40])('are topped up to 12 when some of them fail in a cluster of %i peers', (live) => {
     for (let seed = 1; seed <= 20; seed++) {
       const { setStatus, pushes } = cluster(live, seed * 104_729)
       const gone = pushes(4).slice(0, Math.min(6, live - 12))
@@ -117,7 +117,7 @@ describe('the targets of rumors', () => {
     }
   })
 
-  it('are all live peers if there are too few', () => {
+  it('include every live peer when fewer than 12 remain', () => {
     const { setStatus, pushes } = cluster(14)
     const gone = pushes(4).slice(0, 5)
     for (const name of gone) setStatus(name, 'failed')
@@ -127,12 +127,12 @@ describe('the targets of rumors', () => {
     expect(pushes(3)).toEqual(told)
   })
 
-  it('have no duplicate if a peer fails and recovers between two pushes', () => {
+  it('contain no duplicates if a peer fails and recovers between two pushes', () => {
     const { setStatus, meet, push, pushes } = cluster(7)
     push()
     setStatus('p2', 'failed')
     meet(['newcomer'])
-    setStatus('p2', 'alive') // p2 now follows the newcomer among the live peers
+    setStatus('p2', 'alive') // p2 now comes after the newcomer in the list of live peers
     expect(push()).toHaveLength(3)
     const told = pushes(8)
     expect(new Set(told)).toEqual(new Set([...names(7), 'newcomer']))

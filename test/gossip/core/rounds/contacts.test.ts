@@ -17,7 +17,10 @@ interface Cluster {
 /** Enough rounds to measure a probability. */
 const manyDraws = 1000
 
-/** Selects the contacts of many rounds, and counts their reasons. */
+/**
+ * Runs `draws` rounds and returns each round's contacts. `share` gives the average number of contacts per round that
+ * were made for a given reason.
+ */
 const contacted = ({ live, failed = 0, longFailed = 0, left = 0, seeds = [], fanout = 1 }: Cluster, draws = 100) => {
   const clock = new VirtualTimeScheduler()
   const state = stateWith(clock, { fanout })
@@ -27,7 +30,7 @@ const contacted = ({ live, failed = 0, longFailed = 0, left = 0, seeds = [], fan
   for (const name of named('long', longFailed)) meet(state, name, { status: 'failed', ageMs: 60_000 })
   for (const name of named('left', left)) meet(state, name, { status: 'left' })
   state.seeds.replace(seeds.map(addressOf), 0)
-  // Some member answers at each seed, which ends the backoff.
+  // Have a member answer at every seed, which resets the seed's backoff.
   const exchange: Exchange = ({ to }) => {
     state.seeds.at(formatAddress(to))?.answered({ name: 'member', address: addressOf('member') })
     return EMPTY
@@ -41,7 +44,7 @@ const contacted = ({ live, failed = 0, longFailed = 0, left = 0, seeds = [], fan
 }
 
 describe('a gossip round', () => {
-  it('contacts one live peer, each with the same probability', () => {
+  it('contacts one live peer, chosen uniformly at random', () => {
     const { rounds } = contacted({ live: 4 }, manyDraws)
     expect(rounds.filter((round) => round.length !== 1)).toEqual([])
     for (const name of ['live0:1', 'live1:1', 'live2:1', 'live3:1']) {
@@ -49,17 +52,17 @@ describe('a gossip round', () => {
     }
   })
 
-  it('contacts `fanout` different peers, or all if there are fewer', () => {
+  it('contacts `fanout` distinct peers, or all of them if there are fewer', () => {
     const sizes = (cluster: Cluster) => new Set(contacted(cluster).rounds.map((round) => new Set(round).size))
     expect(sizes({ live: 5, fanout: 3 })).toEqual(new Set([3]))
     expect(sizes({ live: 2, fanout: 3 })).toEqual(new Set([2]))
   })
 
-  it('contacts no node if all peers have left', () => {
+  it('contacts nobody if all peers have left', () => {
     expect(contacted({ live: 0, left: 3 }).rounds.flat()).toEqual([])
   })
 
-  it('contacts a peer that has just failed with probability failed / (live + 1), at most 1 [slow]', () => {
+  it('contacts a recently failed peer with probability failed / (live + 1), capped at 1 [slow]', () => {
     expect(Math.abs(contacted({ live: 9, failed: 2 }, manyDraws).share('failed') - 0.2)).toBeLessThan(0.03)
     expect(contacted({ live: 1, failed: 5 }).share('failed')).toBe(1)
     expect(contacted({ live: 0, failed: 1 }).share('failed')).toBe(1)
@@ -72,7 +75,7 @@ describe('a gossip round', () => {
     expect(share('seed')).toBe(1)
   })
 
-  it('contacts a seed with probability 1 / (live + failed), however many seeds there are', () => {
+  it('contacts a seed with probability 1 / (live + failed), regardless of the number of seeds', () => {
     expect(
       Math.abs(contacted({ live: 8, failed: 2, seeds: ['s', 't', 'u'] }, manyDraws).share('seed') - 0.1),
     ).toBeLessThan(0.03)
@@ -85,7 +88,7 @@ describe('a gossip round', () => {
     expect(new Set(rounds.flat())).toEqual(new Set(['live0:1', 'live1:1']))
   })
 
-  it('contacts an address once, even if it is both a seed and a live peer', () => {
+  it("contacts an address only once, even if it's both a seed and a live peer", () => {
     const { rounds } = contacted({ live: 1, seeds: ['live0', 'live0'] })
     expect(new Set(rounds.map(String))).toEqual(new Set(['live0:1']))
   })

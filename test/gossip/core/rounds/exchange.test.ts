@@ -37,7 +37,7 @@ const requestTo = (host: string, purpose: Request['purpose'] = 'seed'): Request 
   digest: { complete: true, rows: [] },
 })
 
-/** A node whose exchanges are late after 3 ms, time out after 5 ms, and are abandoned after 40 ms. */
+/** Creates a node whose exchanges are late after 3 ms, time out after 5 ms, and are abandoned after 40 ms. */
 const node = ({ hot, scheduler }: VirtualTime, arriving = '', failing = '') => {
   const state = stateWith(scheduler, { probeTimeoutMs: 3, exchangeTimeoutMs: 5 })
   const { sendDigest, matching$ } = pendingExchanges(hot(arriving, messages), hot(failing, failures), state)
@@ -74,7 +74,7 @@ describe('an exchange', () => {
       time.expectObservable(node(time, arriving).exchange(requestTo('b')).pipe(kindsOnly)).toBe(outcomes, kinds)
     }))
 
-  it('that probes a bare address waits for the reply in spite of an echo', () =>
+  it('that probes an address with no known peer ignores an echo and waits for the reply', () =>
     inVirtualTime((time) => {
       const arriving = '-e1   '
       const outcomes = '--(r|)'
@@ -82,7 +82,7 @@ describe('an exchange', () => {
       time.expectObservable(outcomes$.pipe(kindsOnly)).toBe(outcomes, kinds)
     }))
 
-  it('over an inbound connection waits for the reply although a dial of that address fails', () =>
+  it('over an inbound connection keeps waiting for the reply even if dialing that address fails', () =>
     inVirtualTime((time) => {
       const failing = ' -b    '
       const arriving = '--1   '
@@ -91,7 +91,7 @@ describe('an exchange', () => {
       time.expectObservable(outcomes$.pipe(kindsOnly)).toBe(outcomes, kinds)
     }))
 
-  it('sends one digest for each subscriber, and none before', () =>
+  it("sends nothing until it's subscribed to, then one digest per subscriber", () =>
     inVirtualTime((time) => {
       const { state, exchange } = node(time)
       const outcomes$ = exchange({ ...requestTo('b'), route: 'new' })
@@ -101,7 +101,7 @@ describe('an exchange', () => {
       expect(state.journal.take()).toMatchObject([sent(1), sent(2)])
     }))
 
-  it('tells how late a reply was, and the next exchange waits twice as long as that reply took', () =>
+  it('reports how long a late reply took, and the next exchange waits twice that long', () =>
     inVirtualTime((time) => {
       const requests = 'b-----b----------'
       const arriving = '----1-----------2'
@@ -123,7 +123,7 @@ describe('an exchange', () => {
   it.each([
     ['unreachable', 'b'],
     ['unsent', 'n'],
-  ])('ends as %s together with all others to its address', (kind, failure) =>
+  ])('ends as %s, along with all other exchanges with the same address', (kind, failure) =>
     inVirtualTime((time) => {
       const requests = '(bcb)   '
       const failing = ` --${failure}`
@@ -138,7 +138,7 @@ describe('an exchange', () => {
     }),
   )
 
-  it('ends as unsent if it is the oldest beyond the limit of pending exchanges', () =>
+  it("ends as unsent if it's the oldest one when the limit on pending exchanges is exceeded", () =>
     inVirtualTime((time) => {
       const arriving = '-12'
       const outcomes = 'n-r'
@@ -152,7 +152,7 @@ describe('an exchange', () => {
     }))
 })
 
-test('`askThrough` emits the outcomes of its own request, whose exchange goes on without a subscriber', () =>
+test("askThrough only emits its own request's outcomes, and unsubscribing doesn't cancel the exchange", () =>
   inVirtualTime((time) => {
     const arriving = ' --2---1  '
     const impatient = '^---!    '

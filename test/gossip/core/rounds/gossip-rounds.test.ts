@@ -14,11 +14,11 @@ const exchangeWith =
   (request) =>
     kinds$.pipe(map((kind) => ({ kind, request }) as Outcome))
 
-/** An exchange that ends at once, so that its outcome shows when it began. */
+/** An exchange that completes immediately, so its outcome marks the time at which it started. */
 const atOnce = exchangeWith(of('replied'))
 const hosts = map(({ request }: Outcome) => request.to.host)
 
-test('the first round comes within the jitter, and each later one after the interval plus or minus the jitter', () =>
+test('the first round starts within the jitter, and later rounds follow at the interval plus or minus the jitter', () =>
   inVirtualTime(({ scheduler, expectObservable }) => {
     const rounds = '--r--r------r----r---'
     const random = chances(0.999, 0, 0.999, 0.5)
@@ -26,7 +26,7 @@ test('the first round comes within the jitter, and each later one after the inte
     expectObservable(roundTimes(state, scheduler).pipe(map(() => 'r')), subscribed).toBe(rounds)
   }))
 
-test('a prompt causes a round at once, and does not move the others', () =>
+test('a prompt triggers an extra round immediately, without shifting the regular rounds', () =>
   inVirtualTime(({ hot, scheduler, expectObservable }) => {
     const prompts = ' --p---------pp-------'
     const contacts = 'a-a--a----a-aa-a----a'
@@ -36,7 +36,7 @@ test('a prompt causes a round at once, and does not move the others', () =>
     expectObservable(rounds$.pipe(hosts), subscribed).toBe(contacts)
   }))
 
-test('a round does not wait for the exchange of the last one, and the outcomes of all are emitted', () =>
+test("a round doesn't wait for the previous round's exchange, and every exchange's outcomes are emitted", () =>
   inVirtualTime(({ cold, scheduler, expectObservable, expectSubscriptions }) => {
     const exchange = '--l-----r|   '
     const first = '   ^--------!   '
@@ -53,7 +53,7 @@ test('a round does not wait for the exchange of the last one, and the outcomes o
     expectSubscriptions(kinds$.subscriptions).toBe([first, second, third])
   }))
 
-test('a node without peers asks a silent seed in the first round after each backoff, over a new connection', () =>
+test('a node with no peers retries a silent seed over a new connection in the first round after each backoff', () =>
   inVirtualTime(({ scheduler, expectObservable }) => {
     // The rounds:    r-r-r-r-r-r-r-r-r-r-r
     const requests = 's---s-----s-------s--'
@@ -65,7 +65,7 @@ test('a node without peers asks a silent seed in the first round after each back
     expectObservable(requests$, subscribed).toBe(requests, { s: ['seed', 'seed', 'new'] })
   }))
 
-test('a node at rest skips a round if its peer has just started an exchange, until it writes', () =>
+test('an idle node skips a round if its peer has just started an exchange, but not after a local write', () =>
   inVirtualTime(({ hot, scheduler, expectObservable }) => {
     const initiators = '----a---------a----a-'
     const writes = '    -----------------w---'
@@ -81,7 +81,7 @@ test('a node at rest skips a round if its peer has just started an exchange, unt
 test.each([
   ['keeps its few contacts while they reply', 'replied', 4, 7],
   ['replaces each contact that is late', 'late', 18, 24],
-])('in 24 rounds among 100 peers, a node %s', (_, kind, least, most) => {
+])('over 24 rounds with 100 peers, a node %s', (_, kind, least, most) => {
   const contacted = new Set<string>()
   inVirtualTime(({ scheduler }) => {
     const state = stateWith(scheduler, { roundIntervalMs: 1, roundJitterMs: 0 })
