@@ -19,7 +19,7 @@ const dropped = (address: string, detail: string): CoreDiagnostic => ({
   address,
 })
 
-/** Which of these diagnostics are reported if they come a second apart. */
+/** Passes diagnostics to a journal `stepMs` apart, and returns whether each one was reported. */
 const admitted = (diagnostics: readonly CoreDiagnostic[], stepMs = 1000, about?: string): boolean[] => {
   const now = { ...at(0) }
   const journal = new Journal(now)
@@ -30,13 +30,13 @@ const admitted = (diagnostics: readonly CoreDiagnostic[], stepMs = 1000, about?:
   })
 }
 
-test('the journal tells of changed peers once, after the other effects of a step', () => {
+test('the journal emits one `peers` effect per step, after all the other effects', () => {
   const journal = new Journal(at(0))
   for (const kind of ['peers', 'joined', 'peers'] as const) journal.emit({ kind })
   expect([journal.take(), journal.take()]).toEqual([[{ kind: 'joined' }, { kind: 'peers' }], []])
 })
 
-describe('a lasting problem is reported once a minute', () => {
+describe('an ongoing problem is reported once a minute', () => {
   it.each<[string, readonly CoreDiagnostic[], readonly boolean[]]>([
     [
       'for a sender that repeats an error over new connections',
@@ -69,13 +69,13 @@ describe('a lasting problem is reported once a minute', () => {
     ],
   ])('%s', (_, diagnostics, expected) => expect(admitted(diagnostics)).toEqual(expected))
 
-  it('also if the peer uses different addresses', () => {
+  it('across different addresses, if the caller identifies the problem with `about`', () => {
     const twice = [dropped('10.0.0.1:41000', 'stalled'), dropped('10.0.0.1:41001', 'stalled')]
     expect(admitted(twice)).toEqual([true, true])
     expect(admitted(twice, 1000, '10.0.0.1')).toEqual([true, false])
   })
 
-  it('and again when the minute is over', () => {
+  it('for as long as it keeps recurring', () => {
     const again = Array.from({ length: 4 }, () => refused('10.0.0.1:41000', 'not JSON'))
     expect(admitted(again, 30_000)).toEqual([true, false, true, false])
   })

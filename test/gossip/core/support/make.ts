@@ -31,7 +31,7 @@ const tombstone =
 export const deleted = tombstone('deleted')
 export const expired = tombstone('expired')
 
-/** A delta of peer p's first generation; complete up to the last entry unless said otherwise. */
+/** Builds a delta. By default, it's for the first generation of peer `p` and isn't truncated. */
 export const delta = (parts: Partial<Delta> = {}): Delta => {
   const entries = parts.entries ?? []
   const fromVersion = parts.fromVersion ?? 0
@@ -64,7 +64,7 @@ export const row = (parts: Partial<DigestRow> = {}): DigestRow => ({
   ...parts,
 })
 
-/** A replica that has taken those deltas, at time 0. */
+/** Creates a replica and applies the deltas to it at time 0. */
 export const replicaOf = (...deltas: readonly Delta[]): MutableReplica => {
   const replica = new MutableReplica(
     deltas[0] ?? delta(),
@@ -75,6 +75,6 @@ export const replicaOf = (...deltas: readonly Delta[]): MutableReplica => {
   return replica
 }
 
-/** The values by key, without tombstones. */
+/** Returns the values by key, excluding tombstones. */
 export const liveMap = (entries: Iterable<{ key: string; kind: string; value: Json }>): Record<string, Json> =>
   Object.fromEntries([...entries].filter(({ kind }) => kind === 'set').map(({ key, value }) => [key, value]))

@@ -2,13 +2,15 @@ import type { RoundTripTimes } from '../../../../src/gossip/core/state/evidence/
 
 let replies = 0
 
-/** Records a round trip of the network as a whole: each comes from another peer. */
+/**
+ * Records a round trip from a new peer each time, so that the samples describe the network rather than one slow peer.
+ */
 export const measureRoundTrip = (roundTrips: RoundTripTimes, ms: number): void => {
   replies += 1
   roundTrips.measured(ms, `peer-${replies}:1`)
 }
 
-/** Makes the timers of a node this late in two rounds, so that it counts as overloaded. */
+/** Records that the node's timers ran `lagMs` late in two consecutive rounds, so that it counts as overloaded. */
 export const lagTwice = (roundTrips: RoundTripTimes, lagMs: number): void => {
   roundTrips.lagged(lagMs)
   roundTrips.round(16)

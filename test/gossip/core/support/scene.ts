@@ -31,7 +31,7 @@ const messageOf =
     origin,
   })
 
-/** Messages as they arrive from a node. */
+/** Builders for incoming messages. Each takes the sender's name and any fields to override. */
 export const rumor = messageOf<Wire.RumorMessage>({ type: 'rumor', deltas: [] })
 export const reply = messageOf<Wire.ReplyMessage>({ type: 'reply', exchange: 1, rows: [], deltas: [] })
 export const digest = messageOf<Wire.DigestMessage>({
@@ -50,13 +50,13 @@ export const refusal = messageOf<Wire.RefusalMessage>({
   received: 'test',
 })
 
-/** A suspicion of the peer `p`. Its reporters are given as letters. */
+/** Builds a suspicion about peer `p`. Each letter in `unansweredBy` and `unreachableFrom` names one reporter. */
 export const suspicion = (unansweredBy: string, unreachableFrom = '', heartbeat = 50): Wire.SuspicionReport => ({
   ...{ name: 'p', generation: generationAt(0), heartbeat },
   ...{ unansweredBy: unansweredBy.split(''), unreachableFrom: unreachableFrom.split('') },
 })
 
-/** A request for anti-entropy with a peer. */
+/** Builds an anti-entropy request to a peer. */
 export const requestTo = (peer: Replica): Request => ({
   purpose: 'peer',
   to: peer.address,
@@ -64,7 +64,7 @@ export const requestTo = (peer: Replica): Request => ({
   digest: { complete: true, rows: [] },
 })
 
-/** The letters with which a marble draws the answer of a host. */
+/** Maps marble letters to the answers that a host can give. */
 const answersOf = (host: string): Record<string, ExchangeAnswer> => ({
   r: { kind: 'replied', ...reply(host) },
   j: { kind: 'replied', ...reply(host, { isJoining: true }) },
@@ -88,12 +88,15 @@ const sceneOf = ({ scheduler, hot, cold, expectObservable }: VirtualTime) => {
     /** Adds peers with these names. */
     peers: <Names extends string>(...names: readonly Names[]) =>
       Object.fromEntries(names.map((name) => [name, meet(state, name)])) as Record<Names, Replica>,
-    /** Calls the functions at the times of their letters. */
+    /** Calls each action when its letter appears in the marble diagram. */
     act: (marbles: string, actions: Record<string, () => unknown>) => hot(marbles, actions).subscribe((act) => act()),
-    /** Merges the messages at the times of their letters. */
+    /** Merges each message when its letter appears in the marble diagram. */
     receive: (marbles: string, arrivals: Record<string, Arrival>) =>
       incomingDeltas(hot(marbles, arrivals), state).pipe(share()),
-    /** Real exchanges, in which a host answers as its marble says. Other hosts are silent. `asked$` has the host of each. */
+    /**
+     * Runs real exchanges against fake hosts, which answer according to their marble diagrams. Hosts without a diagram
+     * never answer. `asked$` emits each request's host.
+     */
     network: (marbles: Record<string, string> = {}, more: Record<string, ExchangeAnswer> = {}) => {
       const requests = new Subject<Request>()
       const outcomes$ = new Subject<Outcome>()
@@ -102,14 +105,17 @@ const sceneOf = ({ scheduler, hot, cold, expectObservable }: VirtualTime) => {
       const asked$ = requests.pipe(map(({ to }) => to.host))
       return { ask: askThrough(requests, outcomes$), requests, outcomes$, asked$ }
     },
-    /** How many values a stream emits at once. */
+    /** Emits the number of values that the source emitted at each point in time. */
     counts: (source$: Observable<unknown>) =>
       source$.pipe(
         connect((values$) => values$.pipe(buffer(values$.pipe(auditTime(0, scheduler))))),
         map(({ length }) => length),
         filter((count) => count > 0),
       ),
-    /** Expects these emissions, and unsubscribes where the marble ends. A replica appears as its name. */
+    /**
+     * Asserts that a stream matches a marble diagram, and unsubscribes where the diagram ends. Replicas are compared by
+     * name.
+     */
     see: (actual$: Observable<unknown>, marbles: string, values?: Record<string, unknown>): void => {
       const named$ = actual$.pipe(map((value) => (value instanceof MutableReplica ? value.name : value)))
       expectObservable(named$, `${'-'.repeat(marbles.trim().length)}!`).toBe(marbles, values)
@@ -119,15 +125,15 @@ const sceneOf = ({ scheduler, hot, cold, expectObservable }: VirtualTime) => {
 
 export type Scene = ReturnType<typeof sceneOf>
 
-/** Runs a marble test of the node `me`, in which each character lasts `frameMs`. So the real timeouts fit into a line. */
+/** Runs a marble test for the node `me`. Each frame lasts `frameMs`, so that realistic timeouts fit on one line. */
 export const inFramesOf = (frameMs: number, draw: (scene: Scene) => void): void =>
   inVirtualTime((time) => {
     // eslint-disable-next-line @typescript-eslint/no-deprecated -- RxJS 7 has no other way to set the length of a frame
-    TestScheduler.frameTimeFactor = frameMs // `run` restores it
+    TestScheduler.frameTimeFactor = frameMs // `run` restores this afterwards
     draw(sceneOf(time))
   })
 
-/** The whole node `me`, started at the time 0. */
+/** Creates a full node named `me`, started at time 0. */
 export const nodeOf = (random: Random = seededRandom(1), seeds: readonly string[] = []): GossipNode =>
   new GossipNode(
     { settings: testSettings, sizes: jsonSizes, random },
@@ -138,6 +144,6 @@ export const nodeOf = (random: Random = seededRandom(1), seeds: readonly string[
 /** Matches an object with these properties. */
 export const like = (properties: object): unknown => expect.objectContaining(properties)
 
-/** Matches a diagnostic. */
+/** Matches a diagnostic by kind and, optionally, by message. */
 export const report = (kind: string, text: RegExp = /./): unknown =>
   like({ kind, message: expect.stringMatching(text) as unknown })

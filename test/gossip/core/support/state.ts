@@ -9,7 +9,7 @@ import { seededRandom } from '../../../../src/lib/random.js'
 import { createNodeState, type NodeStateOptions } from '../../../../src/gossip/protocol/index.js'
 import { delta } from './make.js'
 
-/** The state of the node `me`, whose clocks follow the scheduler. */
+/** Creates the state for a node named `me`, whose clocks follow the scheduler. */
 export const stateOn = (scheduler: SchedulerLike, options: Partial<NodeStateOptions> = {}, seed = 1): NodeState =>
   createNodeState(
     { cluster: 'test', name: 'me', host: 'me', port: 1, ...options },
@@ -17,7 +17,10 @@ export const stateOn = (scheduler: SchedulerLike, options: Partial<NodeStateOpti
     seededRandom(seed),
   ) as NodeState
 
-/** Such a state with settings that no option allows, such as timeouts that fit into a marble diagram. Its first request has the number 1. */
+/**
+ * Like `stateOn`, but accepts settings that the public options don't allow, such as timeouts short enough for a marble
+ * diagram. Request IDs start at 1.
+ */
 export const stateWith = (scheduler: SchedulerLike, changed: Partial<Settings> = {}, seed = 1): NodeState => {
   const { settings, sizes, random, now, own } = stateOn(scheduler, {}, seed)
   const identity = { name: own.name, address: own.address, generation: own.generation, seeds: [] }
@@ -26,12 +29,12 @@ export const stateWith = (scheduler: SchedulerLike, changed: Partial<Settings> =
   return state
 }
 
-/** Adds a peer as if this delta of it had arrived. */
+/** Adds a peer by merging a delta from it, and returns its replica. */
 export const meet = (state: NodeState, name: string, parts: Partial<Delta> = {}): Replica => {
   mergeDelta(state, delta({ name, ...parts }), name)
   return state.peers.get(name)!
 }
 
-/** Removes the effects from the journal, and returns the diagnostics among them. */
+/** Drains the journal and returns the diagnostics that it contained. */
 export const takeDiagnostics = ({ journal }: NodeState): CoreDiagnostic<string>[] =>
   journal.take().flatMap((effect) => (effect.kind === 'diagnostic' ? [effect.diagnostic] : []))

@@ -25,14 +25,14 @@ const digestOf = (generation: number): DigestMessage => ({
   rows: [],
 })
 
-test('a sender learns of a later generation under its name, even if its digest has no row', () => {
+test('rememberedGeneration tells a sender about a later generation with its name, even if its digest has no rows', () => {
   const { peers } = stateOn(new VirtualTimeScheduler())
   peers.forgotten.remember(life(1000), 0)
   const told = (ms: number) => rememberedGeneration(digestOf(generationAt(ms)), peers)?.generation
   expect([999, 1000, 1001].map(told)).toEqual([generationAt(1000), generationAt(1000), undefined])
 })
 
-test('a sender learns of a higher heartbeat under its name', () => {
+test('rememberedGeneration tells a sender about a higher heartbeat recorded under its name', () => {
   const { peers } = stateOn(new VirtualTimeScheduler())
   peers.forgotten.remember(life(1000), 0)
   const told = (heartbeat: number) => {
@@ -42,7 +42,7 @@ test('a sender learns of a higher heartbeat under its name', () => {
   expect([4, 5, 6].map(told)).toEqual([5, undefined, undefined])
 })
 
-test('a probe that declines the writes of a node still learns its version, although the heartbeat is the same', () => {
+test("compare returns a node's latest version to a probe that declines its writes, even if the heartbeat is unchanged", () => {
   const state = stateOn(new VirtualTimeScheduler())
   const { name, generation, heartbeat } = state.own
   state.own.write({ key: 'k', value: 1, deadlineMs: Infinity, bytes: 10 }, 0)

@@ -30,7 +30,7 @@ describe('a digest', () => {
     expect([0, 1].map((less) => takeLargestDigest(state, bytesOf(digest) - less).complete)).toEqual([true, false])
   })
 
-  it('leaves out peers that have been gone for 30 rounds', () => {
+  it('omits peers that have been gone for 30 rounds', () => {
     const { clock, state } = withPeers(1)
     meet(state, 'gone', { status: 'failed', ageMs: 29_999 })
     meet(state, 'left', { status: 'left', ageMs: 30_000 })
@@ -40,8 +40,8 @@ describe('a digest', () => {
   })
 })
 
-describe('the digest of a round', () => {
-  it('lists all of 300 peers for eight rounds after a peer came or went, and otherwise 2 KiB of them', () => {
+describe('roundDigest', () => {
+  it('lists all 300 peers for eight rounds after a membership change, and otherwise only 2 KiB of rows', () => {
     const { clock, state } = withPeers(300)
     const sizeAt = (nowMs: number): string => {
       clock.frame = nowMs
@@ -53,12 +53,12 @@ describe('the digest of a round', () => {
     expect([16_001, 16_002].map(sizeAt)).toEqual(['301 rows', '2 KiB'])
   })
 
-  it('stays within `maxDigestBytes` while peers come and go', () => {
+  it('stays within `maxDigestBytes` while membership is changing', () => {
     const digest = roundDigest(withPeers(300, { maxDigestBytes: 4096 }).state)
     expect([digest.complete, Math.ceil(bytesOf(digest) / 1024)]).toEqual([false, 4])
   })
 
-  it('asks for each unknown peer in turn if it overflows, and for no known one', () => {
+  it("eventually requests every unknown peer, and no known ones, when the rows don't all fit", () => {
     const { state } = withPeers(120, { maxDigestBytes: 3000 })
     const responder = withPeers(120).state
     const unknown = ['a', ...Array.from({ length: 120 }, (_, i) => `p${i}+`), 'z']
@@ -69,7 +69,7 @@ describe('the digest of a round', () => {
     expect(new Set(sent)).toEqual(new Set(unknown))
   })
 
-  it('is a random subset at rest, which lists no peer twice and each of 300 within 100 rounds', () => {
+  it('picks a random subset with no duplicates when idle, covering all 300 peers within 100 rounds', () => {
     const { clock, state } = withPeers(300)
     clock.frame = 60_000
     const digests = Array.from({ length: 100 }, () => namesOf(roundDigest(state)))
@@ -87,14 +87,14 @@ describe('a partial digest', () => {
     expect(namesOf(takeLargestDigest(state, twoRows))).toEqual(['me', expect.stringMatching(/^p/)])
   })
 
-  it('requests unknown peers first, and once', () => {
+  it('requests unknown peers first, and only once', () => {
     const { state } = withPeers(100)
     state.peers.request('outsider')
     expect(takeLargestDigest(state, budget).rows[1]).toEqual(requestRow('outsider'))
     expect(namesOf(takeLargestDigest(state, budget))).not.toContain('outsider')
   })
 
-  it('always lists the peer that changed last, and lists it once', () => {
+  it('always lists the most recently changed peer exactly once', () => {
     const { clock, state } = withPeers(100)
     clock.frame = 500
     meet(state, 'p77', { entries: [set(1, 'k')] })
@@ -115,7 +115,7 @@ describe('a partial digest', () => {
   })
 })
 
-describe('the names of declined peers', () => {
+describe('declinedNames', () => {
   const names = ['a', 'bb', 'ccc', 'dddd']
   const bytesOfNames = (some: readonly string[]): number =>
     some.reduce((bytes, name) => bytes + jsonSizes.name(name), jsonSizes.names)
@@ -125,17 +125,17 @@ describe('the names of declined peers', () => {
     return () => declinedNames({ ...state, budget: { ...state.budget, declinedBytes } })
   }
 
-  it('are left out if there are none, or not even one fits', () => {
+  it('returns no list if no peers are declined, or if not even one name fits', () => {
     const none = { names: undefined, bytes: 0 }
     expect([declinedNames(withPeers(1).state), declinedWithin(5)()]).toEqual([none, none])
   })
 
-  it('are all sent if they fit', () => {
+  it('returns all the names if they fit', () => {
     const { names: told, bytes } = declinedWithin(1000)()
     expect([[...told!].sort(), bytes]).toEqual([names, bytesOfNames(names)])
   })
 
-  it('take turns if they exceed the budget', () => {
+  it('returns varying subsets that cover all the names if they exceed the budget', () => {
     const lists = Array.from({ length: 30 }, declinedWithin(20))
     expect(lists.filter(({ names: told, bytes }) => bytes > 20 || bytes !== bytesOfNames(told!))).toEqual([])
     expect(new Set(lists.flatMap(({ names: told }) => told))).toEqual(new Set(names))

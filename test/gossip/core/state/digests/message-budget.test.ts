@@ -8,14 +8,14 @@ const roomOf = (settings: { readonly maxMessageBytes: number; readonly maxDigest
   return { room: budget, envelope: sizes.envelope('test', senderOf(own), longestAddress) }
 }
 
-describe('the budget of a digest', () => {
-  it('is half of a message, so that the reply can add deltas', () => {
+describe("a digest's byte budget", () => {
+  it('is half a message, leaving room for the reply to add deltas', () => {
     const { room, envelope } = roomOf({ maxMessageBytes: 4000, maxDigestBytes: 1_000_000 })
     expect(room.bytes).toBeLessThanOrEqual(4000 - envelope)
     expect(room.digestBytes + (4000 - room.bytes)).toBe(2000)
   })
 
-  it('is no more than `maxDigestBytes`, however long messages may be', () => {
+  it('is capped at `maxDigestBytes`, no matter how large messages can be', () => {
     const { room } = roomOf({ maxMessageBytes: 65_536, maxDigestBytes: 1234 })
     expect(room.digestBytes).toBe(1234)
     expect(room.bytes).toBeGreaterThan(60_000)

@@ -20,15 +20,15 @@ const moments = (values: readonly number[]): { mean: number; deviation: number }
   return { mean, deviation: Math.sqrt(values.reduce((sum, value) => sum + (value - mean) ** 2, 0) / values.length) }
 }
 
-describe('the estimate of heartbeat intervals', () => {
-  it('measures from the moment the peer became known', () => {
+describe('HeartbeatIntervals', () => {
+  it('measures the first interval from when the peer became known', () => {
     const window = arrive(met({}, 100), 1100, 2300)
     expect(window.meanMs).toBe(1100)
     expect(window.deviationMs).toBeCloseTo(100, 9)
     expect(window.lastMs).toBe(2300)
   })
 
-  it('starts with the assumed intervals and their weight', () => {
+  it('starts from the assumed intervals, counted at their given weight', () => {
     const window = met({ assumedIntervals: { meanMs: 2000, deviationMs: 1000, weight: 4 } })
     expect([window.meanMs, window.deviationMs]).toEqual([2000, 1000])
     window.arrived(1000)
@@ -56,7 +56,7 @@ describe('the estimate of heartbeat intervals', () => {
     expect(window.meanMs).toBe(2000)
   })
 
-  it('ignores heartbeats that waited during a pause', () => {
+  it('ignores heartbeats that were queued during a pause', () => {
     const window = arrive(met(), 1000)
     for (const nowMs of [2980, 2990, 2999, 4000]) window.arrived(nowMs, 3000)
     expect([window.meanMs, window.lastMs]).toEqual([1000, 4000])
@@ -64,7 +64,7 @@ describe('the estimate of heartbeat intervals', () => {
     expect(window.meanMs).toBe(2000)
   })
 
-  it('resumes sampling after the pause', () => {
+  it('resumes sampling after a pause', () => {
     const window = arrive(met(), 1000)
     for (const nowMs of [3000, 5000]) window.arrived(nowMs, 3000)
     expect(window.meanMs).toBe(1500)

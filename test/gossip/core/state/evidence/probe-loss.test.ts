@@ -1,6 +1,6 @@
 import { LossRate, unansweredPhi } from '../../../../../src/gossip/core/state/evidence/probe-loss.js'
 
-/** The estimate after some exchanges, of which one in `missedEach` went unanswered. */
+/** Returns the estimate after `exchanges` exchanges, of which one in every `missedEach` went unanswered. */
 const after = (exchanges: number, missedEach: number): LossRate => {
   const lossRate = new LossRate()
   for (let i = 1; i <= exchanges; i++) lossRate.record(i % missedEach === 0)
@@ -13,7 +13,7 @@ describe('the loss rate', () => {
     expect(after(1000, 1).rate).toBe(0.95)
   })
 
-  it('converges to the share of exchanges that fail', () => {
+  it('converges to the fraction of exchanges that fail', () => {
     const { rate } = after(2000, 4)
     expect(rate).toBeGreaterThan(0.23)
     expect(rate).toBeLessThan(0.27)
@@ -30,16 +30,16 @@ describe('the loss rate', () => {
 })
 
 describe('consecutive failed probes', () => {
-  it('count as independent losses if the loss rate is certain', () => {
+  it('count as independent losses when the loss rate is known precisely', () => {
     expect(unansweredPhi(0, { rate: 0.1, weight: 64 })).toBe(0)
     expect(unansweredPhi(1, { rate: 0.1, weight: 64 })).toBeCloseTo(1, 12)
     expect(unansweredPhi(5, { rate: 0.1, weight: 1e9 })).toBeCloseTo(5, 6)
   })
 
-  it('count less while the loss rate is uncertain', () => {
+  it('count for less while the loss rate is uncertain', () => {
     const phis = [8, 16, 64].map((weight) => unansweredPhi(5, { rate: 0.1, weight }))
     expect(phis).toEqual([...phis].sort((a, b) => a - b))
-    // the posterior predictive probability after 0.8 failures in 8 exchanges
+    // The posterior predictive probability of five failures in a row, given 0.8 failures in 8 exchanges.
     expect(phis[0]).toBeCloseTo(-Math.log10((0.8 / 8) * (1.8 / 9) * (2.8 / 10) * (3.8 / 11) * (4.8 / 12)), 12)
   })
 })

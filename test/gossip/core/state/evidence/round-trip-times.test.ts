@@ -9,7 +9,7 @@ const after = (...times: readonly number[]): RoundTripTimes => {
 const many = (count: number, ms: number): number[] => Array<number>(count).fill(ms)
 
 describe('the ack timeout', () => {
-  it('is the minimum on a fast network, and before the first sample', () => {
+  it('stays at its minimum on a fast network, and before the first sample', () => {
     expect(after().timeoutMs).toBe(250)
     expect(after(...many(30, 20)).timeoutMs).toBe(250)
   })
@@ -29,17 +29,17 @@ describe('the ack timeout', () => {
   })
 })
 
-test('a typical round trip is the median', () => {
+test('medianMs is the median round trip, or 0 if there are no samples', () => {
   expect(after().medianMs).toBe(0)
   expect(after(10, 1000, 20, 30, 5000).medianMs).toBe(30)
 })
 
-test('a long round trip follows a few busy peers, but not the replies that a fault has delayed', () => {
+test('longMs reflects a few busy peers, but is capped when a fault delays some replies', () => {
   expect(after(...many(20, 200), ...many(4, 700)).longMs).toBe(700)
   expect(after(...many(20, 2), ...many(4, 9000)).longMs).toBe(8)
 })
 
-describe('after a slow network', () => {
+describe('after a period of slow round trips,', () => {
   const afterRounds = (count: number, fastReplies = 0): RoundTripTimes => {
     const roundTrips = after(...many(24, 1500))
     for (let round = 0; round < count; round++) roundTrips.round(24)
@@ -47,12 +47,12 @@ describe('after a slow network', () => {
     return roundTrips
   }
 
-  test('the median becomes 0 after 15 rounds without a reply, while the ack timeout stays long', () => {
+  test('the median resets to 0 after 15 rounds without a reply, but the ack timeout stays long', () => {
     expect(afterRounds(15).medianMs).toBe(1500)
     expect(afterRounds(16)).toMatchObject({ medianMs: 0, timeoutMs: 3000 })
   })
 
-  test('a few fast replies set the median once the slow ones are older than 15 rounds', () => {
+  test('a few fast replies determine the median once the slow ones are more than 15 rounds old', () => {
     expect(afterRounds(15, 3).medianMs).toBe(1500)
     expect(afterRounds(16, 3).medianMs).toBe(2)
   })
@@ -69,28 +69,25 @@ describe('a busy peer', () => {
     return roundTrips
   }
 
-  it.each([10, 100])(
-    'lengthens only its own ack timeout, although no other peer has replied for %i rounds',
-    (rounds) => {
-      const roundTrips = afterBusyRounds(rounds, 2)
-      expect(roundTrips.medianMs).toBe(2)
-      expect(roundTrips.timeoutMsAt('idle:1')).toBe(250)
-      expect(roundTrips.timeoutMsAt('busy:1')).toBe(3000)
-    },
-  )
+  it.each([10, 100])('only extends its own ack timeout, even if no other peer has replied for %i rounds', (rounds) => {
+    const roundTrips = afterBusyRounds(rounds, 2)
+    expect(roundTrips.medianMs).toBe(2)
+    expect(roundTrips.timeoutMsAt('idle:1')).toBe(250)
+    expect(roundTrips.timeoutMsAt('busy:1')).toBe(3000)
+  })
 
   it('counts as a slow network if it is the only peer', () => {
     expect(afterBusyRounds(16, 1).medianMs).toBe(1500)
   })
 
-  it('does not displace other times by the replies that one hang has held back', () => {
+  it("doesn't crowd out other samples with a burst of replies after a hang", () => {
     const roundTrips = after(...many(10, 2))
     for (const ms of many(30, 1500)) roundTrips.measured(ms, 'busy:1')
     expect(roundTrips.timeoutMs).toBe(250)
   })
 })
 
-describe('late timers of the node itself', () => {
+describe("when the node's own timers run late,", () => {
   const afterLags = (...lagsMs: readonly number[]): RoundTripTimes => {
     const roundTrips = after(20)
     for (const ms of lagsMs) {

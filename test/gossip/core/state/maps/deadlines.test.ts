@@ -19,15 +19,15 @@ const entry = (version: number, key: string, deadlineMs: number): Entry => ({
 const dueAt = (deadlines: ExpiryDeadlines, nowMs: number, maxCount = Infinity): number[] =>
   deadlines.takeDue(nowMs, maxCount).map(({ entry }) => entry.version)
 
-describe('deadlines', () => {
-  it('ignore entries that never expire', () => {
+describe('ExpiryDeadlines', () => {
+  it('ignores entries that never expire', () => {
     const deadlines = new ExpiryDeadlines()
     deadlines.newMap('p').put(entry(1, 'a', Infinity))
     expect(deadlines.earliestMs).toBe(Infinity)
     expect(dueAt(deadlines, 1e12)).toEqual([])
   })
 
-  it('return each expired entry once, soonest first', () => {
+  it('returns each expired entry once, earliest first', () => {
     const deadlines = new ExpiryDeadlines()
     const map = deadlines.newMap('p')
     for (const each of [entry(1, 'a', 30), entry(2, 'b', 10), entry(3, 'c', 20)]) map.put(each)
@@ -38,7 +38,7 @@ describe('deadlines', () => {
     expect(dueAt(deadlines, 1000)).toEqual([1])
   })
 
-  it('skip entries that were overwritten', () => {
+  it('skips entries that were overwritten', () => {
     const deadlines = new ExpiryDeadlines()
     const map = deadlines.newMap('p')
     for (const each of [entry(1, 'a', 10), entry(2, 'a', 50)]) map.put(each)
@@ -46,7 +46,7 @@ describe('deadlines', () => {
     expect(dueAt(deadlines, 50)).toEqual([2])
   })
 
-  it('take a limited number of entries, and none of a map that is gone', () => {
+  it('returns at most `maxCount` entries, and none from a cleared map', () => {
     const deadlines = new ExpiryDeadlines()
     const map = deadlines.newMap('p')
     for (const each of [1, 2, 3, 4, 5].map((i) => entry(i, `k${i}`, i))) map.put(each)
@@ -55,7 +55,7 @@ describe('deadlines', () => {
     expect([dueAt(deadlines, 10, 2), deadlines.earliestMs]).toEqual([[], Infinity])
   })
 
-  it('hold the entries of an awaited owner, and no others', () => {
+  it("holds back an owner's entries while that owner is awaited, without delaying other owners' entries", () => {
     const awaited = new Set(['p'])
     const deadlines = new ExpiryDeadlines((owner) => awaited.has(owner))
     deadlines.newMap('p').put(entry(1, 'a', 10))
@@ -65,7 +65,7 @@ describe('deadlines', () => {
     expect(dueAt(deadlines, 30)).toEqual([1])
   })
 
-  it('find the owners of the values that end soon without looking at each value', () => {
+  it('finds the owners of soon-to-expire values without scanning every value', () => {
     const deadlines = new ExpiryDeadlines()
     const map = deadlines.newMap('p')
     for (let i = 1; i <= 1000; i++) map.put(entry(i, `k${i}`, 10))
@@ -76,7 +76,7 @@ describe('deadlines', () => {
     expect(get.mock.calls.length).toBeLessThan(10)
   })
 
-  it('keep one item for a map whose first deadline comes back again and again', () => {
+  it('keeps one heap item per map when the same deadline repeatedly becomes the earliest again', () => {
     let visits = 0
     const deadlines = new ExpiryDeadlines(() => ++visits > 0)
     const maps = Array.from({ length: 20 }, (_, i) => deadlines.newMap(`p${i}`))
@@ -87,11 +87,11 @@ describe('deadlines', () => {
         map.put({ ...entry(version + 1, 'lock', Infinity), kind: 'deleted' })
       }
     }
-    // All owners are awaited, so the search visits each item that is not obsolete.
+    // Every owner is awaited, so the search has to visit every item that isn't obsolete.
     expect([deadlines.earliestMs, visits]).toEqual([Infinity, maps.length])
   })
 
-  it.each(['deleted', 'dropped'])('release most values of a quiet map that were %s [slow]', async (how) => {
+  it.each(['deleted', 'dropped'])('frees most of the values that were %s from a quiet map [slow]', async (how) => {
     const map = new ExpiryDeadlines().newMap('p')
     for (let i = 1; i <= 1000; i++) map.put(entry(i, `k${i}`, 1e9))
     const values = [...map].map((each) => {
@@ -105,7 +105,7 @@ describe('deadlines', () => {
     expect(map.valueCount).toBe(0)
   })
 
-  it('release most overwritten entries, even after 20,000 others have expired [slow]', async () => {
+  it('frees most overwritten entries, even after 20,000 others have expired [slow]', async () => {
     const deadlines = new ExpiryDeadlines()
     const map = deadlines.newMap('p')
     const write = (version: number, key: string, deadlineMs: number): WeakRef<Entry> => {
@@ -117,13 +117,13 @@ describe('deadlines', () => {
     expect(dueAt(deadlines, 1000)).toHaveLength(20_000)
     map.clear()
     const rewritten = Array.from({ length: 10_000 }, (_, i) => write(20_001 + i, 'k', 1e9))
-    await new Promise(setImmediate) // a WeakRef keeps its target until the current task ends
+    await new Promise(setImmediate) // a WeakRef keeps its target alive until the current task ends
     collectGarbage()
     expect(rewritten.filter((each) => each.deref() !== undefined).length).toBeLessThan(2000)
     expect(dueAt(deadlines, 1e9)).toEqual([30_000])
   })
 
-  it('match a plain list across cleanups [slow]', () => {
+  it('behaves like a plain list across cleanups [slow]', () => {
     const deadline = fc.oneof({ arbitrary: fc.nat(1000), weight: 9 }, fc.constant(Infinity))
     const write = fc.record({ owner: fc.nat(3), key: fc.nat(9), deadlineMs: deadline })
     fc.assert(

@@ -8,11 +8,11 @@ import { deleted, delta, expired, liveMap, replicaOf, set } from '../../support/
 const told = (changes: readonly { kind: string; key: string; version: number }[]): string[] =>
   changes.map(({ kind, key, version }) => `${kind} ${key}@${version}`)
 
-/** A replica at version 4. Its owner is at version 10, with gc version 6. */
+/** Creates a replica at version 4. In these tests, its owner is at version 10 with GC version 6. */
 const behind = () => replicaOf(delta({ entries: [set(1, 'a'), set(2, 'b'), set(3, 'c'), set(4, 'd')] }))
 
 describe('a resync', () => {
-  it('keeps the old values, and shows progress and goal in its row', () => {
+  it('keeps the old values visible, and reports its progress and goal in the digest row', () => {
     const replica = behind()
     const applied = replica.apply(
       delta({ gcVersion: 6, entries: [set(3, 'c')], toVersion: 3, senderMaxVersion: 10 }),
@@ -24,7 +24,7 @@ describe('a resync', () => {
     expect(digestRowOf(replica, 0)).toMatchObject({ maxVersion: 3, gcVersion: 10 })
   })
 
-  it('emits the writes in version order, and then the ends of collected keys', () => {
+  it('emits writes in version order, then deletions for keys whose tombstones were collected', () => {
     const replica = behind()
     replica.apply(delta({ gcVersion: 6, entries: [set(3, 'c')], toVersion: 3, senderMaxVersion: 10 }), 100, 0)
     const rest = delta({ fromVersion: 3, gcVersion: 6, entries: [set(5, 'd'), deleted(8, 'b'), set(10, 'e')] })
@@ -33,7 +33,7 @@ describe('a resync', () => {
     expect([replica.maxVersion, replica.gcVersion, replica.resync]).toEqual([10, 6, undefined])
   })
 
-  it('starts only with a delta from version 0 whose gc version exceeds the local max version', () => {
+  it('only starts with a delta from version 0 whose GC version exceeds the local max version', () => {
     const replica = behind()
     replica.apply(delta({ gcVersion: 4, senderMaxVersion: 4 }), 100, 0)
     replica.apply(delta({ fromVersion: 1, gcVersion: 6, entries: [set(7, 'e')] }), 100, 0)
@@ -44,7 +44,7 @@ describe('a resync', () => {
     ['a sender below the goal', { fromVersion: 3, gcVersion: 6, entries: [set(9, 'x')], senderMaxVersion: 9 }],
     ['a gap', { fromVersion: 4, gcVersion: 6, entries: [set(10, 'x')] }],
     ['a gc version above the goal, not from 0', { fromVersion: 3, gcVersion: 11, entries: [set(12, 'x')] }],
-  ])('is not continued by %s', (_, parts) => {
+  ])('ignores a delta with %s', (_, parts) => {
     const replica = behind()
     replica.apply(delta({ gcVersion: 6, entries: [set(3, 'c')], toVersion: 3, senderMaxVersion: 10 }), 100, 0)
     expect(replica.apply(delta(parts), 100, 0)).toMatchObject({ changes: [] })
@@ -58,7 +58,7 @@ describe('a resync', () => {
     ['a sender that is behind its goal', { fromVersion: 3, senderMaxVersion: 9 }, false],
     ['a gc version above the goal', { fromVersion: 3, gcVersion: 11, senderMaxVersion: 12 }, false],
     ['a gap', { fromVersion: 4, senderMaxVersion: 10 }, false],
-  ])('applies a delta only if it continues the new copy: %s', (_, parts, isContinued) => {
+  ])('only applies a delta that continues the new copy: %s', (_, parts, isContinued) => {
     const replica = behind()
     replica.apply(delta({ gcVersion: 6, entries: [set(3, 'c')], toVersion: 3, senderMaxVersion: 10 }), 100, 0)
     const piece = delta({ gcVersion: 6, toVersion: 9, entries: [set(8, 'x')], ...parts })
@@ -66,7 +66,7 @@ describe('a resync', () => {
     expect([replica.resync?.maxVersion, replica.entries.size]).toEqual(isContinued ? [9, 5] : [3, 4])
   })
 
-  it('stops at the limit of keys, and continues with writes to existing keys', () => {
+  it('stops at the key limit, but still accepts writes to existing keys', () => {
     const replica = replicaOf(delta())
     const entries = [set(3, 'a'), set(7, 'b'), set(9, 'c')]
     expect(replica.apply(delta({ gcVersion: 6, entries, senderMaxVersion: 12 }), 2, 0).overKeyLimit).toBe(true)
@@ -75,7 +75,7 @@ describe('a resync', () => {
     expect(replica).toMatchObject({ maxVersion: 12, wholeVersion: 12, resync: undefined })
   })
 
-  it('ignores a late part', () => {
+  it('ignores an earlier delta that arrives again late', () => {
     const piece = delta({ gcVersion: 6, entries: [set(3, 'a'), set(7, 'b')], toVersion: 7, senderMaxVersion: 12 })
     const next = delta({ fromVersion: 7, gcVersion: 6, entries: [deleted(8, 'a')], senderMaxVersion: 12 })
     const replica = replicaOf(piece, next)
@@ -83,7 +83,7 @@ describe('a resync', () => {
     expect(liveMap(replica.entries)).toEqual({ b: 7 })
   })
 
-  it('keeps its goal if the gc version rises but stays below the goal', () => {
+  it('keeps its goal if the GC version rises but stays below the goal', () => {
     const replica = behind()
     replica.apply(delta({ gcVersion: 6, entries: [set(3, 'c')], toVersion: 3, senderMaxVersion: 10 }), 100, 0)
     replica.apply(
@@ -96,7 +96,7 @@ describe('a resync', () => {
     expect([replica.maxVersion, replica.gcVersion]).toEqual([20, 9])
   })
 
-  it('starts over when the owner has collected beyond the goal', () => {
+  it('starts over when the owner has collected tombstones beyond the goal', () => {
     const replica = behind()
     replica.apply(delta({ gcVersion: 6, entries: [set(3, 'c')], toVersion: 3, senderMaxVersion: 10 }), 100, 0)
     replica.apply(delta({ gcVersion: 12, entries: [set(2, 'b')], toVersion: 2, senderMaxVersion: 15 }), 100, 0)
@@ -105,19 +105,22 @@ describe('a resync', () => {
     expect(liveMap(replica.entries)).toEqual({ b: 2, e: 15 })
   })
 
-  it('keeps no tombstone that the gc version covers', () => {
+  it('drops tombstones at or below the GC version', () => {
     const replica = behind()
     replica.apply(delta({ gcVersion: 6, entries: [expired(5, 'a'), expired(6, 'q'), deleted(10, 'b')] }), 100, 0)
     expect([...replica.entries].map(({ key, kind }) => [key, kind])).toEqual([['b', 'deleted']])
   })
 })
 
-describe('a resync whose peer rewrites keys meanwhile', () => {
+describe('when the peer rewrites keys during a resync, the resync', () => {
   const part = (fromVersion: number, toVersion: number, senderMaxVersion: number, key = 'e') =>
     delta({ gcVersion: 6, fromVersion, toVersion, senderMaxVersion, entries: [set(toVersion, key)] })
   const first = delta({ gcVersion: 6, entries: [set(3, 'c'), set(4, 'd')], toVersion: 4, senderMaxVersion: 10 })
 
-  /** The peer has deleted `a`. The new copy has passed the first goal, but lacks `b`, which now has version 20. */
+  /**
+   * Creates a replica whose resync has passed its first goal but is still missing `b`, which is now at version 20. The
+   * peer has deleted `a`.
+   */
   const pastGoal = () => {
     const replica = behind()
     const changes = [first, part(4, 12, 20)].flatMap((each) => replica.apply(each, 100, 0).changes)
@@ -125,30 +128,30 @@ describe('a resync whose peer rewrites keys meanwhile', () => {
     return replica
   }
 
-  it('does not take a key that has moved above the goal for deleted', () => {
+  it("doesn't mistake a key that moved beyond the goal for a deleted one", () => {
     const { changes } = pastGoal().apply(part(12, 20, 20, 'b'), 100, 0)
     expect(told(changes)).toEqual(['set b@20', 'deleted a@20'])
   })
 
-  it('does not end with the last part of a sender that lacks the rewrites', () => {
+  it("doesn't finish on the last delta from a sender that is missing the rewrites", () => {
     expect(told(pastGoal().apply(part(12, 15, 15), 100, 0).changes)).toEqual(['set e@15'])
   })
 
   it.each([
     [12, ['set b@20', 'deleted a@20']],
     [13, []],
-  ])('continues only if the copy has seen all collected tombstones: gc version %i', (gcVersion, changes) => {
+  ])('only continues if the copy has seen every collected tombstone (GC version %i)', (gcVersion, changes) => {
     expect(told(pastGoal().apply({ ...part(12, 20, 20, 'b'), gcVersion }, 100, 0).changes)).toEqual(changes)
   })
 
-  it('ends no value while the peer stays ahead', () => {
+  it('removes no values while the peer stays ahead', () => {
     const replica = pastGoal()
     for (let version = 20; version < 200; version += 10) replica.apply(part(12, version, version + 10), 100, 0)
     expect(liveMap(replica.entries)).toEqual({ a: 1, b: 2, c: 3, d: 4, e: 190 })
   })
 })
 
-describe('the end of a resync', () => {
+describe('finishing a resync', () => {
   const expiring = (remainingMs: number) => set(3, 'k', 'v', remainingMs)
   const swapWith = (visibleMs: number, stagedMs: number, expiredBefore: boolean) => {
     const deadlines = new ExpiryDeadlines()
@@ -159,13 +162,13 @@ describe('the end of a resync', () => {
     return { replica, deadlines, applied: replica.apply(whole, 100, 0) }
   }
 
-  it('does not restore a value that has expired on this node', () => {
+  it("doesn't restore a value that has already expired on this node", () => {
     const { replica, applied } = swapWith(100, 900, true)
     expect(liveMap(replica.entries)).toEqual({ e: 10 })
     expect(told(applied.changes)).toEqual(['set e@10', 'deleted d@10'])
   })
 
-  it('does not restore a value that expired without a tombstone', () => {
+  it("doesn't restore a value that expired without leaving a tombstone", () => {
     const replica = replicaOf(
       delta({ entries: [expiring(100), deleted(4, 'x')] }),
       delta({ fromVersion: 4, gcVersion: 4 }),
@@ -179,24 +182,27 @@ describe('the end of a resync', () => {
   it.each([
     [100, 900],
     [900, 100],
-  ])('keeps the deadline of a write: %i ms in the old copy, %i ms in the new one', (here, there) => {
+  ])("keeps a value's original %i ms deadline when it's resent with %i ms left", (here, there) => {
     const { replica, deadlines, applied } = swapWith(here, there, false)
     expect(replica.entries.get('k')?.deadlineMs).toBe(here)
     expect(told(applied.changes)).toEqual(['set e@10', 'deleted d@10'])
     expect(deadlines.takeDue(here, Infinity).map(({ entry }) => entry.key)).toEqual(['k'])
   })
 
-  it.each([100, 900])('keeps the visible value if a delta has another one for the same version (%i ms)', (forMs) => {
-    const replica = replicaOf(delta({ entries: [set(1, 'k', 'told', 500), set(4, 'd')] }))
-    const another = set(1, 'k', 'another', forMs)
-    const { changes } = replica.apply(delta({ gcVersion: 6, entries: [another, set(10, 'e')] }), 100, 0)
-    expect(told(changes)).toEqual(['set e@10', 'deleted d@10'])
-    expect(replica.entries.get('k')).toMatchObject({ value: 'told', deadlineMs: 500 })
-  })
+  it.each([100, 900])(
+    'keeps the visible value if a delta has a different one for the same version (TTL %i ms)',
+    (forMs) => {
+      const replica = replicaOf(delta({ entries: [set(1, 'k', 'told', 500), set(4, 'd')] }))
+      const another = set(1, 'k', 'another', forMs)
+      const { changes } = replica.apply(delta({ gcVersion: 6, entries: [another, set(10, 'e')] }), 100, 0)
+      expect(told(changes)).toEqual(['set e@10', 'deleted d@10'])
+      expect(replica.entries.get('k')).toMatchObject({ value: 'told', deadlineMs: 500 })
+    },
+  )
 })
 
-describe('a resync delta whose gc version equals its max version (see chitchat 176, 179)', () => {
-  it('empties the map, and the replica accepts the next write', () => {
+describe('a resync delta whose GC version equals its max version (see chitchat 176, 179)', () => {
+  it('empties the map, and the replica still accepts the next write', () => {
     const replica = replicaOf(delta({ entries: [set(1, 'a'), set(2, 'b')] }))
     const { changes } = replica.apply(delta({ gcVersion: 4, senderMaxVersion: 4 }), 100, 0)
     expect(changes.map(({ key, kind, version }) => [key, kind, version])).toEqual([
@@ -208,7 +214,7 @@ describe('a resync delta whose gc version equals its max version (see chitchat 1
     expect(liveMap(replica.entries)).toEqual({ c: 5 })
   })
 
-  it('completes the replica of a new peer at once', () => {
+  it("completes a new peer's replica immediately", () => {
     const replica = replicaOf(delta({ gcVersion: 4, senderMaxVersion: 4 }))
     expect(replica).toMatchObject({ maxVersion: 4, gcVersion: 4, resync: undefined })
   })

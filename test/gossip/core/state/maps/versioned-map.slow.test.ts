@@ -14,8 +14,8 @@ const entry = (version: number, key: string, kind: Entry['kind'] = 'set', deadli
 
 const since = (map: VersionedMap, version: number): number[] => Array.from(map.since(version), (each) => each.version)
 
-describe('a versioned map', () => {
-  it('keeps the newest entry of each key, in version order', () => {
+describe('VersionedMap', () => {
+  it('keeps the newest entry for each key, in version order', () => {
     const map = new VersionedMap()
     for (const [version, key] of [
       [1, 'a'],
@@ -41,13 +41,13 @@ describe('a versioned map', () => {
     expect(map.live('c', 0)).toBeUndefined()
   })
 
-  it('gives the entries above a version', () => {
+  it('returns the entries newer than a given version', () => {
     const map = new VersionedMap()
     for (let version = 1; version <= 5; version++) map.put(entry(version, `k${version}`))
     expect(since(map, 3)).toEqual([4, 5])
   })
 
-  it('replaces an entry in its place', () => {
+  it('replaces an entry in place', () => {
     const map = new VersionedMap()
     const held = entry(2, 'b', 'set', 50)
     for (const each of [entry(1, 'a'), held, entry(3, 'c')]) map.put(each)
@@ -56,7 +56,7 @@ describe('a versioned map', () => {
     expect(map.holds(held)).toBe(false)
   })
 
-  it('drops tombstones up to the gc version and nothing else', () => {
+  it('drops tombstones up to the GC version, and nothing else', () => {
     const map = new VersionedMap()
     for (const each of [entry(1, 'a', 'deleted'), entry(2, 'b'), entry(3, 'c', 'expired'), entry(4, 'd', 'deleted')]) {
       map.put(each)
@@ -67,7 +67,7 @@ describe('a versioned map', () => {
     expect([map.valueCount, map.tombstoneCount]).toEqual([1, 1])
   })
 
-  it('never drops a key that has been overwritten since', () => {
+  it("doesn't drop a key whose old entry has since been overwritten", () => {
     const map = new VersionedMap()
     const former = entry(1, 'a', 'expired')
     map.put(former)
@@ -77,13 +77,13 @@ describe('a versioned map', () => {
     expect(map.get('a')?.version).toBe(2)
   })
 
-  it('keeps its log at about twice the number of keys', () => {
+  it('keeps its log to about twice the number of keys', () => {
     const map = new VersionedMap()
     for (let version = 1; version <= 10_000; version++) map.put(entry(version, `k${version % 30}`))
     expect(map.depthSince(0)).toBeLessThanOrEqual(2 * 30 + 17)
   })
 
-  it.each([4, 12])('agrees with a plain list of up to %d keys', (keys) => {
+  it.each([4, 12])('behaves like a plain list with up to %d keys', (keys) => {
     const step = fc.record({
       key: fc.constantFrom(...Array.from({ length: keys }, (_, i) => `k${i}`)),
       kind: fc.constantFrom('set', 'deleted', 'expire', 'gc'),

@@ -1,6 +1,6 @@
 import { VersionedMap } from '../../../../../src/gossip/core/state/maps/versioned-map.js'
 
-test('an iteration that pauses for a compaction goes on with the current entries', () => {
+test('a VersionedMap iterator continues with the current entries if the map is compacted mid-iteration', () => {
   const map = new VersionedMap()
   let version = 0
   const write = (key: string) =>

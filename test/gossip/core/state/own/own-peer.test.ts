@@ -27,8 +27,8 @@ const make = (changed: Partial<TombstoneSettings> = {}) => {
 const remove = (own: OwnPeer, key: string, nowMs: number): boolean =>
   own.write({ key, value: undefined, deadlineMs: Infinity, bytes: 5 }, nowMs)
 
-describe('the state of this node', () => {
-  it('counts one version for each write', () => {
+describe('OwnPeer', () => {
+  it('increments its version on each write', () => {
     const { own, write, kinds } = make()
     write('a', 1)
     write('b', 1)
@@ -38,7 +38,7 @@ describe('the state of this node', () => {
     expect(own.maxVersion).toBe(4)
   })
 
-  it('skips an equal value unless one of the two expires', () => {
+  it('skips a write with an unchanged value, unless the old or new value has a TTL', () => {
     const { own, write } = make()
     write('a', { x: [1] })
     expect(write('a', { x: [1] })).toBeUndefined()
@@ -53,7 +53,7 @@ describe('the state of this node', () => {
     ['valueOf', { valueOf: 1 }, { valueOf: 2 }],
     ['toString', { toString: 'a' }, { toString: 'b' }],
     ['constructor', { constructor: { name: 'a' } }, { constructor: { name: 'b' } }],
-  ])('compares values that have a key %s', (_, before, after) => {
+  ])('correctly compares objects that have a property named %s', (_, before, after) => {
     const { own, write } = make()
     write('a', before)
     expect(write('a', structuredClone(before))).toBeUndefined()
@@ -61,7 +61,7 @@ describe('the state of this node', () => {
     expect(own.maxVersion).toBe(2)
   })
 
-  it('writes a deleted key again, and deletes only live keys', () => {
+  it("can set a deleted key again, and ignores deletes of keys that aren't set", () => {
     const { own, write } = make()
     expect(remove(own, 'a', 0)).toBe(false)
     write('a', 1)
@@ -70,7 +70,7 @@ describe('the state of this node', () => {
     expect(write('a', 1)?.version).toBe(3)
   })
 
-  it('uses the new deadline of a key that is set again before it expires', () => {
+  it('uses the new deadline when a key is set again before it expires', () => {
     const { own, write, expireUntil, kinds } = make()
     write('longer', 1, 100)
     write('longer', 1, 300, 50)
@@ -84,20 +84,20 @@ describe('the state of this node', () => {
   })
 })
 
-describe('the tombstones of this node', () => {
-  it('have the size of their key alone', () => {
+describe("OwnPeer's tombstones", () => {
+  it('only count the size of the key, not the old value', () => {
     const { own, expireUntil } = make()
     const bytes = jsonSizes.entry('a', null)
     for (const key of ['a', 'b']) own.write({ key, value: 1, deadlineMs: 100, bytes: 8000 }, 0)
-    own.write({ key: 'b', value: 2, deadlineMs: 50, bytes: 8000 }, 60) // the write expired while it waited
+    own.write({ key: 'b', value: 2, deadlineMs: 50, bytes: 8000 }, 60) // this write expired while it was queued
     expect(own.entries.get('b')).toMatchObject({ kind: 'expired', bytes })
     expireUntil(100)
     expect(own.entries.get('a')).toMatchObject({ kind: 'expired', bytes })
   })
 })
 
-describe('the collection of tombstones by their owner', () => {
-  it('raises the gc version once a tombstone is older than the grace, not before', () => {
+describe("OwnPeer's tombstone collection", () => {
+  it("raises the GC version once a tombstone's grace period is over, and not before", () => {
     const { own, write, kinds } = make()
     write('a', 1)
     remove(own, 'a', 0)
@@ -107,7 +107,7 @@ describe('the collection of tombstones by their owner', () => {
     expect([own.gcVersion, kinds()]).toEqual([2, []])
   })
 
-  it('collects the tombstones of a steady series of deletions in one batch for each half of the grace time', () => {
+  it('runs in one batch per half grace period under a steady stream of deletions', () => {
     const { own, write } = make()
     const collections: number[] = []
     for (let nowMs = 0; nowMs < 3 * graceMs; nowMs += 10) {
@@ -122,7 +122,7 @@ describe('the collection of tombstones by their owner', () => {
     expect(collections).toEqual([1000, 1510, 2020, 2530])
   })
 
-  it('takes along the younger tombstone of an older version', () => {
+  it('also collects a more recent tombstone if it has a lower version', () => {
     const { own, write, expireUntil } = make()
     write('late', 1, 900)
     write('early', 1)
@@ -137,7 +137,7 @@ describe('the collection of tombstones by their owner', () => {
   it.each([
     [0, 1024],
     [2000, 2000],
-  ])('leaves, after ten rounds, a node with %i values %i tombstones', (values, tombstones) => {
+  ])('leaves a node that has %i values with %i tombstones after ten rounds', (values, tombstones) => {
     const { own, write } = make()
     for (let i = 0; i < values + 3000; i++) write(`k${i}`, 1)
     for (let i = 0; i < 3000; i++) remove(own, `k${i}`, 0)
@@ -147,7 +147,7 @@ describe('the collection of tombstones by their owner', () => {
     expect([own.entries.valueCount, own.entries.tombstoneCount]).toEqual([values, tombstones])
   })
 
-  it('keeps at most `maxKeysPerPeer` tombstones of any age, the newest ones', () => {
+  it('keeps only the newest `maxKeysPerPeer` tombstones, regardless of age', () => {
     const { own, write, expireUntil, kinds } = make({ maxKeysPerPeer: 2 })
     for (const key of ['a', 'b', 'c']) {
       write(key, 1)
@@ -159,7 +159,7 @@ describe('the collection of tombstones by their owner', () => {
     expect(kinds()).toEqual(['deleted c@6', 'expired d@7'])
   })
 
-  it('keeps no tombstone for a value that expires below the gc version', () => {
+  it('keeps no tombstone for an expired value whose version is below the GC version', () => {
     const { own, write, expireUntil, kinds } = make()
     write('late', 1, 5000)
     write('early', 1)
@@ -170,7 +170,7 @@ describe('the collection of tombstones by their owner', () => {
     expect(kinds()).toEqual([])
   })
 
-  it('never touches a key that was written again', () => {
+  it('leaves a deleted key alone if it was set again', () => {
     const { own, write, kinds } = make()
     write('a', 1)
     remove(own, 'a', 0)
@@ -180,7 +180,7 @@ describe('the collection of tombstones by their owner', () => {
     expect(own.gcVersion).toBe(0)
   })
 
-  it('collects a backlog a thousand at a time, and keeps up with new tombstones', () => {
+  it('works through a backlog 1,000 at a time, while keeping up with new tombstones', () => {
     const { own, write } = make()
     const addTombstones = (prefix: string, count: number, nowMs: number) => {
       for (let i = 0; i < count; i++) write(`${prefix}${i}`, 1)
@@ -207,8 +207,8 @@ describe('the collection of tombstones by their owner', () => {
   })
 })
 
-describe('this node', () => {
-  it('keeps its entries and their versions in a new generation, so that the change takes no time', () => {
+describe('OwnPeer', () => {
+  it('keeps its entries and their versions when it switches to a new generation', () => {
     const { own, write, expireUntil } = make()
     write('a', 1)
     write('b', 2)
@@ -236,7 +236,7 @@ describe('this node', () => {
     expect(own.gcVersion).toBe(4)
   })
 
-  it('says goodbye with a raised heartbeat', () => {
+  it('increments its heartbeat when it leaves', () => {
     const { own } = make()
     const heartbeat = own.heartbeat
     own.leave(77)
@@ -244,7 +244,7 @@ describe('this node', () => {
   })
 })
 
-test('a node releases the old tombstones if one key is deleted again and again', async () => {
+test('OwnPeer frees obsolete tombstones when the same key is deleted repeatedly', async () => {
   setFlagsFromString('--expose-gc')
   const collectGarbage = runInNewContext('gc') as () => void
   const { own, write } = make()
@@ -253,7 +253,7 @@ test('a node releases the old tombstones if one key is deleted again and again',
     remove(own, 'k', 0)
     return new WeakRef(own.entries.get('k')!)
   })
-  await new Promise(setImmediate) // a WeakRef keeps its target until the current task ends
+  await new Promise(setImmediate) // a WeakRef keeps its target alive until the current task ends
   collectGarbage()
   expect(tombstones.filter((each) => each.deref() !== undefined).length).toBeLessThan(20)
   own.collect(graceMs)

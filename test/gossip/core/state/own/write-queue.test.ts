@@ -9,8 +9,8 @@ const drained = (queue: WriteQueue): unknown[] => {
   return taken
 }
 
-describe('the queue of writes', () => {
-  it('keeps only the latest write of a key, at the position of the first', () => {
+describe('WriteQueue', () => {
+  it('keeps only the latest write for a key, in the position of the first', () => {
     const queue = new WriteQueue()
     queue.put(write('a', 1), undefined)
     queue.put(write('b', 2), undefined)
@@ -23,7 +23,7 @@ describe('the queue of writes', () => {
     expect(queue.size).toBe(0)
   })
 
-  it('returns first the keys whose published value expires soonest', () => {
+  it('prioritizes the keys whose published value expires soonest', () => {
     const queue = new WriteQueue()
     queue.put(write('new', 1), undefined)
     queue.put(write('lasting', 2), Infinity)
@@ -32,7 +32,7 @@ describe('the queue of writes', () => {
     expect(drained(queue).map((taken) => (taken as [string])[0])).toEqual(['soon', 'late', 'new', 'lasting'])
   })
 
-  it('does not starve keys while others are renewed', () => {
+  it("doesn't starve other keys while some are constantly renewed", () => {
     const queue = new WriteQueue()
     for (let i = 0; i < 3; i++) queue.put(write(`lasting ${i}`, i), undefined)
     const taken: string[] = []
@@ -44,7 +44,7 @@ describe('the queue of writes', () => {
     expect(taken.slice(0, 3)).not.toContain('lasting 0') // values that expire soon come first
   })
 
-  it('returns 200,000 writes for about the CPU time that adding them took [slow]', () => {
+  it('dequeues 200,000 writes in less than four times the CPU time it took to enqueue them [slow]', () => {
     const queue = new WriteQueue()
     const cpuUs = (step: (i: number) => unknown): number => {
       const before = process.cpuUsage()
@@ -75,7 +75,7 @@ describe('the queue of writes', () => {
     expect(drained(queue).map((taken) => (taken as [string])[0])).toEqual(['soon', 'between', 'late'])
   })
 
-  it('returns the latest write of each key once, for any sequence of operations', () => {
+  it("returns each key's latest write exactly once, for any sequence of operations", () => {
     const step = fc.record({
       key: fc.constantFrom('a', 'b', 'c', 'd'),
       until: fc.constantFrom(undefined, 10, 20),

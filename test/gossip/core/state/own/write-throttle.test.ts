@@ -1,7 +1,7 @@
 import { VirtualTimeScheduler } from 'rxjs'
 import { stateOn } from '../../support/state.js'
 
-/** A write throttle that has published one write, and lets the next ones wait. */
+/** Creates a write throttle that has published one write and will queue any further ones. */
 const make = () => {
   const clock = new VirtualTimeScheduler()
   const { own, writes: flow, journal } = stateOn(clock)
@@ -11,7 +11,7 @@ const make = () => {
   return { clock, journal, own, flow, offer }
 }
 
-test('the application and the namespaces take turns, each in the order of its writes', () => {
+test('queued writes are released round-robin across the application and namespaces, in order within each', () => {
   const { own, flow, offer } = make()
   for (const key of ['\0big/1', '\0big/2', '\0big/3', '\0small/1', 'a', 'b']) offer(key)
   flow.release()
@@ -19,7 +19,7 @@ test('the application and the namespaces take turns, each in the order of its wr
   expect(published).toEqual(['first', 'big/1', 'small/1', 'a', 'big/2', 'b', 'big/3'])
 })
 
-test('a write does not overtake those that are still waiting after the limit has ended', () => {
+test("a new write doesn't overtake writes that are still queued after the limit is lifted", () => {
   const { own, flow, offer } = make()
   for (const key of 'abc') offer(key)
   expect(flow.release(1)).toBe(true)
@@ -28,7 +28,7 @@ test('a write does not overtake those that are still waiting after the limit has
   expect([...own.entries].map(({ key }) => key)).toEqual(['first', 'a', 'b', 'c', 'd'])
 })
 
-test('a write that expires while it waits is reported, although it publishes nothing', () => {
+test('a write that expires in the queue emits an own-update, even though nothing is published', () => {
   const { clock, journal, flow } = make()
   flow.write({ key: 'lease', value: 1, deadlineMs: 1000, bytes: 10 })
   clock.frame = 1000
@@ -36,7 +36,7 @@ test('a write that expires while it waits is reported, although it publishes not
   expect(journal.take()).toContainEqual({ kind: 'own-update', key: 'lease', isSet: false })
 })
 
-test('pressure is emitted at once when writes begin and cease to wait', () => {
+test('pressure is emitted immediately when writes start queuing and when the queue empties', () => {
   const { journal, flow, offer } = make()
   const toldBy = (happens: () => void): (number | undefined)[] => {
     happens()
@@ -48,7 +48,7 @@ test('pressure is emitted at once when writes begin and cease to wait', () => {
   expect(toldBy(() => flow.release())).toEqual([0])
 })
 
-test('a pull publishes waiting writes until they exceed its window', () => {
+test('a pull publishes queued writes until they overflow its window', () => {
   const { own, flow, offer } = make()
   for (const key of 'abcdefgh') offer(key)
   flow.fillWindow(0, 35)
@@ -57,7 +57,7 @@ test('a pull publishes waiting writes until they exceed its window', () => {
   expect(own.maxVersion).toBe(4)
 })
 
-test('the wanted rate follows a steady write rate, and falls to 0 when the writes stop', () => {
+test('wantedPerSecond tracks a steady write rate, and drops to 0 when the writes stop', () => {
   const { clock, flow, offer } = make()
   for (; clock.frame < 30_000; clock.frame += 20) offer(`k${clock.frame}`)
   expect(flow.pressure.wantedPerSecond).toBeCloseTo(50, 0)

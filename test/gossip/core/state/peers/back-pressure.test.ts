@@ -18,7 +18,7 @@ const node = () => {
   return { state, b, declineAt, declinedAt }
 }
 
-describe('peers whose state did not fit', () => {
+describe("peers whose state doesn't fit", () => {
   it('are declined for twice as long each time, up to 16 rounds', () => {
     const { declineAt, declinedAt } = node()
     const offeredSeconds: number[] = []
@@ -30,7 +30,7 @@ describe('peers whose state did not fit', () => {
     expect(offeredSeconds).toEqual([0, 1, 3, 7, 15, 31, 47, 63])
   })
 
-  it('are not declined for longer because of deltas in between', () => {
+  it("don't have their backoff extended by deltas that arrive during it", () => {
     const { declineAt, declinedAt } = node()
     for (let ms = 0; ms < 1000; ms += 100) declineAt(ms)
     expect([999, 1000].map(declinedAt)).toEqual([['a'], []])

@@ -17,7 +17,7 @@ const covering = (forgotten: ForgottenPeers, name: string, generation = 5, heart
   forgotten.lastKnown({ name, generation, heartbeat })
 const covers = (...word: Parameters<typeof covering>) => covering(...word) !== undefined
 
-describe('the memory of forgotten peers', () => {
+describe('ForgottenPeers', () => {
   it('matches gossip about a forgotten peer unless the gossip is newer', () => {
     const forgotten = memoryOf(10)
     forgotten.remember(life('p'), 0)
@@ -27,7 +27,7 @@ describe('the memory of forgotten peers', () => {
     expect(covers(forgotten, 'q', 1, 1)).toBe(false)
   })
 
-  it('keeps nothing but name, address, generation, heartbeat and status', () => {
+  it("only stores a peer's name, address, generation, heartbeat and status", () => {
     const forgotten = memoryOf(10)
     forgotten.remember({ ...life('p'), ...{ entries: 'heavy' } }, 0)
     expect(covering(forgotten, 'p')).toEqual(life('p'))
@@ -39,7 +39,7 @@ describe('the memory of forgotten peers', () => {
     expect(['a', 'b', 'c'].map((name) => covering(forgotten, name)?.name)).toEqual(['a', undefined, 'c'])
   })
 
-  it('drops the records that are twice `failedGraceMs` old, but keeps the latest 256', () => {
+  it("drops records once they're twice as old as `failedGraceMs`, but keeps the latest 256", () => {
     const forgotten = memoryOf(1000)
     const names = Array.from({ length: 300 }, (_, i) => `p${i}`)
     const kept = () => names.filter((name) => covers(forgotten, name))
@@ -49,7 +49,7 @@ describe('the memory of forgotten peers', () => {
     expect(kept()).toEqual(names.slice(-255))
   })
 
-  it('drops a peer that returns', () => {
+  it("removes a peer's record on delete, even if the peer is named __proto__", () => {
     const forgotten = memoryOf(2)
     forgotten.remember(life('__proto__'), 0)
     forgotten.delete('__proto__')

@@ -8,7 +8,7 @@ import { meet, stateOn } from '../../support/state.js'
 const shown = (replica: Replica): unknown => [replica.maxVersion, replica.gcVersion, liveMap(replica.entries)]
 
 describe('a replica', () => {
-  it('applies a delta that continues it', () => {
+  it('applies a delta that continues from its current version', () => {
     const replica = replicaOf(delta({ entries: [set(1, 'a'), set(3, 'b')] }))
     const applied = replica.apply(delta({ fromVersion: 3, entries: [deleted(4, 'a'), set(5, 'c')] }), 10, 0)
     expect(applied.changes.map(({ kind, key, version, previous }) => [kind, key, version, previous])).toEqual([
@@ -28,7 +28,7 @@ describe('a replica', () => {
       'one with a gc version above the local max that does not start at 0',
       { fromVersion: 3, gcVersion: 5, entries: [set(6, 'c')] },
     ],
-  ])('ignores a delta that is old or out of order: %s', (_, parts) => {
+  ])('ignores an old or out-of-order delta: %s', (_, parts) => {
     const replica = replicaOf(delta({ entries: [set(1, 'a'), set(3, 'b')] }))
     const before = shown(replica)
     const applied = replica.apply(delta(parts), 10, 0)
@@ -43,28 +43,28 @@ describe('a replica', () => {
     expect(liveMap(replica.entries)).toEqual({ a: 4, b: 3 })
   })
 
-  it('is complete up to the last entry of a delta that was cut', () => {
+  it('only advances to the last entry of a truncated delta', () => {
     const replica = replicaOf(delta({ entries: [set(1, 'a'), set(2, 'b')], toVersion: 2, senderMaxVersion: 9 }))
     expect(replica.maxVersion).toBe(2)
   })
 
-  it('drops tombstones only when the gc version rises', () => {
+  it('only drops tombstones when the GC version rises', () => {
     const replica = replicaOf(delta({ entries: [set(1, 'a'), deleted(2, 'b'), expired(3, 'c'), deleted(4, 'd')] }))
     expect(replica.entries.size).toBe(4)
     expect(replica.apply(delta({ fromVersion: 4, gcVersion: 3 }), 10, 0)).toMatchObject({ changes: [] })
     expect([...replica.entries].map(({ key }) => key)).toEqual(['a', 'd'])
   })
 
-  it('emits nothing for the tombstone of an unknown key', () => {
+  it("emits nothing for an unknown key's tombstone", () => {
     const replica = replicaOf(delta())
     expect(replica.apply(delta({ entries: [deleted(1, 'a'), expired(2, 'b')] }), 10, 0).changes).toEqual([])
   })
 })
 
-describe('an expiring entry of a replica', () => {
+describe('a replica entry with a TTL', () => {
   const expiring: DeltaEntry = set(2, 'k', 'v', 500)
 
-  it('counts the remaining time from the arrival, and keeps the version in the tombstone', () => {
+  it('counts its TTL from when it arrives, and keeps its version when it becomes a tombstone', () => {
     const state = stateOn(new VirtualTimeScheduler())
     const replica = meet(state, 'p', { entries: [set(1, 'a')] })
     replica.apply(delta({ fromVersion: 1, entries: [expiring] }), 10, 1000)
@@ -75,7 +75,7 @@ describe('an expiring entry of a replica', () => {
     expect(replica.maxVersion).toBe(2)
   })
 
-  it('leaves a tombstone that takes no more room than one of a deletion', () => {
+  it("leaves a tombstone no larger than a deletion's", () => {
     const large = 'x'.repeat(8000)
     const replica = replicaOf(delta({ entries: [set(1, 'a', large, 100), deleted(2, 'b')] }))
     replica.copy.expire(replica.entries.get('a')!)
@@ -83,7 +83,7 @@ describe('an expiring entry of a replica', () => {
     expect(replica.entries.bytes).toBe(2 * deleted(2, 'b').bytes)
   })
 
-  it('leaves no tombstone if the gc version covers it', () => {
+  it('leaves no tombstone if its version is at or below the GC version', () => {
     const replica = replicaOf(delta({ entries: [expiring, set(3, 'b')] }), delta({ fromVersion: 3, gcVersion: 3 }))
     expect(replica.copy.expire(replica.entries.get('k')!)).toMatchObject({ kind: 'expired', version: 2 })
     expect(replica.entries.get('k')).toBeUndefined()
@@ -91,7 +91,7 @@ describe('an expiring entry of a replica', () => {
 })
 
 describe('a replica', () => {
-  it('refuses new keys at the limit of keys, but updates existing keys', () => {
+  it('rejects new keys at the key limit, but still updates existing ones', () => {
     const replica = replicaOf(delta())
     const full = delta({ entries: [set(1, 'a'), set(2, 'b'), set(3, 'c'), set(4, 'a', 'new')] })
     const applied = replica.apply({ ...full, entries: full.entries.slice(1) }, 1, 0)
@@ -101,14 +101,14 @@ describe('a replica', () => {
     expect(liveMap(replica.entries)).toEqual({ b: 'new' })
   })
 
-  it('drops collected tombstones before it checks the limit', () => {
+  it('drops collected tombstones before checking the key limit', () => {
     const replica = replicaOf(delta({ entries: [set(1, 'a'), set(2, 'b'), deleted(3, 'c')] }))
     const applied = replica.apply(delta({ fromVersion: 3, gcVersion: 3, entries: [set(4, 'd')] }), 3, 0)
     expect([applied.overKeyLimit, replica.maxVersion, replica.gcVersion]).toEqual([false, 4, 3])
     expect(liveMap(replica.entries)).toEqual({ a: 1, b: 2, d: 4 })
   })
 
-  it('enforces the limit of keys during a resync', () => {
+  it('enforces the key limit during a resync', () => {
     const replica = replicaOf(delta())
     const whole = delta({ gcVersion: 1, entries: [set(2, 'a'), set(3, 'b'), set(4, 'c')] })
     const applied = replica.apply(whole, 2, 0)
@@ -116,7 +116,7 @@ describe('a replica', () => {
     expect(applied.overKeyLimit).toBe(true)
   })
 
-  it('has a digest row with its versions, its status and the age of a failure', () => {
+  it('produces a digest row with its versions, its status and the time since it failed', () => {
     const replica = replicaOf(delta({ entries: [set(4, 'a')] }), delta({ fromVersion: 4, gcVersion: 2 }))
     expect(digestRowOf(replica, 50)).toMatchObject({ maxVersion: 4, gcVersion: 2, status: 'alive', ageMs: 0 })
     replica.status = 'failed'

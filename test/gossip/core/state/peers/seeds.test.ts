@@ -16,7 +16,7 @@ const make = (...names: readonly string[]) => {
 }
 const named = (name: string) => ({ name, address: addressOf(name) })
 
-/** The time and host of each attempt while no seed answers, at least 100 ms apart. */
+/** Tries the seeds at least 100 ms apart with none of them answering, and returns each attempt's time and host. */
 const attempts = ({ seeds, pickAt, seed }: ReturnType<typeof make>, untilMs: number): [number, string][] => {
   const asked: [number, string][] = []
   for (let nowMs = 0; nowMs <= untilMs; nowMs = Math.max(nowMs + 100, seeds.backoffEndsMs)) {
@@ -29,18 +29,18 @@ const attempts = ({ seeds, pickAt, seed }: ReturnType<typeof make>, untilMs: num
 }
 
 describe('seeds', () => {
-  it('are asked in turn, each before any of them is asked again', () => {
+  it('are each tried once before any of them is retried', () => {
     const asked = attempts(make('a', 'b', 'c', 'd'), 350)
     expect(asked.map(([ms]) => ms)).toEqual([0, 100, 200, 300])
     expect(asked.map(([, host]) => host).sort()).toEqual(['a', 'b', 'c', 'd'])
   })
 
-  it('are retried without end, with an exponential backoff up to a limit', () => {
+  it('are retried indefinitely, with a capped exponential backoff', () => {
     const times = attempts(make('a'), 20_000).map(([ms]) => ms)
     expect(times).toEqual([0, 250, 750, 1750, 3750, 7750, 11_750, 15_750, 19_750])
   })
 
-  it('can be asked again at once when they answer', () => {
+  it('can be tried again immediately after they answer', () => {
     const { pickAt, seed } = make('a')
     for (const ms of [0, 250, 750]) seed('a').asked(ms)
     expect(pickAt(800)).toBeUndefined()
@@ -63,7 +63,7 @@ describe('seeds', () => {
     expect(pickAt(0)).toBe('a')
   })
 
-  it('that lead to this node itself are asked again within 2 s, however often that happens', () => {
+  it('that point back to this node keep being retried at least every 2 s', () => {
     const node = make('service')
     node.seed('service').isSelf = true
     expect(attempts(node, 10_000).map(([ms]) => ms)).toEqual([0, 250, 750, 1750, 3750, 5750, 7750, 9750])

@@ -19,7 +19,7 @@ const suspicionOf = (reporter: string): Suspicion => {
   return suspicion
 }
 
-test('the silence of a new peer is not suspicious after 6 s, and is after 7 s', () => {
+test('a new peer counts as silent after 7 s without a heartbeat, but not after 6 s', () => {
   const clock = new VirtualTimeScheduler()
   const state = stateOn(clock)
   const peer = meet(state, 'p')
@@ -30,13 +30,13 @@ test('the silence of a new peer is not suspicious after 6 s, and is after 7 s', 
   expect([6000, 7000].map(isSilentAt)).toEqual([false, true])
 })
 
-test('a failure reports the silence in whole milliseconds', () => {
+test('a failure event rounds silentForMs to whole milliseconds', () => {
   const state = stateOn(new VirtualTimeScheduler())
   declareFailed(state, meet(state, 'p'), 12.5, 8499.600000023842)
   expect(takeEvents(state)).toMatchObject([{ kind: 'joined' }, { kind: 'failed', phi: 12.5, silentForMs: 8500 }])
 })
 
-test('a peer that was introduced as failed becomes visible with its first new heartbeat', () => {
+test('a peer first heard of as failed only emits `joined` once its heartbeat advances', () => {
   const state = stateOn(new VirtualTimeScheduler())
   const peer = meet(state, 'p', { status: 'failed' })
   expect(takeEvents(state)).toEqual([])
@@ -60,7 +60,7 @@ test('at `maxPeers`, new peers evict those that left, then failed ones, and neve
   expect(state.peers.get('e')).toBeUndefined()
 })
 
-test('a heartbeat that does not refute the suspicion does not end a failure, as it may be older', () => {
+test('a failed peer only recovers when its heartbeat is high enough to refute the suspicion', () => {
   const state = stateOn(new VirtualTimeScheduler())
   const peer = meet(state, 'p', { heartbeat: 10 })
   Object.assign(peer.liveness, { suspicion: suspicionOf('q') })
@@ -69,7 +69,7 @@ test('a heartbeat that does not refute the suspicion does not end a failure, as 
   expect(changes).toEqual([[], ['refuted', 'recovered']])
 })
 
-test('phi adds up the silence, the failed probes, and a suspicion from another node', () => {
+test("phi is the sum of the evidence from silence, failed probes and another node's suspicion", () => {
   const state = stateOn(new VirtualTimeScheduler())
   const peer = meet(state, 'p', { heartbeat: 10 })
   const before = phiOf(state, peer)

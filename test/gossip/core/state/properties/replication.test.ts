@@ -5,7 +5,7 @@ import { step, Story, type Step } from './story.js'
 
 const steps = fc.array(step, { minLength: 40, maxLength: 120, size: 'max' })
 
-/** Plays random stories. `check` sees each of them at its end. */
+/** Runs random sequences of steps, calling `check` on each story once it has finished. */
 const forAllStories = (check: (story: Story) => void, parameters = {}): void =>
   fc.assert(
     fc.property(steps, (all) => {
@@ -16,7 +16,7 @@ const forAllStories = (check: (story: Story) => void, parameters = {}): void =>
     { numRuns: 100, ...parameters },
   )
 
-describe('under any interleaving of writes, expiry, collection, cuts, loss, repetition and reordering', () => {
+describe('under any mix of writes, expiry, GC, truncation, loss, duplication and reordering,', () => {
   it('versions never decrease', () => {
     fc.assert(
       fc.property(steps, (all) => {
@@ -26,7 +26,7 @@ describe('under any interleaving of writes, expiry, collection, cuts, loss, repe
           story.take(each)
           return [...story.copies.values()].every(({ replica }) => {
             const { resync, maxVersion } = replica
-            // A story has fewer than 1,000 versions, so one number orders the pairs of goal and progress.
+            // A story has fewer than 1,000 versions, so (goal, progress) can be packed into one comparable number.
             const position = 1000 * (resync?.goal ?? maxVersion) + (resync?.maxVersion ?? maxVersion)
             const before = positions.get(replica) ?? 0
             positions.set(replica, position)
@@ -37,7 +37,7 @@ describe('under any interleaving of writes, expiry, collection, cuts, loss, repe
     )
   })
 
-  it('the versions of a copy keep their order, also at its limit of keys and after the node has stopped waiting', () => {
+  it("a copy's version invariants hold, even at its key limit or after it gives up waiting", () => {
     const isOrdered = ({ wholeVersion, gcVersion, maxVersion, resync }: Readonly<ReplicaMap>): boolean => {
       if (wholeVersion > maxVersion) return false
       if (resync === undefined) return gcVersion <= maxVersion
@@ -56,10 +56,10 @@ describe('under any interleaving of writes, expiry, collection, cuts, loss, repe
     )
   })
 
-  it("after calm exchanges every replica's live map equals its owner's", () => {
+  it("every replica converges on its owner's values once exchanges are reliable", () => {
     const syncs = [1, 2, 3].flatMap((to) => Array<Step>(8).fill({ kind: 'sync', from: 0, to }))
     forAllStories((story) => {
-      // A value that arrived late expires late by the same delay.
+      // Advance past every deadline, because a value that arrived late also expires late.
       for (const each of [...syncs, { kind: 'advance', ms: 100_000 } as const]) story.take(each)
       const { generation, maxVersion, gcVersion, entries } = story.owner
       for (const { replica } of story.copies.values()) {
@@ -69,7 +69,7 @@ describe('under any interleaving of writes, expiry, collection, cuts, loss, repe
     })
   })
 
-  it('updates come in version order, each once, and folding them gives the map [slow]', () => {
+  it('updates are emitted once each, in version order, and replaying them rebuilds the map [slow]', () => {
     forAllStories(({ copies }) => {
       for (const { replica, changes } of copies.values()) {
         const versions = changes.filter(({ kind }) => kind !== 'expired').map(({ version }) => version)
@@ -81,7 +81,7 @@ describe('under any interleaving of writes, expiry, collection, cuts, loss, repe
     })
   })
 
-  it('replicas show only values that the owner wrote, and a removed key returns only with a newer write', () => {
+  it('replicas only show values that the owner wrote, and a removed key only returns with a newer write', () => {
     forAllStories(({ copies, written }) => {
       for (const { replica, changes } of copies.values()) {
         const writes = changes.filter(({ kind }) => kind === 'set')
@@ -91,7 +91,7 @@ describe('under any interleaving of writes, expiry, collection, cuts, loss, repe
     })
   })
 
-  it('the generated stories cover all of these faults', () => {
+  it('the generated stories include resyncs, truncation, deletions, expiries and restarts', () => {
     const seen = { resync: 0, cut: 0, deleted: 0, expired: 0, restarted: 0 }
     forAllStories(
       ({ copies, sent }) => {

@@ -11,13 +11,13 @@ import { jsonSizes } from '../../../../../src/gossip/network/wire/peer-state.js'
 import { addressOf, delta, replicaOf } from '../../support/make.js'
 import { generationAt, testSettings } from '../../support/settings.js'
 
-/** One thing that happens to an owner and its replicas. Node 0 is the owner. */
+/** One event in a story about an owner and its replicas. Node 0 is the owner. */
 export type Step =
   | { readonly kind: 'set'; readonly key: string; readonly size: number; readonly expiresInMs: number }
   | { readonly kind: 'delete'; readonly key: string }
   | { readonly kind: 'advance'; readonly ms: number }
   | { readonly kind: 'collect' | 'restart' }
-  /** `send` puts a delta in transit, and `sync` delivers one at once. */
+  /** `send` puts a delta in transit, whereas `sync` delivers it immediately. */
   | { readonly kind: 'send' | 'sync'; readonly from: number; readonly to: number }
   | { readonly kind: 'deliver' | 'repeat' | 'lose'; readonly index: number }
 
@@ -43,7 +43,7 @@ export const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 1, arbitrary: fc.constant<Step>({ kind: 'restart' }) },
 )
 
-/** Room for one or two entries. */
+/** The byte budget for a delta, which fits one or two entries. */
 const deltaBytes = 500
 
 /** A replica, and the changes that its subscribers have seen. */
@@ -52,11 +52,14 @@ export interface Copy {
   readonly changes: EntryChange[]
 }
 
-/** An owner and three replicas. Their deltas are lost, repeated and reordered, as happens across several connections. */
+/**
+ * Simulates an owner and three replicas whose deltas can be lost, duplicated and reordered, as they can be across
+ * multiple connections.
+ */
 export class Story {
   owner = ownerOf(0)
   readonly copies = new Map<number, Copy>()
-  /** Every value that was ever written, by generation and version. */
+  /** Every value ever written, keyed by generation and version. */
   readonly written = new Map<string, { readonly key: string; readonly value: string }>()
   /** Every delta that was sent. */
   readonly sent: Delta[] = []
@@ -109,7 +112,7 @@ export class Story {
       changes.push(...due(replica).flatMap((entry) => replica.copy.expire(entry) ?? []))
   }
 
-  /** The delta that one node sends for the digest row of another. */
+  /** Builds the delta that node `from` would send in response to node `to`'s digest row. */
   #pack(from: number, to: number): Delta | undefined {
     const source = from === 0 ? this.owner : this.copies.get(from)?.replica
     if (source === undefined || to === 0 || to === from) return undefined
