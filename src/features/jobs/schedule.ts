@@ -43,7 +43,8 @@ export class Schedule {
     const timeFields = fields.slice(0, fields.length > 5 ? 3 : 2)
     this.#hasFixedTimes = timezone !== 'UTC' && !timeFields.some((field) => wildcard.test(field))
     try {
-      this.#offsetAt(0)
+      // UTC needs no check, and loading the time zone data blocks the event loop.
+      if (timezone !== 'UTC') this.#offsetAt(0)
     } catch (cause) {
       const message = `option "timezone" must be an IANA name like "Europe/Berlin", not ${show(timezone)}`
       throw new ConfigError(message, { cause })

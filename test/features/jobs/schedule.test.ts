@@ -73,3 +73,13 @@ test("after() and catchUp() agree on the run times no matter when they're called
     { numRuns: 40 },
   )
 })
+
+test("a UTC schedule doesn't load the time zone data", () => {
+  const formats = jest.spyOn(Intl, 'DateTimeFormat')
+  try {
+    expect(new Schedule('0 3 * * *', 'UTC', 0).after(0)).toBe(3 * hourMs)
+    expect(formats).not.toHaveBeenCalled()
+  } finally {
+    formats.mockRestore()
+  }
+})
