@@ -1,5 +1,5 @@
 import { SimulatedCluster } from 'grapevine-rx/testing'
-import { timer } from 'rxjs'
+import { Subject, timer } from 'rxjs'
 import { Peers } from '../../../src/integrations/gossiper/peers.js'
 
 /**
@@ -120,4 +120,17 @@ describe('peer_failed and peer_alive', () => {
     cluster.advanceBy(30_000)
     expect(peers.names('alive')).toEqual(['seed:7000'])
   })
+})
+
+test('only the last 16,384 forgotten peers get peer_alive when they return, and older ones get new_peer', () => {
+  const membership$ = new Subject<{ kind: string; peer: string }>()
+  const gateway = Object.defineProperty(new SimulatedCluster().start('gateway'), 'membership$', { value: membership$ })
+  let lastEvent: string | undefined
+  new Peers([], (event) => (lastEvent = event)).follow(gateway)
+  const eventAfter = (kind: string, port: number) => {
+    membership$.next({ kind, peer: `worker:${port}` })
+    return lastEvent
+  }
+  for (let port = 1; port <= 16_385; port++) for (const kind of ['joined', 'left', 'forgotten']) eventAfter(kind, port)
+  expect([eventAfter('joined', 1), eventAfter('joined', 2)]).toEqual(['new_peer', 'peer_alive'])
 })
