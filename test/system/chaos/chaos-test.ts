@@ -96,9 +96,9 @@ const tableOf = (outcomes: readonly Outcome[]): string =>
     [
       'event',
       'failed requests',
-      'lost or doubled chat messages',
-      'skipped or doubled jobs',
-      'lost or doubled likes',
+      'lost or duplicated chat messages',
+      'skipped or duplicated jobs',
+      'lost or duplicated likes',
       'wrong flags or presence afterwards',
       'slowest request',
     ],

@@ -16,7 +16,7 @@ export interface ChaosEvent {
 
 const pauseMs = 8000
 const wrongKeyMs = 10_000
-const titles: Readonly<Record<Role, string>> = { web: 'a web process', worker: 'the worker of the job' }
+const titles: Readonly<Record<Role, string>> = { web: 'a web process', worker: 'the job runner' }
 
 export const rollingDeploy = (title: string, times: number): ChaosEvent => ({
   title,
@@ -54,7 +54,7 @@ export const kill = (role: Role): ChaosEvent => ({
 })
 
 export const wrongKey: ChaosEvent = {
-  title: 'two pods with a wrong key',
+  title: 'two pods with the wrong key',
   run: async (deployment) => {
     const pods = (['web', 'worker'] as const).map((role) => deployment.spawn(role, { hasWrongKey: true }))
     const isServing = (pod: Pod): boolean =>

@@ -77,4 +77,4 @@ export const observe = async (
 }
 
 export const cellOf = ({ total, own, others }: Count): string =>
-  `${others.length} of ${total}${own === 0 ? '' : ` (and ${own} of its own)`}`
+  `${others.length} of ${total}${own === 0 ? '' : ` (plus ${own} excused)`}`

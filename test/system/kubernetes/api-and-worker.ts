@@ -16,7 +16,7 @@ const deployments = ['deploy/invoices-worker', 'deploy/invoices-api']
 
 export const apiAndWorker: KubernetesEvent = {
   name: 'api-and-worker',
-  title: 'rollouts of an api and a worker',
+  title: 'API and worker rollouts',
   project: 'invoices',
   hasOwnUsers: true,
   prepare: () => buildImage('invoices', /image: (.*)/.exec(fromDeploysGuide('# invoices.yaml'))![1]!),
@@ -29,7 +29,7 @@ export const apiAndWorker: KubernetesEvent = {
       const failures = answers.filter((answer) => !answer.startsWith('invoice from '))
       const lines = logs().filter(({ pod }) => pod.startsWith('invoices-'))
       assert.deepEqual([...failures, ...warningsSince(lines, startMs)], [])
-      return 'complete, and no request fails'
+      return 'completes with no failed requests'
     } finally {
       await shell('kubectl delete --filename=invoices/invoices.yaml --ignore-not-found --cascade=foreground')
     }

@@ -109,7 +109,7 @@ const version = /v(\d+\.\d+)/.exec(await shell('kubelet --version'))![1]!
 const footnote =
   `Measured with \`npm run test:kubernetes\` ${measuredAt} (Kubernetes ${version}, ` +
   `three kubelets on ${availableParallelism()} cores). ` +
-  `The first start took ${firstStartSeconds} s behind a DNS cache of ${dnsCacheSeconds} s.`
+  `The first start took ${firstStartSeconds} s, with DNS results cached for ${dnsCacheSeconds} s.`
 const resultsPage = 'docs/internals/kubernetes-results.md'
 for (const [group, members] of Object.entries(groups)) {
   const table = members.filter((event) => rows.has(event)).map((event) => rows.get(event)!)

@@ -121,7 +121,7 @@ const switchedOff: KubernetesEvent = {
     await delay(70_000) // long enough for Kubernetes to notice the loss
     await victim.replace()
     await untilSixAreReady()
-    return 'goes on'
+    return 'keeps serving'
   },
 }
 
@@ -145,7 +145,7 @@ const cutOff: KubernetesEvent = {
     // The returning pods take their keys back under load. Prometheus needs up to 30 s to scrape their errors and fire its alert,
     // which would otherwise count against the next event.
     await delay(35_000)
-    return 'goes on'
+    return 'keeps serving'
   },
 }
 
@@ -160,7 +160,7 @@ const earlySigterm: KubernetesEvent = {
     const startMs = Date.now()
     await untilPods('the new pod has ended', ({ length }) => length === 3)
     assert.ok(Date.now() - startMs < 15_000, 'the pod has missed its SIGTERM')
-    return 'ends at once'
+    return 'exits promptly'
   },
 }
 

@@ -76,7 +76,7 @@ class Soak {
       before,
       during,
       after,
-      checked: `${requests} requests, ${deliveries} deliveries of chat messages, ${runs} runs of the job and the leases: ${damage.length} went wrong.`,
+      checked: `Checked ${requests} requests, ${deliveries} chat message deliveries, ${runs} job runs and the leases, and found ${damage.length} problems.`,
       damage,
     }
   }

@@ -30,7 +30,7 @@ export interface Result {
 const measures = [
   { key: 'heapBytes', title: 'heap', show: megabytes },
   { key: 'handles', title: 'handles', show: digits },
-  { key: 'bytesPerSecond', title: 'traffic a second', show: kilobytes },
+  { key: 'bytesPerSecond', title: 'traffic per second', show: kilobytes },
 ] as const
 
 /** The most that departed pods may cost. Handles have no such limit, because clients gather at the pods that stay. */

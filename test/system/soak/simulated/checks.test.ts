@@ -34,7 +34,7 @@ test('a transfer fails above 1.1 times its early hour, and if it could not be me
     growthOf([early, early, early, early, { ...early, ...last }]).map(({ title }) => title)
   expect(failures({ traffic: 109 })).toEqual([])
   expect(failures({ traffic: 111 })).toEqual(['traffic'])
-  expect(failures({ copy: NaN })).toEqual(['copy of a new pod'])
+  expect(failures({ copy: NaN })).toEqual(['initial sync'])
 })
 
 test('the heap fails from the third hour on if it has grown by more than 250 kB, however large it is', () => {

@@ -62,7 +62,7 @@ export class Soak {
     return paragraphs(
       `**${this.flags.hours} simulated hours ${this.flags.store ? 'with' : 'without'} a store: ${replacements} replaced pods, ${crashes} crashes, ${visitors} visitors**`,
       tableOf(hours),
-      `${this.#events.explained} events had a cause. A minute without load cost ${kilobytes(idleBefore)} before and ${kilobytes(idleAfter)} afterwards (ratio ${idleCost}). Measured with \`${commandOf(this.flags)}\` on Node ${parseInt(process.versions.node)}, in ${cpuSeconds()} s of CPU.`,
+      `${this.#events.explained} events were accounted for. Idle traffic per minute was ${kilobytes(idleBefore)} before and ${kilobytes(idleAfter)} afterwards (ratio ${idleCost}). Measured with \`${commandOf(this.flags)}\` on Node ${parseInt(process.versions.node)}, in ${cpuSeconds()} s of CPU.`,
     )
   }
 

@@ -13,7 +13,7 @@ const maxHeapGrowthBytes = 250_000
 /** A map keeps each tombstone for an hour, so the measures that contain its entries rise until the second hour. */
 const measures = [
   { key: 'traffic', title: 'traffic', earlyHour: 1, limitOf: aTenthMore },
-  { key: 'copy', title: 'copy of a new pod', earlyHour: 2, limitOf: aTenthMore },
+  { key: 'copy', title: 'initial sync', earlyHour: 2, limitOf: aTenthMore },
   { key: 'store', title: 'store traffic', earlyHour: 2, limitOf: aTenthMore },
   { key: 'feed', title: 'feed', earlyHour: 2, limitOf: aTenthMore },
   { key: 'heap', title: 'heap', earlyHour: 2, limitOf: (earlyBytes: number) => earlyBytes + maxHeapGrowthBytes },
@@ -49,5 +49,5 @@ export const tableOf = (hours: readonly Usage[]): string => {
       const growths = [last, Math.max(...later)].map((bytes) => describeGrowth(early, bytes))
       return [title, `${megabytes(early)} in hour ${earlyHour}`, megabytes(last), ...growths]
     })
-  return markdown(['', 'early hour', `hour ${hours.length}`, 'growth', 'highest growth of any hour'], rows)
+  return markdown(['', 'baseline', `hour ${hours.length}`, 'growth', 'peak growth'], rows)
 }
