@@ -140,7 +140,7 @@ export interface Sent {
   readonly message: Message
 }
 
-/** A simulated cluster whose nodes have short names, such as `a`, and are recorded. */
+/** A simulated cluster of `RecordedNode`s with short names, such as `a`. */
 export class RecordedCluster extends SimulatedCluster<Values> {
   constructor(settings: FlatOptions = {}, options: SimulatedClusterOptions<Values> = {}) {
     super({ ...options, settings })
@@ -150,12 +150,12 @@ export class RecordedCluster extends SimulatedCluster<Values> {
     return this.scheduler.now()
   }
 
-  /** Starts a node, by default on the host of its name. */
+  /** Starts a recorded node. Its host defaults to its name. */
   add(name: string, { host = name, ...plan }: NodeOptions<Values> & { readonly host?: string } = {}): RecordedNode {
     return new RecordedNode(this, host, { ...plan, options: { name, ...plan.options } })
   }
 
-  /** Starts nodes, and lets five seconds pass, in which they must find each other. */
+  /** Starts the named nodes, advances five seconds, and checks that they've all found each other. */
   join<const N extends readonly string[]>(...names: N): { -readonly [I in keyof N]: RecordedNode } {
     const nodes = names.map((name) => this.add(name))
     this.advanceBy(5000)
@@ -163,21 +163,21 @@ export class RecordedCluster extends SimulatedCluster<Values> {
     return nodes as { -readonly [I in keyof N]: RecordedNode }
   }
 
-  /** Lets time pass until the condition holds, and returns that time. Throws after `withinMs`. */
+  /** Advances time until the condition holds, and returns how long that took. Throws after `withinMs`. */
   until(condition: () => boolean, withinMs: number, stepMs?: number): number {
     const tookMs = this.runUntil(condition, withinMs, stepMs)
     if (tookMs === undefined) throw new Error(`not within ${withinMs} ms: ${condition.toString()}`)
     return tookMs
   }
 
-  /** Records the messages that are sent from now on, until the next tap. */
+  /** Records every message sent from now on, until another `network.tap` call replaces the listener. */
   recordMessages(): Sent[] {
     const sent: Sent[] = []
     this.network.tap((message, from, to) => void sent.push({ atMs: this.nowMs, from: from.host, to: to.host, message }))
     return sent
   }
 
-  /** Lets time pass, and returns the messages of that time. */
+  /** Advances time by `ms`, and returns the messages sent meanwhile. */
   messagesWithin(ms: number): Sent[] {
     const sent = this.recordMessages()
     this.advanceBy(ms)
@@ -186,6 +186,6 @@ export class RecordedCluster extends SimulatedCluster<Values> {
   }
 }
 
-/** All deltas in these messages. */
+/** Returns all the deltas in the given messages. */
 export const deltasIn = (sent: readonly Sent[]): Delta[] =>
   sent.flatMap(({ message }) => ('deltas' in message ? message.deltas : []))

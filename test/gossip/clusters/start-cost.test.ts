@@ -3,7 +3,7 @@ import { createSharedMap } from 'grapevine-rx/shared-map'
 import { SimulatedCluster } from 'grapevine-rx/testing'
 import { RecordedCluster } from './recorded-cluster.js'
 
-test('a node builds its member list again only after a change', () => {
+test('a node rebuilds `members` only after a change', () => {
   const cluster = new SimulatedCluster()
   const gossip = cluster.start('a')
   cluster.advanceBy(100)
@@ -15,13 +15,13 @@ test('a node builds its member list again only after a change', () => {
   expect([members.size, gossip.members.size]).toEqual([1, 2])
 })
 
-test('a feature publishes its endpoint, and none of its topics', () => {
+test('a shared map publishes its messaging endpoint, but not its topics', () => {
   const gossip = new SimulatedCluster().start('a')
   createSharedMap(gossip, 'flags')
   expect([...gossip.namespace('messages:map:flags').entries(gossip.name).keys()]).toEqual(['endpoint'])
 })
 
-test('a requested exchange begins after the reply to a catch-up with the same peer', () => {
+test('exchange$ and isCurrent$ for the same peer run their exchanges one after the other', () => {
   const cluster = new RecordedCluster()
   const [ada] = cluster.join('ada', 'bob')
   const sent = cluster.recordMessages()
@@ -32,9 +32,9 @@ test('a requested exchange begins after the reply to a catch-up with the same pe
   expect(sent.map(({ message }) => message.type)).toEqual(['digest', 'reply', 'digest', 'reply'])
 })
 
-test('a new node greets more peers than it may dial at once, also beside hung peers [slow]', async () => {
+test('a new node can contact more peers than its concurrent dial limit, even if some of them hang [slow]', async () => {
   const cluster = new SimulatedCluster({ link: { latencyMs: 1 } })
-  cluster.network.connectionLimits.maxOutboundConnections = 128 // allows 64 unknown addresses at once
+  cluster.network.connectionLimits.maxOutboundConnections = 128 // allows dialing 64 unknown addresses at a time
   const names = Array.from({ length: 70 }, (_, i) => `p${i}`)
   cluster.startMany(names)
   cluster.runUntilSettled()

@@ -27,11 +27,11 @@ const hostOf = (name: string): string => name.slice(0, name.lastIndexOf(':'))
 interface Plan {
   readonly link?: Partial<LinkRule>
   readonly seed?: number
-  /** Whether every step is checked: too slow for large clusters. Default `true`. */
+  /** Whether to run the safety checks after every step, which is too slow for large clusters. Defaults to `true`. */
   readonly checked?: boolean
 }
 
-/** A cluster that checks every step and records membership events. */
+/** Creates a cluster that runs the safety checks after every step and records membership events. */
 export const observed = (options: FlatOptions = {}, { link = {}, seed = 1, checked = true }: Plan = {}) => {
   const config = parseOptions({ cluster: 'simulation' }, options)
   if (config._tag === 'Left') throw new Error(config.left)
@@ -54,7 +54,7 @@ export const observed = (options: FlatOptions = {}, { link = {}, seed = 1, check
       }
     },
   })
-  /** The time to converge; `undefined` after a timeout. */
+  /** Runs until the cluster converges. Returns how long that took, or `undefined` on timeout. */
   const settlesWithin = (ms: number): number | undefined =>
     cluster.runUntil(() => differences(cluster).length === 0, ms, 100)
   const of = (...kinds: readonly Event['kind'][]): Event[] => events.filter(({ kind }) => kinds.includes(kind))

@@ -2,8 +2,11 @@ import { deltasIn, RecordedCluster } from '../clusters/recorded-cluster.js'
 import { hosts } from '../clusters/support.js'
 import { delta } from '../core/support/make.js'
 
-describe('rumor mongering with a counter (Demers et al. 1987, section 1.4): the rumors of new peers', () => {
-  /** The rumors that a sends to its only peer within 0.5 s after it hears of these silent peers, 5 ms apart. */
+describe('rumor mongering with a counter (Demers et al. 1987, section 1.4): rumors about new peers', () => {
+  /**
+   * Tells a about the given unreachable peers, 5 ms apart. Returns the peer names in each rumor that a sends to b, up
+   * to 0.5 s later.
+   */
   const rumorsAbout = (...names: readonly string[]) => {
     const cluster = new RecordedCluster({ rumorFanout: 10 })
     const [a] = cluster.join('a', 'b')
@@ -26,7 +29,7 @@ describe('rumor mongering with a counter (Demers et al. 1987, section 1.4): the 
     expect(rumorsAbout('p')).toEqual([['p'], ['p'], ['p']])
   })
 
-  it('share their messages', () => {
+  it('are combined into one message', () => {
     expect(rumorsAbout(...hosts(3))).toContainEqual(hosts(3))
   })
 })

@@ -1,7 +1,10 @@
 import { RecordedCluster } from '../clusters/recorded-cluster.js'
 
 describe('death certificates (Demers et al. 1987, section 2): a deleted value does not come back', () => {
-  /** One node is cut off while the owner ends the value of k and crashes. It then meets a node that has seen the end. */
+  /**
+   * Partitions one node while the owner deletes or expires k and then crashes. The partitioned node then reconnects to
+   * a node that saw the removal.
+   */
   const afterMissing = (end: 'deletion' | 'expiry', tombstoneGraceMs: number) => {
     const cluster = new RecordedCluster({ tombstoneGraceMs })
     const [observer, owner, missed] = cluster.join('observer', 'owner', 'missed')
@@ -27,7 +30,7 @@ describe('death certificates (Demers et al. 1987, section 2): a deleted value do
     expect(afterMissing('expiry', 600_000)).toEqual({ updates: ['expired k@3'], gcVersion: 0 })
   })
 
-  it('from a peer that missed its deletion for longer than tombstones are kept', () => {
+  it('from a peer that was away until the tombstone was garbage-collected', () => {
     expect(afterMissing('deletion', 1000)).toEqual({ updates: ['deleted k@3'], gcVersion: 3 })
   })
 })

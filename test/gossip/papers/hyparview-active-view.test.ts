@@ -2,7 +2,9 @@ import type { FlatOptions } from '../../../src/gossip/node/options/config.js'
 import { RecordedCluster } from '../clusters/recorded-cluster.js'
 import { hosts } from '../clusters/support.js'
 
-/** Starts a cluster. Returns a function that lets time pass, and returns the live contacts of each node in each of its rounds. */
+/**
+ * Starts a cluster. Its `roundsWithin` function advances time and returns the live peers contacted, by node and round.
+ */
 const started = (size: number, settings: FlatOptions = {}) => {
   const cluster = new RecordedCluster(settings)
   const nodes = cluster.startMany(hosts(size))
@@ -21,7 +23,7 @@ const started = (size: number, settings: FlatOptions = {}) => {
   return { cluster, roundsWithin }
 }
 
-/** The share of the contacts that are not with one of the last four peers that their node contacted. */
+/** Returns the fraction of contacts that went to a peer other than the last four that the node contacted. */
 const shareOfStrangers = (rounds: readonly string[][][]): number => {
   const isStranger = rounds.flatMap((ofNode) => {
     const contacted = ofNode.flat()
@@ -30,8 +32,8 @@ const shareOfStrangers = (rounds: readonly string[][][]): number => {
   return isStranger.filter(Boolean).length / isStranger.length
 }
 
-describe('the active view of HyParView (Leitão et al. 2007): its members', () => {
-  it('are contacted in turn, are replaced now and then, and are dropped when they crash [slow]', () => {
+describe("HyParView's active view (Leitão et al. 2007): a node's partners", () => {
+  it('are contacted round-robin, replaced occasionally, and dropped when they crash [slow]', () => {
     const { cluster, roundsWithin } = started(16)
     const share = shareOfStrangers(roundsWithin(30_000))
     expect(share).toBeGreaterThan(0.01)
@@ -41,11 +43,11 @@ describe('the active view of HyParView (Leitão et al. 2007): its members', () =
     expect(roundsWithin(5000).flat(2)).not.toContain('n5')
   })
 
-  it('are not used with `partners: 0` [slow]', () => {
+  it('are disabled by `partners: 0` [slow]', () => {
     expect(shareOfStrangers(started(16, { partners: 0 }).roundsWithin(10_000))).toBeGreaterThan(0.6)
   })
 
-  it('provide `fanout` different contacts in each round', () => {
+  it("don't limit a round to fewer than `fanout` distinct contacts", () => {
     const rounds = started(12, { partners: 2, fanout: 5 }).roundsWithin(3000).flat()
     expect(new Set(rounds.map((contacts) => new Set(contacts).size))).toEqual(new Set([5]))
   })

@@ -16,14 +16,14 @@ const assumed: AssumedIntervals = { meanMs: 1000, deviationMs: 800, weight: 4 }
 const intervalsFrom = (assumedIntervals: AssumedIntervals): HeartbeatIntervals =>
   new HeartbeatIntervals({ phiWindow: 1000, assumedIntervals, maxIntervalMs: Infinity }, 0)
 
-/** A peer whose heartbeats came at those intervals, in turn. */
+/** Returns the interval history of a peer that sent `count` heartbeats, cycling through the given intervals. */
 const beating = (count: number, ...intervals: readonly number[]): HeartbeatIntervals => {
   const window = intervalsFrom({ ...assumed, weight: 1e-9 })
   for (let i = 0; i < count; i++) window.arrived(window.lastMs + intervals[i % intervals.length]!)
   return window
 }
 
-describe('phi of a normal distribution', () => {
+describe('normalPhi', () => {
   it.each([
     [500, 0.1],
     [1000, 0.3],
@@ -31,11 +31,11 @@ describe('phi of a normal distribution', () => {
     [1400, 4.7],
     [1600, 10.8],
     [1700, 15.3],
-  ])('after %i ms at mean 1000 and deviation 100 is %f', (silentMs, expected) => {
+  ])('after %i ms of silence, with mean 1000 and deviation 100, is about %f', (silentMs, expected) => {
     expect(Math.abs(normalPhi(silentMs, 1000, 100) - expected)).toBeLessThanOrEqual(0.1)
   })
 
-  it('never falls while silence lasts, and is never negative or NaN', () => {
+  it('never decreases as the silence grows, and is never negative or NaN', () => {
     const ms = fc.double({ min: 0, max: 1e9, noNaN: true })
     fc.assert(
       fc.property(ms, ms, fc.integer({ min: 1, max: 100_000 }), fc.integer({ min: 1, max: 100_000 }), (...args) => {
@@ -47,15 +47,15 @@ describe('phi of a normal distribution', () => {
     )
   })
 
-  it('is continuous where the formula changes to avoid an overflow', () => {
+  it('is continuous where it switches formulas to avoid overflow', () => {
     const beside = (z: number): number => normalPhi(z, 0, 1)
     for (let y = 5.5; y < 7; y += 0.01) expect(beside(y + 0.01) - beside(y)).toBeLessThan(0.1)
     expect(normalPhi(1e9, 0, 1)).toBeGreaterThan(1000)
   })
 })
 
-describe('phi of an exponential distribution', () => {
-  it.each([0, 500, 1000, 18_420, 100_000])('is proportional to a silence of %i ms', (silentMs) => {
+describe('exponentialPhi', () => {
+  it.each([0, 500, 1000, 18_420, 100_000])('is proportional to the length of the silence (%i ms)', (silentMs) => {
     expect(exponentialPhi(silentMs, 1000)).toBeCloseTo(silentMs / (1000 * Math.LN10), 10)
   })
 
@@ -65,34 +65,34 @@ describe('phi of an exponential distribution', () => {
   })
 })
 
-describe('phi of a peer', () => {
-  it('follows the measured intervals after many heartbeats', () => {
+describe("a peer's phi", () => {
+  it('is based on the measured intervals after many heartbeats', () => {
     const window = beating(1000, 100, 1900)
     expect(phi(window, 4000, settings)).toBeCloseTo(normalPhi(4000, 1000, 900), 5)
     expect(phi(window, 3000, exponential)).toBeCloseTo(3000 / (1000 * Math.LN10), 5)
   })
 
-  it('follows the assumed intervals before the first heartbeat', () => {
+  it('is based on the assumed intervals before the first heartbeat', () => {
     const unknown = intervalsFrom(assumed)
     expect(phi(unknown, 3000, settings)).toBeCloseTo(normalPhi(3000, 1000, 800), 10)
     expect(phi(unknown, 3000, exponential)).toBeCloseTo(exponentialPhi(3000, 1000), 10)
   })
 
-  it('is damped by the prior during the first intervals', () => {
+  it('is damped by the assumed intervals during the first few heartbeats', () => {
     const calm = intervalsFrom(assumed)
     for (const ms of [10, 20]) calm.arrived(ms)
     expect(phi(calm, 1500, settings)).toBeLessThan(1.5)
     expect(phi(beating(2, 10), 1500, settings)).toBeGreaterThan(10)
   })
 
-  it('applies the absolute and the relative minimum deviation', () => {
+  it('respects both the absolute and the relative minimum deviation', () => {
     const regular = beating(1000, 1000)
     const phiAt = (minDeviationMs: number): number => phi(regular, 3000, { ...settings, minDeviationMs })
     expect(phiAt(2000)).toBeCloseTo(normalPhi(3000, 1000, 2000), 5)
     expect(phiAt(1)).toBeCloseTo(normalPhi(3000, 1000, 750), 5)
   })
 
-  it.each([settings, exponential])('stays between 0 and `maxPhi`: $distribution', (base) => {
+  it.each([settings, exponential])('stays between 0 and `maxPhi` with the $distribution distribution', (base) => {
     expect(phi(beating(100, 1000), 1e9, base)).toBe(maxPhi)
     expect(phi(beating(100, 1000), 0, base)).toBeGreaterThanOrEqual(0)
   })

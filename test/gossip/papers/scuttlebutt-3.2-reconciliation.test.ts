@@ -3,7 +3,7 @@ import type { Replica } from '../../../src/gossip/core/state/peers/replica.js'
 import { delta, replicaOf, row, set } from '../core/support/make.js'
 import { generationAt } from '../core/support/settings.js'
 
-/** A replica at version 10, with gc version 6. */
+/** Returns a replica with `maxVersion` 10 and `gcVersion` 6. */
 const holding = (): Replica =>
   replicaOf(delta({ entries: [set(2, 'a'), set(8, 'b'), set(10, 'c')] }), delta({ fromVersion: 10, gcVersion: 6 }))
 
@@ -12,36 +12,36 @@ const lack = (...args: Parameters<typeof row>): unknown => {
   return found === undefined ? undefined : [found.fromVersion, found.isWholeMap]
 }
 
-describe('Scuttlebutt reconciliation (section 3.2): the sender of a row', () => {
+describe("Scuttlebutt reconciliation (section 3.2): a digest's sender", () => {
   it('gets no delta if its versions equal the local ones', () => {
     expect(lack({ maxVersion: 10, gcVersion: 6 })).toBeUndefined()
   })
 
-  it('gets the writes above its max version', () => {
+  it('gets the writes newer than its maxVersion', () => {
     expect(lack({ maxVersion: 8, gcVersion: 0 })).toEqual([8, false])
     expect(lack({ maxVersion: 6, gcVersion: 5 })).toEqual([6, false])
   })
 
-  it('gets the whole map if both its versions are below the local gc version', () => {
+  it('gets the whole map if its maxVersion and gcVersion are both below the local gcVersion', () => {
     expect(lack({ maxVersion: 5, gcVersion: 5 })).toEqual([0, true])
     expect(lack({ maxVersion: 0, gcVersion: 0 })).toEqual([0, true])
   })
 
-  it('gets the rest of the map if it is in a resync', () => {
+  it("gets the rest of the map if it's in the middle of a resync", () => {
     expect(lack({ maxVersion: 3, gcVersion: 9 })).toEqual([3, true])
     expect(lack({ maxVersion: 0, gcVersion: 6 })).toEqual([0, true])
     expect(lack({ maxVersion: 8, gcVersion: 10 })).toEqual([8, true])
   })
 
-  it('gets no delta if the goal of its resync exceeds the local max version', () => {
+  it('gets no delta if its resync target is above the local maxVersion', () => {
     expect(lack({ maxVersion: 3, gcVersion: 11 })).toBeUndefined()
   })
 
-  it('gets the whole map again if the goal of its resync is below the local gc version', () => {
+  it('gets the whole map again if its resync target is below the local gcVersion', () => {
     expect(lack({ maxVersion: 3, gcVersion: 5 })).toEqual([0, true])
   })
 
-  it('gets only the gc version if the max versions are equal', () => {
+  it('gets only the newer gcVersion if the maxVersions are equal', () => {
     expect(lack({ maxVersion: 10, gcVersion: 5 })).toEqual([10, false])
   })
 
@@ -50,7 +50,7 @@ describe('Scuttlebutt reconciliation (section 3.2): the sender of a row', () => 
     expect(lack({ generation: generationAt(1) })).toBeUndefined()
   })
 
-  it('gets the whole map, even an empty one, of a peer or generation that it does not know', () => {
+  it("gets the whole map, even if empty, for a peer or generation that it doesn't know", () => {
     const empty = replicaOf(delta())
     expect(missingDelta(empty, undefined)).toMatchObject({ fromVersion: 0, isWholeMap: true })
     expect(missingDelta(empty, row({ generation: 0 }))).toMatchObject({ fromVersion: 0, isWholeMap: true })
@@ -60,7 +60,7 @@ describe('Scuttlebutt reconciliation (section 3.2): the sender of a row', () => 
     })
   })
 
-  it('gets only an introduction of the peer during a local resync', () => {
+  it('gets at most an introduction to the peer while the local replica is resyncing', () => {
     const replica = replicaOf(delta({ entries: [set(1, 'a')] }))
     replica.apply(delta({ gcVersion: 5, entries: [set(6, 'b')], toVersion: 6, senderMaxVersion: 9 }), 10, 0)
     expect(replica.resync).toBeDefined()
@@ -76,7 +76,7 @@ describe('Scuttlebutt reconciliation (section 3.2): the sender of a row', () => 
   })
 })
 
-describe('Scuttlebutt reconciliation (section 3.2): a node', () => {
+describe('Scuttlebutt reconciliation (section 3.2):', () => {
   it.each([
     ['a later generation', { generation: generationAt(1) }, true],
     ['an earlier generation', { generation: generationAt(-1), maxVersion: 99 }, false],
@@ -84,11 +84,11 @@ describe('Scuttlebutt reconciliation (section 3.2): a node', () => {
     ['a lower max, whatever its gc version', { maxVersion: 9, gcVersion: 9 }, false],
     ['an equal max and a higher gc version', { maxVersion: 10, gcVersion: 7 }, true],
     ['the same versions', { maxVersion: 10, gcVersion: 6 }, false],
-  ])('decides whether it is behind a row with %s', (_, theirs, behind) => {
+  ])('isBehind handles a digest row with %s', (_, theirs, behind) => {
     expect(isBehind(holding(), row(theirs))).toBe(behind)
   })
 
-  it('compares a row with its new copy during a resync', () => {
+  it("isBehind uses the resync's progress while a resync is running", () => {
     const replica = holding()
     replica.apply(delta({ gcVersion: 15, entries: [set(12, 'x')], toVersion: 12, senderMaxVersion: 20 }), 10, 0)
     expect(replica.resync).toBeDefined()
@@ -96,7 +96,7 @@ describe('Scuttlebutt reconciliation (section 3.2): a node', () => {
     expect(isBehind(replica, row({ maxVersion: 12, gcVersion: 19 }))).toBe(false)
   })
 
-  it('is ahead of a row if it knows a higher heartbeat or a goodbye of the same generation', () => {
+  it('isStatusNewer detects a higher heartbeat or a leave within the same generation', () => {
     const alive = replicaOf(delta({ heartbeat: 5 }))
     expect(isStatusNewer(alive, row({ heartbeat: 4 }))).toBe(true)
     expect(isStatusNewer(alive, row({ heartbeat: 5 }))).toBe(false)

@@ -8,18 +8,18 @@ import { jsonSizes } from '../../../src/gossip/network/wire/peer-state.js'
 import { deleted, delta, replicaOf, set } from '../core/support/make.js'
 import { testSettings } from '../core/support/settings.js'
 
-/** A peer with that many keys; all keys and values equally long. */
+/** Creates a replica with the given number of equally sized entries. */
 const held = (name: string, keys: number): Replica => {
   const entries = Array.from({ length: keys }, (_, i) => set(i + 1, `k${String(i).padStart(3, '0')}`, 'x'.repeat(40)))
   return replicaOf(delta({ name, entries }))
 }
 
-/** The missing delta of a peer with `keys` keys, for a receiver that has the versions up to `from`. */
+/** Returns the missing delta for a peer with `keys` keys, when the receiver has all versions up to `from`. */
 const lack = (name: string, keys: number, { from: fromVersion = 0, whole: isWholeMap = false } = {}): MissingDelta => {
   return { peer: held(name, keys), fromVersion, isWholeMap }
 }
 
-/** The missing delta of a peer that the receiver does not know. */
+/** Returns the missing delta for a peer that the receiver doesn't know. */
 const unknown = (name: string, keys: number): MissingDelta => ({
   ...lack(name, keys, { whole: true }),
   isUnknownPeer: true,
@@ -39,7 +39,7 @@ const pack = (lacks: readonly MissingDelta[], budget: number, random = byDepth, 
   })
 const shown = (deltas: readonly Delta[]): unknown => deltas.map(({ name, entries }) => [name, entries.length])
 
-describe('scuttle-depth (Scuttlebutt, section 3.2): packing', () => {
+describe('scuttle-depth (Scuttlebutt, section 3.2): packDepthFirst', () => {
   it('sends all missing writes if they fit', () => {
     const [only] = pack([lack('a', 5, { from: 2 })], 10_000)
     expect(only).toMatchObject({ fromVersion: 2, toVersion: 5, senderMaxVersion: 5 })
@@ -52,14 +52,14 @@ describe('scuttle-depth (Scuttlebutt, section 3.2): packing', () => {
     expect(shown(pack(lacks, header('c') + 4 * entryBytes))).toEqual([['c', 4]])
   })
 
-  it('gives one peer at most 4 KiB, but at least one entry', () => {
+  it('gives each peer at most 4 KiB, but at least one entry', () => {
     const large = replicaOf(delta({ name: 'large', entries: [set(1, 'k', 'x'.repeat(5000)), set(2, 'l')] }))
     const lacks = [lack('a', 100), { peer: large, fromVersion: 0, isWholeMap: false }]
     const fitting = Math.floor((4096 - header('a')) / entryBytes)
     expect(shown(pack(lacks, 60_000))).toEqual([['a', fitting], ['large', 1]]) // prettier-ignore
   })
 
-  it('uses a random order in one of sixteen full messages', () => {
+  it('uses a random order for one in 16 full messages', () => {
     const lacks = [lack('deepest', 9), lack('unknown', 5, { whole: true }), lack('a', 1)]
     const room = header('deepest') + entryBytes
     const random = seededRandom(1)
@@ -70,7 +70,7 @@ describe('scuttle-depth (Scuttlebutt, section 3.2): packing', () => {
     expect(share('a')).toBeCloseTo(1 / 48, 2)
   })
 
-  it('uses no random numbers if everything fits', () => {
+  it("doesn't draw random numbers if everything fits", () => {
     const lacks = [lack('a', 2), lack('b', 1, { whole: true })]
     const none = (): number => {
       throw new Error('nothing is to be drawn')
@@ -78,14 +78,14 @@ describe('scuttle-depth (Scuttlebutt, section 3.2): packing', () => {
     expect(shown(pack(lacks, 10_000, none))).toEqual([['a', 2], ['b', 1]]) // prettier-ignore
   })
 
-  it('cuts a delta after the last entry that fits', () => {
+  it('truncates a delta after the last entry that fits', () => {
     const [cut, ...others] = pack([lack('a', 9, { from: 3 })], header('a') + 3 * entryBytes + entryBytes - 1)
     expect(cut).toMatchObject({ fromVersion: 3, toVersion: 6, senderMaxVersion: 9 })
     expect(cut!.entries.map(({ version }) => version)).toEqual([4, 5, 6])
     expect(others).toEqual([])
   })
 
-  it('continues with the next peer if an entry does not fit', () => {
+  it("moves on to the next peer if an entry doesn't fit", () => {
     const large: MissingDelta = {
       peer: replicaOf(delta({ name: 'large', entries: [set(1, 'k', 'x'.repeat(5000)), set(2, 'l')] })),
       fromVersion: 0,
@@ -94,7 +94,7 @@ describe('scuttle-depth (Scuttlebutt, section 3.2): packing', () => {
     expect(shown(pack([large, lack('a', 1)], 1000))).toEqual([['a', 1]])
   })
 
-  it('sends an empty map, and a new gc version', () => {
+  it('sends a delta without entries for an empty map or a new gcVersion', () => {
     const collected = replicaOf(
       delta({ name: 'g', entries: [deleted(3, 'a')] }),
       delta({ fromVersion: 3, gcVersion: 3 }),
@@ -109,12 +109,12 @@ describe('scuttle-depth (Scuttlebutt, section 3.2): packing', () => {
     })
   })
 
-  it('sends nothing without a budget', () => {
+  it('sends nothing if the budget is too small for a header', () => {
     expect(pack([lack('a', 3), lack('b', 0, { whole: true })], 20)).toEqual([])
     expect(pack([lack('a', 3)], -500)).toEqual([])
   })
 
-  it('sends the remaining time of a value, or a tombstone if it has expired', () => {
+  it("sends a value's remaining TTL, or a tombstone if it has expired", () => {
     const peer = replicaOf(delta({ entries: [set(1, 'a', 1, 100), set(2, 'b', 1, 300)] }))
     const [only] = pack([{ peer, fromVersion: 0, isWholeMap: true }], 1000, byDepth, 100)
     expect(only!.entries).toMatchObject([
@@ -124,7 +124,7 @@ describe('scuttle-depth (Scuttlebutt, section 3.2): packing', () => {
   })
 })
 
-describe('scuttle-depth: packing for a node that does not know all peers', () => {
+describe("scuttle-depth: when the receiver doesn't know the peers, packDepthFirst", () => {
   it('introduces all peers, and gives the remaining space to the largest map', () => {
     const room = 3 * header('a') + 5 * entryBytes
     expect(shown(pack([unknown('a', 3), unknown('b', 100), unknown('c', 50)], room))).toEqual([['b', 5], ['c', 0], ['a', 0]]) // prettier-ignore
@@ -139,13 +139,13 @@ describe('scuttle-depth: packing for a node that does not know all peers', () =>
   })
 })
 
-describe('scuttle-depth: packing random deltas', () => {
+describe('scuttle-depth: with random input, packDepthFirst', () => {
   const lacks = fc.array(
     fc.record({ keys: fc.nat(30), from: fc.nat(30), whole: fc.boolean(), isUnknown: fc.boolean() }),
     { maxLength: 6 },
   )
 
-  it('keeps within the budget, in version order, without a gap', () => {
+  it('stays within the budget and sends versions in order, without gaps', () => {
     fc.assert(
       fc.property(lacks, fc.nat(6000), (all, budget) => {
         const made = all.map(({ keys, from, whole, isUnknown }, i) =>
@@ -162,7 +162,7 @@ describe('scuttle-depth: packing random deltas', () => {
     )
   })
 
-  it('makes progress whenever one entry fits into the budget', () => {
+  it('makes progress whenever one entry fits in the budget', () => {
     fc.assert(
       fc.property(lacks, (all) => {
         const made = all.map(({ keys, whole }, i) => lack(`p${i}`, keys + 1, { whole }))

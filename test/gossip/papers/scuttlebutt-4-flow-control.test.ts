@@ -2,10 +2,10 @@ import { Congestion } from '../../../src/gossip/core/state/peers/sent.js'
 import { fixedSettings } from '../../../src/gossip/core/state/settings.js'
 import { Window } from '../../../src/gossip/core/replication/pulls.js'
 
-describe('flow control (Scuttlebutt, section 4): the window of a sender', () => {
+describe("flow control (Scuttlebutt, section 4): a sender's window", () => {
   const makeWindow = (): Window => new Window(fixedSettings)
 
-  it('grows eightfold with each full answer that is quick, up to 2 MiB', () => {
+  it('grows eightfold with each fast, full response, up to 2 MiB', () => {
     const window = makeWindow()
     const next = (): number => {
       window.measured(window.bytes, 10, 0)
@@ -14,7 +14,7 @@ describe('flow control (Scuttlebutt, section 4): the window of a sender', () => 
     expect([next(), next(), next(), next()]).toEqual([131_072, 1_048_576, 2_097_152, 2_097_152])
   })
 
-  it('grows after a short answer only as far as that answer proves the bandwidth', () => {
+  it('grows after a small response only as far as the measured bandwidth justifies', () => {
     const window = makeWindow()
     const next = (delayMs: number): number => {
       window.measured(2000, delayMs, 0)
@@ -23,20 +23,20 @@ describe('flow control (Scuttlebutt, section 4): the window of a sender', () => 
     expect([40, 25, 1].map(next)).toEqual([16_384, 80 * 250 + 1024, 8 * (80 * 250 + 1024)])
   })
 
-  it('shrinks to what a slow link carries within the target delay', () => {
+  it('shrinks to what a slow link can carry within the target delay', () => {
     const window = makeWindow()
     for (let i = 0; i < 3; i++) window.measured(window.bytes, window.bytes / 20, 0) // 20 bytes per millisecond
     expect(window.bytes).toBe(20 * 250 + 1024)
   })
 
-  it('grows over a long round trip, and does not take its own queue for a longer one', () => {
+  it('grows on a high-latency link, without mistaking its own queueing delay for latency', () => {
     const window = makeWindow()
     window.measured(window.bytes, 300 + window.bytes / 1000, 300) // 1,000 bytes per millisecond
     for (let i = 0; i < 9; i++) window.measured(window.bytes, 300 + window.bytes / 1000, 300 + window.bytes / 1000)
     expect(window.bytes).toBe(1000 * 250 + 1024)
   })
 
-  it('converges on the window of another sender that shares the link', () => {
+  it("converges to the same size as another sender's on a shared link", () => {
     const windows = [makeWindow(), makeWindow()] as const
     windows[0].measured(16_384, 1, 0)
     windows[1].measured(16_384, 10_000, 0)
@@ -49,14 +49,14 @@ describe('flow control (Scuttlebutt, section 4): the window of a sender', () => 
 })
 
 describe('flow control (Scuttlebutt, section 4): congestion', () => {
-  /** A peer that pulls 50 writes at each of these times, and is left behind each time. */
+  /** Simulates a peer that pulls 50 writes at each of the given times, without ever catching up. */
   const pulling = (...timesMs: readonly number[]): Congestion => {
     const congestion = new Congestion({ roundIntervalMs: 1000, exchangeTimeoutMs: 2000 })
     for (const nowMs of timesMs) congestion.pulled(50, true, nowMs)
     return congestion
   }
 
-  it('begins when a peer has pulled for a round without catching up, and lasts until the peer is silent', () => {
+  it('starts when a peer has pulled for a round without catching up, and lasts until it stops pulling', () => {
     expect(pulling(0, 250, 500, 750).untilMs).toBe(-Infinity)
     expect(pulling(0, 250, 500, 750, 1000)).toMatchObject({ untilMs: 3000, writesPerSecond: 200 })
   })
@@ -67,7 +67,7 @@ describe('flow control (Scuttlebutt, section 4): congestion', () => {
     expect(congestion.untilMs).toBe(-Infinity)
   })
 
-  it('does not begin because a process has stalled between two pulls', () => {
+  it("isn't triggered by a process stalling between two pulls", () => {
     expect(pulling(0, 1, 1500, 1501).untilMs).toBe(-Infinity)
     expect(pulling(0, 1, 9000, 9001).untilMs).toBe(-Infinity)
   })

@@ -1,6 +1,9 @@
 import { SimulatedCluster } from '../../../src/tools/testing/index.js'
 
-/** The exchanges that each of five nodes starts per round, while `eachSecond` happens. */
+/**
+ * Runs five nodes for 30 s, calling `eachSecond` every second. Returns the average number of exchanges that a node
+ * starts per round.
+ */
 const exchangesPerRound = (eachSecond: (cluster: SimulatedCluster, second: number) => void): number => {
   const cluster = new SimulatedCluster()
   cluster.startMany(['a', 'b', 'c', 'd', 'e'])
@@ -16,10 +19,10 @@ const exchangesPerRound = (eachSecond: (cluster: SimulatedCluster, second: numbe
   return digests / 5 / 30
 }
 
-test('the nodes of a small cluster at rest skip about half of their rounds', () => {
+test('nodes in a small, idle cluster skip about half of their rounds', () => {
   expect(exchangesPerRound(() => undefined)).toBeCloseTo(0.53, 1)
 })
 
-test('the nodes of a small cluster skip no round while values change [slow]', () => {
+test("nodes in a small cluster don't skip rounds while values are changing [slow]", () => {
   expect(exchangesPerRound((cluster, second) => cluster.gossip('a').set('second', second))).toBeGreaterThan(0.98)
 })

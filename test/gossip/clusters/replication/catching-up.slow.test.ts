@@ -6,7 +6,7 @@ import { messageBytes } from '../../../../src/gossip/network/wire/codec.js'
 const names = ['a', 'b', 'c', 'd', 'e', 'f']
 const keys = Array.from({ length: 200 }, (_, i) => `k${i}`)
 const valueBytes = 1000
-/** The total state: about twenty messages. */
+/** The size of the whole cluster's state, which fills about twenty messages. */
 const stateBytes = names.length * keys.length * valueBytes
 
 const started = ({ latencyMs = 2, loss = 0, seed = 3 } = {}): SimulatedCluster => {
@@ -16,7 +16,7 @@ const started = ({ latencyMs = 2, loss = 0, seed = 3 } = {}): SimulatedCluster =
   return cluster
 }
 
-/** Each given node writes all keys, a few per second. */
+/** Has each writer set every key, at five keys per second. */
 const write = (cluster: SimulatedCluster, writers: readonly string[], letter: string): void => {
   for (const key of keys) {
     for (const name of writers) cluster.gossip(name).set(key, letter.repeat(valueBytes))
@@ -34,8 +34,8 @@ const counted = (cluster: SimulatedCluster): { bytes: number } => {
   return sent
 }
 
-describe('a newcomer', () => {
-  it('learns all peers at once and their values soon after', () => {
+describe('a new node', () => {
+  it('learns of all peers within 300 ms, and has their values a second later', () => {
     const cluster = started()
     write(cluster, names, 'x')
     cluster.advanceBy(10_000)
@@ -46,11 +46,11 @@ describe('a newcomer', () => {
     expect(sent.bytes).toBeLessThan(1.5 * stateBytes)
   })
 
-  it('copies 3.6 MB within a second over round trips of 80 ms, with keys', () => {
+  it('copies 3.6 MB within a second over an encrypted link with an 80 ms round trip', () => {
     expect(catchUpMs({ entries: 30_000, roundTripMs: 80 })).toBeLessThanOrEqual(1000)
   })
 
-  it('does not push old state as rumors', () => {
+  it("doesn't rebroadcast the state that it copies", () => {
     const cluster = started({ latencyMs: 50 })
     write(cluster, names, 'x')
     cluster.advanceBy(10_000)
@@ -64,8 +64,8 @@ describe('a newcomer', () => {
     expect(bytes).toBeLessThan(0.1 * stateBytes)
   })
 
-  // A lost packet costs 200 ms or more, and a second if it opens a connection. So about one join in twenty takes over 0.5 s.
-  it('usually knows all peers within 0.5 s, and their values 2 s later, at 5 percent loss', () => {
+  // A lost packet costs at least 200 ms, or a second while connecting, so about one join in twenty takes over 0.5 s.
+  it('usually knows all peers within 0.5 s, and their values 2 s later, with 5 percent packet loss', () => {
     const joinsMs = [1, 2, 3, 4, 5].map((seed) => {
       const cluster = started({ loss: 0.05, seed })
       write(cluster, names, 'x')
@@ -90,7 +90,7 @@ describe('a newcomer', () => {
   })
 })
 
-test('nodes that were introduced without values fetch the values within 3 s', () => {
+test("nodes that learn of each other through a hub fetch each other's values within 3 s", () => {
   const options = { maxMessageBytes: 8192, maxEntryBytes: 2048 }
   const cluster: SimulatedCluster = new SimulatedCluster({ seed: 3, link: { latencyMs: 2 }, settings: options })
   for (const name of names) cluster.start(name, { seeds: ['hub'] })
@@ -102,7 +102,7 @@ test('nodes that were introduced without values fetch the values within 3 s', ()
   expect(cluster.runUntil(isEqual(cluster), 60_000)).toBeLessThanOrEqual(3000)
 })
 
-test('two nodes that both catch up send each write once', () => {
+test("two nodes that catch up at the same time don't transfer writes twice", () => {
   const cluster: SimulatedCluster = new SimulatedCluster({
     seed: 3,
     link: { latencyMs: 2 },
@@ -118,7 +118,7 @@ test('two nodes that both catch up send each write once', () => {
   expect(sent.bytes).toBeLessThan(1.2 * neededBytes)
 })
 
-test('nodes with short round trips among them copy 1 MB of a distant peer within 2 s', () => {
+test('nodes on fast local links copy 1 MB from a distant peer within 2 s', () => {
   const cluster: SimulatedCluster = new SimulatedCluster({ seed: 2 })
   for (const name of names.slice(0, -1)) {
     cluster.network.setLink('f', name, { latencyMs: 150 })
@@ -130,7 +130,7 @@ test('nodes with short round trips among them copy 1 MB of a distant peer within
   expect(cluster.runUntil(isEqual(cluster), 60_000)).toBeLessThanOrEqual(2000)
 })
 
-test('a node catches up soon after minutes of partition', () => {
+test('a node catches up within 5 s after an 80-second partition', () => {
   const cluster = started()
   write(cluster, names, 'x')
   cluster.network.partition(names.slice(1), ['a'])

@@ -6,7 +6,7 @@ import { RecordedCluster } from '../recorded-cluster.js'
 const year = 365 * 86_400_000
 
 describe('a node with a wrong wall clock', () => {
-  it.each([40, -40])('joins like any other if the clock is off by %i years', (years) => {
+  it.each([40, -40])('joins normally if the clock is off by %i years', (years) => {
     const cluster = new RecordedCluster()
     const a = cluster.add('a')
     const wrong = cluster.add('wrong', { clockOffsetMs: years * year })
@@ -30,7 +30,7 @@ test.each([
   ['after they were declared failed', 5000],
   ['after they were forgotten', 25_000],
 ])(
-  'two of three nodes whose clocks were two years ahead rejoin within 10 s if they restart with correct clocks %s [slow]',
+  'two of three nodes with clocks two years ahead rejoin within 10 s if restarted with correct clocks %s [slow]',
   (_, awayMs) => {
     const cluster = new RecordedCluster({ failedGraceMs: 20_000 })
     const a = cluster.add('a')
@@ -47,7 +47,7 @@ test.each([
 )
 
 test.each([2, -2])(
-  'a wall clock that steps by %i years on a running node fails no peer and delays no write',
+  "a wall clock jump of %i years on a running node causes no failures and doesn't delay writes",
   (years) => {
     const cluster = new RecordedCluster()
     const [a, b, c] = cluster.join('a', 'b', 'c')
@@ -60,7 +60,7 @@ test.each([2, -2])(
   },
 )
 
-describe('a forged message about the node itself', () => {
+describe('a forged message about a live node', () => {
   it.each([
     ['two years ahead', makeGeneration(simulationEpochMs + 2 * year, () => 0)],
     ['the highest that peers accept', makeGeneration(simulationEpochMs + 5000 + farFutureMs, () => 0.9999)],
@@ -75,7 +75,7 @@ describe('a forged message about the node itself', () => {
     expect([a.statuses, a.valuesOf('b')]).toEqual([{ b: 'alive', c: 'alive' }, { k: 'honest' }])
   })
 
-  it('with an unreachable heartbeat does no lasting harm', () => {
+  it('with the maximum heartbeat makes the node raise its generation and stay alive', () => {
     const cluster = new RecordedCluster()
     const [a, b, c] = cluster.join('a', 'b', 'c')
     const forged = row({ name: 'b', generation: b.sender.generation, heartbeat: Number.MAX_SAFE_INTEGER })
@@ -85,7 +85,7 @@ describe('a forged message about the node itself', () => {
   })
 })
 
-describe('expiring values of a node whose wall clock steps forward', () => {
+describe("when a node's wall clock jumps forward, its values with a TTL", () => {
   const stepped = (stepMs: number) => {
     const cluster = new RecordedCluster()
     const [owner, peer] = cluster.join('owner', 'peer')
@@ -97,7 +97,7 @@ describe('expiring values of a node whose wall clock steps forward', () => {
     return { cluster, owner, peer }
   }
 
-  it.each([1500, 20_000])('are not emitted again after a step of %i ms, and expire once', (stepMs) => {
+  it.each([1500, 20_000])("aren't emitted again, and expire only once (jump of %i ms)", (stepMs) => {
     const { cluster, owner, peer } = stepped(stepMs)
     expect(peer.updatesOf('owner')).toEqual(['set tag@1', 'set lasting@2'])
     cluster.advanceBy(24_000 - stepMs + 500)
@@ -106,7 +106,7 @@ describe('expiring values of a node whose wall clock steps forward', () => {
     expect(peer.updatesOf('owner').slice(2)).toEqual(['expired tag@3'])
   })
 
-  it('expire on all nodes at once if the step exceeds their remaining time', () => {
+  it('expire on its peers too if the jump exceeds their remaining TTL', () => {
     expect(stepped(year).peer.updatesOf('owner')).toEqual(['set tag@1', 'set lasting@2', 'expired tag@3'])
   })
 })

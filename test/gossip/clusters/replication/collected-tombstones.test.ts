@@ -2,7 +2,7 @@ import { deleted, delta, set } from '../../core/support/make.js'
 import { RecordedCluster } from '../recorded-cluster.js'
 import { observed } from '../support.js'
 
-test('a map whose newest entry was collected keeps its max version on all nodes (see chitchat 195)', () => {
+test('a map keeps its maxVersion on all nodes after its newest entry is garbage-collected (see chitchat 195)', () => {
   const cluster = new RecordedCluster({ tombstoneGraceMs: 1000 })
   const [owner, second] = cluster.join('owner', 'second')
   for (const key of ['stays', 'goes']) owner.gossip.set(key, 1)
@@ -16,7 +16,7 @@ test('a map whose newest entry was collected keeps its max version on all nodes 
   owner.gossip.set('next', 1)
   cluster.advanceBy(1000)
   expect(third.updatesOf('owner')).toEqual(['set stays@1', 'set next@4'])
-  cluster.restart('owner').set('k', 1) // the next generation begins with lower versions
+  cluster.restart('owner').set('k', 1) // the new generation starts at a lower version
   cluster.advanceBy(5000)
   expect(second.valuesOf('owner')).toEqual({ k: 1 })
 })
@@ -25,7 +25,7 @@ test.each([
   ['failed', 'alive', ['joined']],
   ['left', 'left', ['joined', 'left']],
 ] as const)(
-  'a resync that reports a peer as %s does not change its status (see chitchat 133)',
+  "a resync delta that marks a peer as %s doesn't change its local status (see chitchat 133)",
   (status, shown, events) => {
     const a = new RecordedCluster().add('a')
     a.tell(delta({ entries: [set(1, 'k'), set(2, 'l')] }))
@@ -50,7 +50,7 @@ test('a resync does not bring back an expired value [slow]', () => {
   cluster.network.partition(['fast'])
   cluster.time('fast').drift(3) // the lease expires early on this node
   owner.delete('k0')
-  cluster.advanceBy(5000) // the tombstone is collected meanwhile, so the node needs a resync
+  cluster.advanceBy(5000) // the tombstone is garbage-collected meanwhile, so the node will need a resync
   owner.set('k1', 'later')
   cluster.advanceBy(5000)
   expect(seen).toEqual(['set', 'expired'])
@@ -66,7 +66,7 @@ test('a resync does not bring back an expired value [slow]', () => {
 
 const link = { loss: 0.2, jitterMs: 50 }
 
-test('a value that was deleted during a partition never returns [slow]', () => {
+test("a value deleted during a partition doesn't reappear [slow]", () => {
   for (let seed = 1; seed <= 2; seed++) {
     const { cluster, violations, settlesWithin } = observed(options, { link, seed })
     const nodes = cluster.startMany(['a', 'b', 'c', 'd'])

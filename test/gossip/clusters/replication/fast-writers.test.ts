@@ -2,16 +2,16 @@ import type { Delta } from '../../../../src/gossip/core/state/messages/message.j
 import { delta, row, set } from '../../core/support/make.js'
 import { RecordedCluster } from '../recorded-cluster.js'
 
-/** A reader has room for six of these. */
+/** A value large enough that the reader only has room for six. */
 const large = 'x'.repeat(15_000)
 
-/** A reader to which each delta of the writer brings one new key, and says that the writer has more. */
+/** Creates a reader that never catches up: each delta from the writer adds one key and announces that there's more. */
 const behindWriter = () => {
   const cluster = new RecordedCluster({ maxStateBytes: 100_000 })
   const [reader, writer] = cluster.join('reader', 'writer')
   cluster.pause('writer')
   let heartbeat = 0
-  // The heartbeat refutes each suspicion, so the writer stays alive.
+  // The rising heartbeat refutes any suspicion, so the paused writer stays alive.
   const tell = (part: Partial<Delta>): void => {
     heartbeat += 1000
     reader.tell(writer.delta({ toVersion: part.entries?.at(-1)?.version ?? 0, ...part, heartbeat }))
@@ -23,7 +23,7 @@ const behindWriter = () => {
       cluster.advanceBy(1000)
     }
   }
-  /** Leaves the reader at version 4 of a resync that has met `kept` again, but not `old`. */
+  /** Leaves the reader at version 4 of a resync that has confirmed `kept`, but not `old`. */
   const beginResync = (): void => {
     tell({ entries: [set(1, 'old', large), set(2, 'kept')] })
     tell({ gcVersion: 3, entries: [set(2, 'kept'), set(4, 'k4')], senderMaxVersion: 5 })
@@ -36,7 +36,7 @@ const behindWriter = () => {
   return { cluster, reader, writer, tell, trail, beginResync, keys, passedOn }
 }
 
-test('a catch-up stops waiting for a copy that never becomes whole after 20 rounds, and the node says so', () => {
+test('isCurrent$ stops waiting after 20 rounds if the replica never completes, and the node reports it', () => {
   const { cluster, reader, writer, trail } = behindWriter()
   const states: boolean[] = []
   trail(0, 1)
@@ -45,7 +45,7 @@ test('a catch-up stops waiting for a copy that never becomes whole after 20 roun
     .isCurrent$('writer')
     .subscribe((isCurrent) => states.push(isCurrent))
   cluster.advanceBy(10)
-  // The digest has a later heartbeat of the reader, so it answers the catch-up.
+  // This digest includes the reader's latest heartbeat, so it counts as the answer to the catch-up.
   trail(1, 2)
   const { name, generation, heartbeat } = reader.state.own
   const rows = [row({ name: 'writer', generation: writer.state.own.generation }), row({ name, generation, heartbeat })]
@@ -57,22 +57,22 @@ test('a catch-up stops waiting for a copy that never becomes whole after 20 roun
   expect(reader.reported('replication-lag').at(-1)?.message).toContain('gave up waiting')
 })
 
-test('a reader that keeps up with a steady delay reports nothing', () => {
+test("a reader that trails its writer by a constant delay doesn't report replication-lag", () => {
   const { reader, trail } = behindWriter()
   trail(0, 90)
   expect(reader.reported('replication-lag')).toEqual([])
   expect(reader.gossip.stats.replicationLagMs).toBeLessThanOrEqual(1000)
 })
 
-test('a reader without old values reports only once that it stops waiting', () => {
+test('a resyncing reader with no old values reports replication-lag only once', () => {
   const { reader, tell, trail } = behindWriter()
   tell({ gcVersion: 3, entries: [set(4, 'k4')], senderMaxVersion: 5 })
   trail(4, 120, 3)
   expect(reader.reported('replication-lag')).toMatchObject([{ peer: 'writer' }])
 })
 
-describe('a resync that never becomes whole', () => {
-  it('is reported each minute, until the copy is whole and the deleted values end', () => {
+describe("a resync that can't catch up with the writer", () => {
+  it('is reported once a minute, until it completes and removes the deleted values', () => {
     const { reader, tell, trail, beginResync, keys } = behindWriter()
     beginResync()
     trail(4, 100, 3)
@@ -83,14 +83,14 @@ describe('a resync that never becomes whole', () => {
     expect(reader.reported('replication-lag')).toHaveLength(2)
   })
 
-  it('keeps an old value, which the writer may only have rewritten', () => {
+  it('keeps an unconfirmed old value, since the writer may have just rewritten it', () => {
     const { trail, beginResync, keys } = behindWriter()
     beginResync()
     trail(4, 30, 3)
     expect(keys()).toContain('old')
   })
 
-  it('passes on the values after 20 rounds, except the old ones that it has not met again', () => {
+  it('starts sharing its values with peers after 20 rounds, except for unconfirmed old ones', () => {
     const { trail, beginResync, passedOn } = behindWriter()
     beginResync()
     trail(4, 18, 3)
@@ -99,7 +99,7 @@ describe('a resync that never becomes whole', () => {
     expect(passedOn().slice(0, 3)).toEqual(['kept', 'k4', 'k5'])
   })
 
-  it('also passes them on if the writer has crashed with its last writes, and does not blame its speed', () => {
+  it('shares its values without reporting replication-lag if the writer crashed before sending the rest', () => {
     const { cluster, reader, trail, beginResync, passedOn } = behindWriter()
     beginResync()
     trail(4, 1, 3)
@@ -108,10 +108,10 @@ describe('a resync that never becomes whole', () => {
     expect([passedOn(), reader.reported('replication-lag')]).toEqual([['kept', 'k4', 'k5'], []])
   })
 
-  describe('beside another peer that needs room', () => {
+  describe('while another peer needs the space', () => {
     const other = delta({ name: 'other', entries: [1, 2, 3, 4, 5, 6].map((i) => set(i, `k${i}`, large)) })
 
-    it('ends its unconfirmed values', () => {
+    it('drops its unconfirmed values', () => {
       const { reader, trail, beginResync, keys } = behindWriter()
       beginResync()
       trail(4, 25, 3)
@@ -119,7 +119,7 @@ describe('a resync that never becomes whole', () => {
       expect([keys().slice(0, 2), reader.gossip.entries('other').size]).toEqual([['kept', 'k4'], 6])
     })
 
-    it('keeps the values that it has yet to read again after a restart, because they would never return', () => {
+    it('keeps the values it has yet to re-read after starting over, since dropping them would be permanent', () => {
       const { reader, tell, trail, beginResync, keys } = behindWriter()
       beginResync()
       trail(4, 25, 3)

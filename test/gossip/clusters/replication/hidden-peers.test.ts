@@ -3,7 +3,7 @@ import { record } from '../../../support/virtual-cluster.js'
 import { RecordedCluster } from '../recorded-cluster.js'
 import { hosts } from '../support.js'
 
-test('a hidden peer that recovers has all its values at once, so one that drains never looks ready', () => {
+test("a hidden peer that recovers exposes all its values together, so a draining peer doesn't look ready", () => {
   const a = new RecordedCluster().add('a')
   const entries = [...hosts(1000, 'k').map((key, i) => set(i + 1, key)), set(1001, '\0draining', true)]
   a.tell(delta({ status: 'failed', entries }))
@@ -27,7 +27,7 @@ test('an observer emits the values of a peer that had failed before it started',
   expect(observer.updates.slice(1)).toMatchObject([{ value: 'busy', previous: 'idle' }])
 })
 
-test('a hidden peer that recovers and leaves before a subscriber has all its values loses no write', () => {
+test('no writes are lost if a hidden peer recovers and leaves while its values are still being emitted', () => {
   const cluster = new RecordedCluster()
   const a = cluster.add('a')
   a.tell(delta({ status: 'failed', entries: hosts(1001, 'k').map((key, i) => set(i + 1, key)) }))
@@ -37,7 +37,7 @@ test('a hidden peer that recovers and leaves before a subscriber has all its val
   expect(a.updatesOf('p').slice(1001)).toEqual(['set pushed@1002', 'set last@1003'])
 })
 
-test('the streams of state show all values of a hidden peer in the step in which it recovers', () => {
+test("values$ emits all of a hidden peer's values synchronously when it recovers", () => {
   const a = new RecordedCluster().add('a')
   a.tell(delta({ status: 'failed', entries: hosts(1001, 'k:').map((key, i) => set(i + 1, key)) }))
   const ofFamily = record(a.gossip.values$('k:*'), ({ size }) => size)

@@ -10,33 +10,30 @@ import { hosts } from '../support.js'
 const keys = hosts(3500, 'k')
 const valuesOf = (node: RecordedNode, peer: string) => Object.fromEntries(node.gossip.entries(peer))
 
-/** An owner that has collected a tombstone, so that a copy from before that time needs a resync. */
+/** Makes the owner create and garbage-collect a tombstone, so that any older replica needs a resync. */
 const collect = (cluster: RecordedCluster, owner: RecordedNode): void => {
   owner.gossip.set('collected', true)
   owner.gossip.delete('collected')
   cluster.until(() => owner.state.own.gcVersion === owner.state.own.maxVersion, 20_000)
 }
 
-/** How many of these small entries fit into a message. */
+/** An upper bound on how many of these small entries fit in one message. */
 const maxPerMessage = 1500
 
-describe('no turn of the event loop emits more than the updates of one message and a thousand others', () => {
-  test.each([false, true])(
-    'when a node (observer: %s) joins by a resync, and is ready with all values',
-    async (observer) => {
-      const cluster = new RecordedCluster({ tombstoneGraceMs: 500 })
-      const [owner] = cluster.join('owner')
-      for (const key of keys) owner.gossip.set(key, 1)
-      collect(cluster, owner)
-      const late = cluster.add('late', { options: { observer } })
-      const turns = countPerTurn(late.gossip.updates$)
-      expect(await cluster.runUntilAsync(() => late.gossip.status === 'ready', 5000, 1)).toBeLessThan(300)
-      expect(Math.max(...turns)).toBeLessThan(maxPerMessage)
-      expect(late.gossip.entries('owner').size).toBe(keys.length)
-    },
-  )
+describe("updates per event loop turn are limited to one message's worth plus 1,000", () => {
+  test.each([false, true])('when a node joins through a resync (observer: %s)', async (observer) => {
+    const cluster = new RecordedCluster({ tombstoneGraceMs: 500 })
+    const [owner] = cluster.join('owner')
+    for (const key of keys) owner.gossip.set(key, 1)
+    collect(cluster, owner)
+    const late = cluster.add('late', { options: { observer } })
+    const turns = countPerTurn(late.gossip.updates$)
+    expect(await cluster.runUntilAsync(() => late.gossip.status === 'ready', 5000, 1)).toBeLessThan(300)
+    expect(Math.max(...turns)).toBeLessThan(maxPerMessage)
+    expect(late.gossip.entries('owner').size).toBe(keys.length)
+  })
 
-  test('when a resync replaces, deletes and keeps many values, while the owner goes on writing', async () => {
+  test('when a resync replaces, deletes and keeps many values while the owner is still writing', async () => {
     const cluster = new RecordedCluster({ tombstoneGraceMs: 500 })
     const [owner, behind] = cluster.join('owner', 'behind')
     for (const key of keys) owner.gossip.set(key, 1)
@@ -58,7 +55,7 @@ describe('no turn of the event loop emits more than the updates of one message a
     expect(versions).toEqual(versions.toSorted((a, b) => a - b))
   })
 
-  test('when a peer recovers that had failed before this node heard of it', async () => {
+  test('when a peer that was already failed when first seen recovers', async () => {
     const cluster = new RecordedCluster()
     const a = cluster.add('a')
     a.tell(delta({ status: 'failed', entries: keys.map((key, i) => set(i + 1, key, 1, 900)) }))
@@ -70,7 +67,7 @@ describe('no turn of the event loop emits more than the updates of one message a
     expect(a.updates.filter(({ kind }) => kind === 'expired')).toHaveLength(keys.length)
   })
 
-  test.each([0, 3000])('when a recovering peer with the gc version %i writes meanwhile', async (gcVersion) => {
+  test.each([0, 3000])('when a recovering peer with gcVersion %i sends more writes meanwhile', async (gcVersion) => {
     const cluster = new RecordedCluster()
     const a = cluster.add('a')
     const entries = keys.map((key, i) => set(i + 1, key))
@@ -90,7 +87,7 @@ describe('no turn of the event loop emits more than the updates of one message a
     expect(a.state.peers.bytes).toBe(a.state.peers.get('p')!.entries.bytes)
   })
 
-  test('when many values expire at once, whatever else the turn brings, and reads agree with the updates', async () => {
+  test('when many values expire together, even if a subscriber reads and writes meanwhile', async () => {
     const cluster = new RecordedCluster()
     const a = cluster.add('a')
     a.tell(delta({ entries: keys.map((key, i) => set(i + 1, key, 1, 100)) }))
@@ -109,7 +106,7 @@ describe('no turn of the event loop emits more than the updates of one message a
   })
 })
 
-test('a peer that restarts while its resync ends the old values leaves no value behind', () => {
+test('no old values remain if a peer restarts while a resync is still removing them', () => {
   const cluster = new RecordedCluster()
   const a = cluster.add('a')
   const first = delta({ entries: keys.map((key, i) => set(i + 1, key)) })
@@ -121,14 +118,14 @@ test('a peer that restarts while its resync ends the old values leaves no value 
   expect([a.updates.length, valuesOf(a, 'p')]).toEqual([2 * keys.length + 1, { new: 1 }])
 })
 
-test('a node introduces a peer to others without the old values that its resync has yet to end', () => {
+test('a node introduces a peer to others without the old values that a resync has yet to remove', () => {
   const a = new RecordedCluster().add('a')
   a.tell(delta({ entries: keys.map((key, i) => set(i + 1, key)) }))
   a.tell(delta({ gcVersion: 5000, toVersion: 5000 }))
   expect(a.replyTo([]).deltas.find(({ name }) => name === 'p')).toMatchObject({ toVersion: 5000, entries: [] })
 })
 
-test('a node no longer counts a peer as too large after a resync that took several turns', () => {
+test('backpressure on an oversized peer is lifted after a multi-turn resync shrinks its map', () => {
   const cluster = new RecordedCluster({ maxKeysPerPeer: 1000 })
   const a = cluster.add('a')
   a.tell(delta({ entries: keys.map((key, i) => set(i + 1, key)) }))
@@ -138,8 +135,8 @@ test('a node no longer counts a peer as too large after a resync that took sever
   expect([a.gossip.entries('p').size, a.state.peers.get('p')!.backPressure !== undefined]).toEqual([900, false])
 })
 
-describe('a node drops a backlog of tombstones a thousand at a time', () => {
-  test('when the gc version of a peer jumps, and asks for the rest with its digests', () => {
+describe('a node drops a backlog of tombstones 1,000 at a time', () => {
+  test("when a peer's gcVersion jumps, advancing the replica's gcVersion in matching steps", () => {
     const a = new RecordedCluster().add('a')
     a.tell(delta({ entries: keys.map((key, i) => deleted(i + 1, key)) }))
     const steps = Array.from({ length: 4 }, () => {
@@ -150,7 +147,7 @@ describe('a node drops a backlog of tombstones a thousand at a time', () => {
     expect(steps).toEqual(['2500 above 1000', '1500 above 2000', '500 above 3000', '0 above 3500'])
   })
 
-  test('when its latest value has expired first', () => {
+  test('when its own values expire newest first', () => {
     const cluster = new RecordedCluster({ tombstoneGraceMs: 3000 })
     const [owner, peer] = cluster.join('owner', 'peer')
     keys.forEach((key, i) => owner.gossip.set(key, 1, { ttlMs: 1000 - i / 100 }))
@@ -161,7 +158,7 @@ describe('a node drops a backlog of tombstones a thousand at a time', () => {
   })
 })
 
-describe('a subscriber of a large state', () => {
+describe('a subscriber to a large state', () => {
   const withState = (prefix = '') => {
     const cluster = new RecordedCluster()
     const a = cluster.add('a')
@@ -171,18 +168,18 @@ describe('a subscriber of a large state', () => {
     return { cluster, a, restart }
   }
 
-  test('gets the initial values and their ends in slices, and later updates after them', async () => {
+  test('gets the initial values and their expiries in chunks, followed by later updates', async () => {
     const { cluster, a, restart } = withState()
     const turns = countPerTurn(a.gossip.updates$)
     const kinds = record(a.gossip.updates$, ({ kind }) => kind)
     restart()
     await Promise.resolve()
     await cluster.advanceByAsync(50)
-    expect(Math.max(...turns)).toBe(1001) // the update that joins the backlog takes one out
+    expect(Math.max(...turns)).toBe(1001) // adding an update to the backlog releases one more from it
     expect(kinds).toEqual([...keys.map(() => 'set'), ...keys.map(() => 'expired'), 'set'])
   })
 
-  test('gets a value as it was at the subscription, and then its change', () => {
+  test('gets a value as it was when it subscribed, and then the change', () => {
     const { cluster, a } = withState()
     const key = keys.at(-1)!
     const values = record(a.gossip.updates$.pipe(ofKey(key)), ({ value }) => value)
@@ -191,14 +188,14 @@ describe('a subscriber of a large state', () => {
     expect(values).toEqual(['old', 'new'])
   })
 
-  test('gets the rest before the completion when the node stops', async () => {
+  test('gets the remaining values before the stream completes when the node stops', async () => {
     const { a } = withState()
     const seen = record(a.gossip.updates$, ({ key }) => key)
     await a.gossip.stop()
     expect(seen).toEqual([...keys, 'end'])
   })
 
-  test('gets an update within its step only from the stream of the features', () => {
+  test('gets a new update synchronously from liveUpdatesOf$, but not from updates$', () => {
     const { a, restart } = withState('\0feature/')
     const namespace = a.gossip.namespace('feature')
     const filtered = record(namespace.updates$.pipe(ofKey('new')))

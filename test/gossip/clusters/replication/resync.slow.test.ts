@@ -2,7 +2,10 @@ import { observed } from '../support.js'
 
 const options = { maxMessageBytes: 2048, maxEntryBytes: 512, tombstoneGraceMs: 5000, failedGraceMs: 600_000 }
 
-/** An owner of sixty keys that sets and deletes five times per second, and a peer that was away beyond the tombstone grace. */
+/**
+ * Creates an owner of 60 keys that also sets and deletes five keys a second, and a peer that was partitioned for longer
+ * than the tombstone grace period.
+ */
 const withOneBehind = () => {
   const world = observed(options, { link: { latencyMs: 20 } })
   const { cluster } = world
@@ -35,7 +38,7 @@ test('a resync completes while the owner keeps deleting keys', () => {
     work(200)
     resynced ||= held().resync !== undefined
   }
-  work(20_000) // and it stays caught up
+  work(20_000) // check that it stays caught up
   expect(held().resync).toBeUndefined()
   expect(held().maxVersion).toBeGreaterThan(cluster.node('owner').own.maxVersion - 10)
   cluster.advanceBy(20_000)
@@ -52,7 +55,7 @@ test('subscribers never see a partial map during a resync', () => {
     work(200)
     steps.push(behind.entries('owner:7000').size)
   }
-  // 60 lasting keys and about three that come and go: none is ever missing
+  // There are 60 permanent keys, plus about three short-lived ones, so a smaller size would mean a partial map.
   expect(Math.min(...steps, ...sizes)).toBeGreaterThanOrEqual(60)
   expect(violations).toEqual([])
   expect(cluster.node('behind').peers.get('owner:7000')!.resync).toBeUndefined()

@@ -2,7 +2,7 @@ import { deleted, delta, row, set } from '../../core/support/make.js'
 import { RecordedCluster, type RecordedNode } from '../recorded-cluster.js'
 import { hosts } from '../support.js'
 
-test('a resync of many messages does not wait for rounds, and emits only the changes (see chitchat 127, 110) [slow]', () => {
+test("a multi-message resync doesn't wait for rounds, and emits only what changed (see chitchat 127, 110) [slow]", () => {
   const cluster = new RecordedCluster({ maxMessageBytes: 2048, maxEntryBytes: 512, tombstoneGraceMs: 500 })
   const [owner, behind] = cluster.join('owner', 'behind')
   for (const key of hosts(60, 'k')) owner.gossip.set(key, 'x'.repeat(150))
@@ -20,7 +20,7 @@ test('a resync of many messages does not wait for rounds, and emits only the cha
   expect(behind.updatesOf('owner').slice(60)).toEqual(['set k4@62', 'deleted k3@62'])
 })
 
-test('a node shows a write at once that arrives while its resync ends the old values', () => {
+test('a write that arrives while a resync is removing old values is emitted immediately', () => {
   const cluster = new RecordedCluster()
   const a = cluster.add('a')
   a.tell(delta({ entries: hosts(1500).map((key, i) => set(1 + i, key)) }))
@@ -40,7 +40,7 @@ describe('a node in the middle of a resync', () => {
     return a
   }
 
-  it('keeps the old values until the copy is whole, and takes no deleted key from an outdated node', () => {
+  it('keeps the old values until the resync completes, and ignores a deleted key from an outdated node', () => {
     const a = resyncing()
     a.tell(delta({ entries: [set(1, 'kept'), set(2, 'gone'), set(3, 'stale')] }))
     expect(a.updatesOf('p')).toEqual(['set kept@1', 'set gone@2', 'set new@6'])
@@ -53,7 +53,7 @@ describe('a node in the middle of a resync', () => {
     expect(deltas.find(({ name }) => name === 'p')).toMatchObject({ entries: [] })
   })
 
-  it('sends one pull for hundreds of unrequested parts', () => {
+  it('sends only one pull in response to hundreds of unsolicited partial deltas', () => {
     const a = new RecordedCluster().add('a')
     a.tell(delta())
     const answers = hosts(500).flatMap((_, i) =>
@@ -63,7 +63,7 @@ describe('a node in the middle of a resync', () => {
   })
 })
 
-describe('a resync that waits for rewritten keys', () => {
+describe('a resync that is waiting for rewritten keys', () => {
   const part = { gcVersion: 5, senderMaxVersion: 20 }
   const waiting = () => {
     const cluster = new RecordedCluster({ maxStateBytes: 100_000 })
@@ -74,7 +74,7 @@ describe('a resync that waits for rewritten keys', () => {
     return { cluster, a }
   }
 
-  it('shows a renewal at once', () => {
+  it('applies a lease renewal immediately', () => {
     const { cluster, a } = waiting()
     cluster.advanceBy(2990)
     expect(a.updatesOf('p').slice(2)).toEqual(['set new@6', 'set lease@10'])
@@ -82,7 +82,7 @@ describe('a resync that waits for rewritten keys', () => {
     expect(a.updatesOf('p').slice(4)).toEqual(['expired lease@10'])
   })
 
-  it('ends the old values if the rest exceeds maxStateBytes', () => {
+  it('removes the old values if the rest of the map exceeds maxStateBytes', () => {
     const { cluster, a } = waiting()
     for (let version = 11; version <= 19; version++) {
       const entries = [set(version, `large${version}`, 'x'.repeat(15_000))]
@@ -96,7 +96,7 @@ describe('a resync that waits for rewritten keys', () => {
 describe('a resync near a limit', () => {
   const large = (version: number, key: string, remainingMs?: number) =>
     set(version, key, String(version).padEnd(15_000), remainingMs)
-  /** A node that has room for six large values, and holds these. */
+  /** Creates a node with room for six large values, and gives it one for each key. */
   const holding = (...keys: string[]) => {
     const a = new RecordedCluster({ maxStateBytes: 100_000 }).add('a')
     a.tell(delta({ entries: keys.map((key, i) => large(i + 1, key)) }))
@@ -105,14 +105,14 @@ describe('a resync near a limit', () => {
   const deletedIn = (updates: string[]) => updates.filter((update) => update.startsWith('deleted'))
   const earlyEndsOf = (node: RecordedNode) => node.reported('limit-exceeded').flatMap(({ count }) => count ?? [])
 
-  it('makes room with other keys than those that the delta rewrites', () => {
+  it("frees space by dropping only keys that the delta doesn't rewrite", () => {
     const a = holding('a', 'b', 'c', 'd', 'e', 'gone')
     a.tell(delta({ gcVersion: 7, entries: ['new', 'a', 'b', 'c', 'd', 'e'].map((key, i) => large(i + 8, key)) }))
     expect(deletedIn(a.updatesOf('p'))).toEqual(['deleted gone@6'])
     expect([a.gossip.entries('p').size, a.state.peers.declined]).toEqual([6, []])
   })
 
-  it('ends a key whose rewrite did not fit, and was collected before the next attempt', () => {
+  it("removes a key whose rewrite didn't fit and was garbage-collected before the next attempt", () => {
     const a = holding('a')
     const tooMany = hosts(6, 'k').map((key, i) => large(i + 4, key, 100))
     a.tell(delta({ gcVersion: 2, entries: [large(3, 'a', 100), ...tooMany] }))
@@ -120,14 +120,14 @@ describe('a resync near a limit', () => {
     expect(a.valuesOf('p')).toEqual({})
   })
 
-  it('keeps the room of its unconfirmed values from another peer, because their rewrites will need it', () => {
+  it("doesn't give its unconfirmed values' space to another peer, because their rewrites will need it", () => {
     const a = holding('kept', 'b', 'c', 'd', 'e')
     a.tell(delta({ gcVersion: 6, entries: [large(1, 'kept'), large(7, 'new')], toVersion: 7, senderMaxVersion: 9 }))
     a.tell(delta({ name: 'other', entries: [large(1, 'x'), large(2, 'y')] }))
     expect([deletedIn(a.updatesOf('p')), a.state.peers.declined]).toEqual([[], ['other']])
   })
 
-  it('reports each early end of a value', () => {
+  it('reports how many values it drops early', () => {
     const a = holding('a', 'b', 'c', 'd', 'e', 'f')
     a.tell(delta({ gcVersion: 7, entries: [large(8, 'x'), large(9, 'y')], toVersion: 9, senderMaxVersion: 20 }))
     a.tell(delta({ gcVersion: 7, fromVersion: 9, entries: [large(10, 'z')], toVersion: 10, senderMaxVersion: 20 }))
@@ -135,7 +135,7 @@ describe('a resync near a limit', () => {
     expect(earlyEndsOf(a)).toEqual([2, 1])
   })
 
-  it('drops old tombstones before it ends a value, and then reports nothing', () => {
+  it("drops old tombstones before values, and reports nothing if that's enough", () => {
     const a = new RecordedCluster({ maxStateBytes: 100_000 }).add('a')
     const tombstones = hosts(200, 'x'.repeat(200)).map((key, i) => deleted(i + 3, key))
     a.tell(delta({ entries: [large(1, 'a'), large(2, 'b'), ...tombstones] }))
@@ -148,16 +148,19 @@ describe('a resync near a limit', () => {
   it.each([
     { kind: 'tombstone', old: deleted(2, 'old') },
     { kind: 'value', old: set(2, 'old') },
-  ])('drops an old $kind later if the rewrite of its key did not fit, and has been collected since', ({ old }) => {
-    const a = new RecordedCluster({ maxKeysPerPeer: 1 }).add('a')
-    a.tell(delta({ entries: [set(1, 'kept'), old] }))
-    a.tell(delta({ gcVersion: 3, entries: [set(1, 'kept'), set(4, 'new'), deleted(5, 'old')] }))
-    expect(a.valuesOf('p')).not.toHaveProperty('new')
-    a.tell(delta({ gcVersion: 5, fromVersion: 3, entries: [set(4, 'new')], toVersion: 5 }))
-    expect(a.valuesOf('p')).toEqual({ kept: 1, new: 4 })
-  })
+  ])(
+    "eventually drops an old $kind if its key's rewrite didn't fit and has since been garbage-collected",
+    ({ old }) => {
+      const a = new RecordedCluster({ maxKeysPerPeer: 1 }).add('a')
+      a.tell(delta({ entries: [set(1, 'kept'), old] }))
+      a.tell(delta({ gcVersion: 3, entries: [set(1, 'kept'), set(4, 'new'), deleted(5, 'old')] }))
+      expect(a.valuesOf('p')).not.toHaveProperty('new')
+      a.tell(delta({ gcVersion: 5, fromVersion: 3, entries: [set(4, 'new')], toVersion: 5 }))
+      expect(a.valuesOf('p')).toEqual({ kept: 1, new: 4 })
+    },
+  )
 
-  it('forgets a peer that has left before it ends a value early', () => {
+  it('evicts a peer that has left rather than dropping a value early', () => {
     const a = holding('a', 'b', 'c')
     a.tell(delta({ name: 'old', status: 'left', entries: ['x', 'y', 'z'].map((key, i) => large(i + 1, key)) }))
     a.tell(delta({ gcVersion: 4, entries: [large(5, 'new')], toVersion: 5, senderMaxVersion: 8 }))
@@ -165,15 +168,16 @@ describe('a resync near a limit', () => {
   })
 })
 
-// In the other order the write would look like a repetition, because subscribers would have seen its version.
-test('a resync emits a write at the gc version before the deletions that carry the same version', () => {
+// In the opposite order, the write would look like a duplicate, because subscribers would already have seen its
+// version.
+test('a resync emits a write at gcVersion before the deletions that share that version', () => {
   const a = new RecordedCluster().add('a')
   a.tell(delta({ entries: [set(1, 'gone')] }))
   a.tell(delta({ gcVersion: 3, entries: [set(3, 'lease', 'mine', 500)] }))
   expect(a.updatesOf('p')).toEqual(['set gone@1', 'set lease@3', 'deleted gone@3'])
 })
 
-test('a new node sees the values of a peer that has collected tombstones as they arrive', () => {
+test("a new node emits a peer's values as they arrive, even if the peer has garbage-collected tombstones", () => {
   const a = new RecordedCluster().add('a')
   a.tell(delta({ gcVersion: 5, entries: [set(1, 'first')], toVersion: 1, senderMaxVersion: 9 }))
   expect([a.eventsOf('p'), a.updatesOf('p')]).toEqual([['joined'], ['set first@1']])
@@ -181,7 +185,7 @@ test('a new node sees the values of a peer that has collected tombstones as they
   expect(a.updatesOf('p')).toEqual(['set first@1', 'set last@9'])
 })
 
-test('the deltas that were queued during a pause do not end a resync without the renewed leases', () => {
+test("deltas queued during a pause don't complete a resync that would drop renewed leases", () => {
   const cluster = new RecordedCluster()
   const a = cluster.add('a')
   const renewal = (version: number) =>

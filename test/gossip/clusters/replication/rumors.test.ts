@@ -3,18 +3,18 @@ import { set } from '../../core/support/make.js'
 import { deltasIn, from, RecordedCluster, type Sent } from '../recorded-cluster.js'
 import { hosts } from '../support.js'
 
-/** The entries that travel in these messages, such as `load=1`. */
+/** Returns the entries in the given messages, as strings like `load=1`. */
 const entriesIn = (sent: readonly Sent[]): string[] =>
   deltasIn(sent).flatMap(({ entries }) => entries.map(({ key, value }) => `${key}=${JSON.stringify(value)}`))
 
-describe('a node that writes', () => {
+describe('a writer', () => {
   const writer = (settings = {}) => {
     const cluster = new RecordedCluster(settings)
     const [{ gossip }, b] = cluster.join('a', 'b')
     return { cluster, gossip, b, sent: cluster.recordMessages() }
   }
 
-  test('pushes the write at once, and once to each peer', () => {
+  test('pushes a write immediately, once to each peer', () => {
     const cluster = new RecordedCluster()
     const [a, ...others] = cluster.join('a', ...hosts(3))
     const sent = cluster.recordMessages()
@@ -25,7 +25,7 @@ describe('a node that writes', () => {
     expect(entriesIn(sent)).toHaveLength(others.length)
   })
 
-  test('delivers steady writes after the latency of the link, and sends each once', () => {
+  test("delivers steady writes with only the link's latency, and sends each one once", () => {
     const { cluster, gossip, b, sent } = writer()
     for (const load of [1, 2, 3]) {
       gossip.set('load', load)
@@ -36,7 +36,7 @@ describe('a node that writes', () => {
     expect(entriesIn(sent)).toEqual(['load=1', 'load=2', 'load=3'])
   })
 
-  test('sends neither a value that it overwrites before it returns to the event loop, nor an equal value', () => {
+  test("doesn't send a value that is overwritten synchronously, or one that hasn't changed", () => {
     const { cluster, gossip, sent } = writer()
     for (const load of [1, 2]) gossip.set('load', load)
     cluster.advanceBy(100)
@@ -45,7 +45,7 @@ describe('a node that writes', () => {
     expect(entriesIn(sent)).toEqual(['load=2'])
   })
 
-  test('lets a peer pull the writes that exceed its window', () => {
+  test('leaves a peer to pull the writes that exceed its window', () => {
     const { cluster, gossip, b, sent } = writer()
     for (const key of hosts(10, 'k')) gossip.set(key, 'x'.repeat(8000))
     cluster.advanceBy(100)
@@ -53,7 +53,7 @@ describe('a node that writes', () => {
     expect(entriesIn(sent.filter(({ message }) => message.type === 'rumor')).length).toBeLessThan(3)
   })
 
-  test('loses no push if its timers fire early', () => {
+  test("doesn't lose a push if its timers fire early", () => {
     const { cluster, gossip, b } = writer()
     const time = cluster.time('a')
     const schedule = time.schedule.bind(time)
@@ -72,7 +72,7 @@ describe('a node that writes', () => {
 test.each([
   ['announces it to a peer with a broken link if it comes from the writer', 'c', ['b']],
   ['announces nothing if it comes from an exchange with a third node', 'b', []],
-])('a node that gets a write %s', (_, source, told) => {
+])('a node that receives a write %s', (_, source, told) => {
   const cluster = new RecordedCluster()
   const [a, b, c] = cluster.join('a', 'b', 'c', 'd')
   cluster.network.cut('b', 'c')
@@ -86,10 +86,10 @@ test.each([
   expect([...new Set(rumors.map(({ to }) => to))]).toEqual(told)
 })
 
-describe('a node that hears of writes that it lacks', () => {
+describe("a node that learns it's missing writes", () => {
   const pullsIn = (messages: readonly Message[]) => messages.filter((message) => message.type === 'pull')
 
-  /** a is cut off, and the test announces writes of c in the name of b or d. */
+  /** Partitions a, and returns an `announce` function that tells it about c's writes on behalf of b or d. */
   const lacking = () => {
     const cluster = new RecordedCluster()
     const [a, b, c, d] = cluster.join('a', 'b', 'c', 'd')
@@ -99,7 +99,7 @@ describe('a node that hears of writes that it lacks', () => {
     return { cluster, a, b, c, d, announce }
   }
 
-  test('pulls them once, over the connection of the first announcement', () => {
+  test('pulls them once, from the first node that announced them', () => {
     const { b, d, announce } = lacking()
     expect([announce(b, 7), announce(d, 7)]).toMatchObject([
       [{ type: 'pull', rows: [{ name: 'c', maxVersion: 0 }] }],
@@ -107,7 +107,7 @@ describe('a node that hears of writes that it lacks', () => {
     ])
   })
 
-  test('pulls the rest of a cut answer at once', () => {
+  test('immediately pulls the rest of a truncated response', () => {
     const { a, b, c, announce } = lacking()
     const toB = announce(b, 7)
     const deltas = [c.delta({ entries: [set(3, 'k')], toVersion: 3, senderMaxVersion: 7 })]
@@ -115,7 +115,7 @@ describe('a node that hears of writes that it lacks', () => {
     expect(pullsIn([...toB, ...further]).map(({ rows }) => rows[0]?.maxVersion)).toEqual([0, 3])
   })
 
-  test('turns to a node with fewer writes if the first one does not answer, and then leaves them to the rounds [slow]', () => {
+  test("tries a node with fewer writes if the first doesn't respond, then falls back to gossip rounds [slow]", () => {
     const { cluster, b, d, announce } = lacking()
     const toB = announce(b, 7)
     const toD: Message[][] = []

@@ -2,7 +2,7 @@ import type { LinkRule } from '../../../../src/tools/testing/link.js'
 import { SimulatedCluster } from '../../../../src/tools/testing/simulated-cluster.js'
 import { hosts } from '../support.js'
 
-/** About 120 bytes with key and version. */
+/** Makes an entry of about 120 bytes, including its key and version. */
 const value = 'x'.repeat(100)
 
 const start = (size: number, link: Partial<LinkRule>) => {
@@ -10,7 +10,7 @@ const start = (size: number, link: Partial<LinkRule>) => {
   const [writer, ...readers] = cluster.startMany(hosts(size))
   cluster.runUntilSettled()
   cluster.advanceBy(size > 30 ? 2000 : 20_000)
-  /** Makes so many writes. Returns the mean time until all nodes have one. */
+  /** Makes `count` writes, `gapMs` apart. Returns the mean time for a write to reach all nodes. */
   const write = (count: number, gapMs: number): number => {
     const writes = Array.from({ length: count }, () => ({ atMs: 0, missing: readers.length, tookMs: NaN }))
     for (const { updates$ } of readers) {
@@ -32,7 +32,7 @@ const start = (size: number, link: Partial<LinkRule>) => {
 }
 
 test.each([3, 5, 30, 100])(
-  'each of %i nodes gets a steady stream of writes once, in less than three times its bytes',
+  'with %i nodes, steady writes reach each node about once, using less than three times their size in traffic',
   (size) => {
     const { cluster, write } = start(size, { latencyMs: 1 })
     let entries = 0
@@ -48,14 +48,14 @@ test.each([3, 5, 30, 100])(
 )
 
 test.each([3, 30])(
-  '%i nodes get a steady stream of writes within 0.5 s on average, at 5 percent packet loss',
+  'with %i nodes and 5 percent packet loss, steady writes reach all nodes within 0.5 s on average',
   (size) => {
     const { write } = start(size, { latencyMs: 2, jitterMs: 2, loss: 0.05 })
     expect(write(200, 11)).toBeLessThan(500)
   },
 )
 
-test('a peer that stalls or crashes does not make writes travel more than once', () => {
+test("a stalled or crashed peer doesn't cause writes to be sent more than once", () => {
   const { cluster, write } = start(5, { latencyMs: 1 })
   for (const host of ['stalled', 'crashed']) cluster.start(host)
   cluster.advanceBy(3000)
@@ -72,20 +72,20 @@ test('a peer that stalls or crashes does not make writes travel more than once',
   expect(entries / (200 * 5)).toBeLessThan(1.2)
 })
 
-test('a write gets around a link that has just broken within a round', () => {
+test('writes route around a newly broken link within one round', () => {
   const { cluster, write } = start(3, { latencyMs: 1 })
   cluster.network.cut('n0', 'n2')
   expect(write(3, 1000)).toBeLessThan(1000)
 })
 
-test.each([3, 10])('among %i nodes, a write gets around a link that stays broken within 50 ms', (size) => {
+test.each([3, 10])('with %i nodes, writes route around a long-broken link within 50 ms', (size) => {
   const { cluster, write } = start(size, { latencyMs: 1 })
   cluster.network.cut('n0', 'n2')
   cluster.advanceBy(30_000)
   expect(write(30, 10_000)).toBeLessThan(50)
 })
 
-test('a round brings the write whose pushes and announcements were all lost', () => {
+test('a gossip round delivers a write whose pushes and announcements were all lost', () => {
   const { cluster } = start(3, { latencyMs: 1 })
   const writer = cluster.gossip('n0')
   const reader = cluster.gossip('n2')
@@ -103,7 +103,7 @@ test('a round brings the write whose pushes and announcements were all lost', ()
   expect(carriers[0]).toMatch(/reply|deltas/)
 })
 
-test('the writes of 50 nodes reach all others within a second, although two more nodes hang', () => {
+test('writes from 50 nodes reach all the others within a second, even while two more nodes hang', () => {
   const { cluster } = start(52, { latencyMs: 1, jitterMs: 1 })
   for (const host of ['n50', 'n51']) cluster.pause(host)
   const nodes = hosts(50).map((host) => cluster.gossip(host))

@@ -13,7 +13,7 @@ const startRegions = (): SimulatedCluster => {
   return cluster
 }
 
-/** Writes, and returns the running nodes that lack the write after this time. */
+/** Makes one write, and returns the running nodes that still don't have it after `ms`. */
 const lackingAfter = (ms: number, cluster: SimulatedCluster, writer: string): string[] => {
   const gossip = cluster.gossip(writer)
   gossip.set('key', 1)
@@ -21,7 +21,7 @@ const lackingAfter = (ms: number, cluster: SimulatedCluster, writer: string): st
   return cluster.names.filter((name) => cluster.gossip(name).value(gossip.name, 'key') !== 1)
 }
 
-test('among 36 nodes in three distant zones, a write reaches its own zone within 20 ms', () => {
+test("with 36 nodes in three distant zones, a write reaches the writer's whole zone within 20 ms", () => {
   const cluster = startRegions()
   for (const writer of names.slice(0, 12)) {
     expect(lackingAfter(20, cluster, writer).map(zoneOf)).not.toContain(zoneOf(writer))
@@ -29,7 +29,7 @@ test('among 36 nodes in three distant zones, a write reaches its own zone within
   }
 })
 
-test('with zones, each node has exactly one parent in the tree of each peer', () => {
+test("with zones, every node has exactly one parent in each peer's broadcast tree", () => {
   const cluster = startRegions()
   const nodes = names.map((name) => cluster.node(name))
   const members = nodes.map(({ own }) => own.name).sort()
@@ -39,7 +39,7 @@ test('with zones, each node has exactly one parent in the tree of each peer', ()
   }
 })
 
-test('after the loss of a whole zone, a write reaches the others within 2 s, and they report the loss within 12 s', () => {
+test('after a whole zone is lost, a write reaches the other zones within 2 s, and they detect the loss within 12 s', () => {
   const cluster = startRegions()
   cluster.switchOff('region-1')
   expect(lackingAfter(2000, cluster, names[0]!)).toEqual([])

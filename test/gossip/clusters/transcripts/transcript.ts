@@ -3,8 +3,8 @@ import type { Effect } from '../../../../src/gossip/core/state/journal.js'
 import { RecordedCluster } from '../recorded-cluster.js'
 
 /**
- * Writes down what happens in a simulated cluster: one line for each message and for each event that subscribers see. Nodes are shown by
- * their host, because two of them may have the same name.
+ * Logs what happens in a simulated cluster, with one line per message and per event that subscribers see. Nodes are
+ * identified by host, because two of them may have the same name.
  */
 export class Transcript {
   readonly cluster: RecordedCluster
@@ -22,7 +22,9 @@ export class Transcript {
     )
   }
 
-  /** Starts a paragraph. With `messages` it lists them as well. */
+  /**
+   * Starts a new section with the given heading. If `messages` is set, the section lists messages as well as events.
+   */
   note(text: string, { messages = false } = {}): void {
     this.#lines.push('', `${text}:`)
     this.cluster.network.tap((message, from, to) => {

@@ -2,7 +2,10 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Transcript } from './transcript.js'
 
-/** `UPDATE_TRANSCRIPTS=1 npx jest test/gossip/clusters/transcripts` writes the files again. Read the difference before you commit it. */
+/**
+ * Whether to regenerate the golden files. Run `UPDATE_TRANSCRIPTS=1 npx jest test/gossip/clusters/transcripts`, and
+ * review the diff before you commit.
+ */
 const isUpdate = process.env['UPDATE_TRANSCRIPTS'] === '1'
 
 const expectFile = (name: string, { text }: Transcript): void => {
@@ -11,8 +14,8 @@ const expectFile = (name: string, { text }: Transcript): void => {
   expect(text).toBe(readFileSync(file, 'utf8'))
 }
 
-describe('golden transcripts (UPDATE_TRANSCRIPTS=1 writes them again)', () => {
-  /** Three nodes that have found each other. */
+describe('golden transcripts (regenerate with UPDATE_TRANSCRIPTS=1)', () => {
+  /** Starts a transcript with three nodes that have found each other. */
   const begin = (title: string) => {
     const transcript = new Transcript(title)
     transcript.note('The nodes find each other')

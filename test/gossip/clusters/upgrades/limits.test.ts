@@ -27,13 +27,13 @@ describe.each<[string, string, Json, boolean]>([
     return { cluster, old, diagnostics }
   }
 
-  test(`gets the later entries, and reports ${isReported ? 'the entry once' : 'nothing'}`, () => {
+  test(`still gets later entries, and reports ${isReported ? 'the entry once' : 'nothing'}`, () => {
     const { old, diagnostics } = publish()
     expect(old.value('writer:7000', 'state')).toBe('ready')
     expect(diagnostics).toMatchObject(isReported ? [{ kind: 'limit-exceeded', peer: 'writer:7000', key }] : [])
   })
 
-  test.each(['a member', 'an observer'])('relays all entries to %s that cannot reach the writer [slow]', (role) => {
+  test.each(['a member', 'an observer'])("forwards all entries to %s that can't reach the writer [slow]", (role) => {
     const { cluster } = publish()
     cluster.network.cut('writer', 'reader')
     cluster.network.cut('reader', 'writer')
@@ -43,7 +43,7 @@ describe.each<[string, string, Json, boolean]>([
   })
 })
 
-test('nodes with very low and very high limits converge, and a message exceeds its limit by less than one entry [slow]', () => {
+test('nodes with very low and very high limits converge, and messages overshoot by less than one entry [slow]', () => {
   const cluster = new SimulatedCluster({ options: { encryptionKeys }, link: { loss: 0.02 } })
   const start = (size: string, limits: Limits) =>
     cluster.startMany(
@@ -65,7 +65,7 @@ test('nodes with very low and very high limits converge, and a message exceeds i
   expect(longestBytes).toBeLessThan(1200 + 2000)
 })
 
-test('a node with default limits receives an entry of 2 MB over TCP, and the entry after it', async () => {
+test('a node with default limits receives a 2 MB entry over TCP, as well as the next entry', async () => {
   const options = { cluster: 'limits', host: '127.0.0.1', port: 0, encryptionKeys }
   const old = createGossip(options)
   await old.start()

@@ -12,15 +12,15 @@ const actual = jest.requireActual<typeof Session>('../../../../src/gossip/networ
 
 const hosts = ['a', 'b', 'c']
 
-/** A cluster with keys in which each node runs this release or a later one. */
+/** An encrypted cluster in which each node runs either the current release or a simulated later one. */
 class MixedReleases {
   readonly cluster = new SimulatedCluster({ options: { encryptionKeys: [generateKey()] } })
-  /** The failures that any node saw, and the diagnostics of the nodes that run this release. */
+  /** Failures seen by any node, plus diagnostics from nodes on the current release. */
   readonly problems: string[] = []
-  /** The messages of the later release. */
+  /** The recipient and protocol version of each message sent by a later release. */
   written: { to: string; version: number }[] = []
 
-  /** Starts or replaces a node. Without `later` it runs this release. */
+  /** Starts or replaces a node. It runs the current release unless `later` gives a range of protocol versions. */
   deploy(host: string, later?: VersionRange, seeds = this.cluster.names.filter((name) => name !== host)): void {
     if (this.cluster.names.includes(host)) this.cluster.leave(host)
     const codecOf = ({ codec }: Session.SessionContext) =>
@@ -35,7 +35,7 @@ class MixedReleases {
     this.cluster.advanceBy(8000)
   }
 
-  /** Lets each node write, and checks that all others read the value. */
+  /** Has every node write a value, and checks that all the others can read it. */
   expectReplication(): void {
     const nodes = this.cluster.names.map((host) => this.cluster.gossip(host))
     const value = this.cluster.scheduler.now()
@@ -50,7 +50,7 @@ class MixedReleases {
   }
 }
 
-test('a rolling upgrade and its rollback keep all values flowing, and cause no failure or diagnostic [slow]', () => {
+test('a rolling upgrade and rollback keep replication working, without failures or diagnostics [slow]', () => {
   const releases = new MixedReleases()
   for (const host of hosts) releases.deploy(host)
   for (const release of [[1, 2] as const, undefined]) {
@@ -62,7 +62,7 @@ test('a rolling upgrade and its rollback keep all values flowing, and cause no f
   expect(releases.problems).toEqual([])
 })
 
-test('each pair of nodes uses the highest version that both speak', () => {
+test('each pair of nodes uses the highest protocol version that both support', () => {
   const releases = new MixedReleases()
   releases.deploy('a')
   releases.deploy('b', [1, 2])
@@ -71,7 +71,7 @@ test('each pair of nodes uses the highest version that both speak', () => {
   expect(['a', 'b', 'c'].map((host) => releases.versionsSentTo(host))).toEqual([[1], [2], [2]])
 })
 
-test('a seed that is rolled back and contacts nobody makes its peers return to version 1', () => {
+test('peers fall back to version 1 for a rolled-back seed, even if it has no seeds to contact', () => {
   const releases = new MixedReleases()
   for (const host of hosts) releases.deploy(host, [1, 2])
   expect(releases.versionsSentTo('a')).toContain(2)
@@ -81,7 +81,7 @@ test('a seed that is rolled back and contacts nobody makes its peers return to v
   expect(releases.problems).toEqual([])
 })
 
-test('a node bootstraps no cluster beside a seed without a common version', () => {
+test("a node doesn't bootstrap its own cluster if it shares no protocol version with a running seed", () => {
   const releases = new MixedReleases()
   releases.deploy('a', [2, 3])
   releases.deploy('b', undefined, ['a', 'b'])
@@ -89,7 +89,7 @@ test('a node bootstraps no cluster beside a seed without a common version', () =
   expect(releases.cluster.gossip('b').status).toBe('joining')
 })
 
-test('a node without a common version cannot join, and the diagnostic names both ranges', () => {
+test("a node with no protocol version in common can't join, and the diagnostic names both version ranges", () => {
   const releases = new MixedReleases()
   releases.deploy('a')
   releases.deploy('b', [2, 3])
@@ -101,7 +101,7 @@ test('a node without a common version cannot join, and the diagnostic names both
 
 afterEach(closeAll)
 
-test('a TCP connection delivers the message that follows an unknown type and an unknown version', async () => {
+test('a TCP connection keeps delivering messages after one of unknown type and one of unknown version', async () => {
   jest.mocked(sessionsOf).mockImplementation(actual.sessionsOf)
   const json = jsonCodec()
   const unknown = ['{"v":1,"t":"hint"}', '{"v":2,"vs":[1,2],"t":"rumor"}']
@@ -122,6 +122,6 @@ test.each<[VersionRange, VersionRange, number | undefined]>([
   [[1, 3], [2, 4], 3],
   [[1, 1], [2, 3], undefined],
   [[3, 1], [1, 3], undefined],
-])('the common version of %j and %j is %p on both sides', (one, other, version) => {
+])('commonVersion of %j and %j is %p in either order', (one, other, version) => {
   expect([commonVersion(one, other), commonVersion(other, one)]).toEqual([version, version])
 })
