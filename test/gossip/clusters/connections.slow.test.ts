@@ -97,7 +97,7 @@ test.each([1, 2, 3, 4])(
 
 describe.each([
   ['without encryption', {}],
-  ['with keys', withKeys],
+  ['with encryption', withKeys],
 ])('a new process at the address of a lost machine, %s,', (_, options) => {
   test.each([
     ['idle', 0, 100],

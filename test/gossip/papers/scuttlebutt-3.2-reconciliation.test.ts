@@ -80,9 +80,9 @@ describe('Scuttlebutt reconciliation (section 3.2):', () => {
   it.each([
     ['a later generation', { generation: generationAt(1) }, true],
     ['an earlier generation', { generation: generationAt(-1), maxVersion: 99 }, false],
-    ['a higher max', { maxVersion: 11 }, true],
-    ['a lower max, whatever its gc version', { maxVersion: 9, gcVersion: 9 }, false],
-    ['an equal max and a higher gc version', { maxVersion: 10, gcVersion: 7 }, true],
+    ['a higher maxVersion', { maxVersion: 11 }, true],
+    ['a lower maxVersion but a higher gcVersion', { maxVersion: 9, gcVersion: 9 }, false],
+    ['an equal maxVersion and a higher gcVersion', { maxVersion: 10, gcVersion: 7 }, true],
     ['the same versions', { maxVersion: 10, gcVersion: 6 }, false],
   ])('isBehind handles a digest row with %s', (_, theirs, behind) => {
     expect(isBehind(holding(), row(theirs))).toBe(behind)

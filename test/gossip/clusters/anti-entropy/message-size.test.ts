@@ -60,7 +60,7 @@ const hosts = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h', 'i', 'j']
 test.each([
   ['two rows', 22, 1024],
   ['one row', 100, 1400],
-  ['one row, of the longest names', 255, 2048],
+  ['one row with a maximum-length name', 255, 2048],
 ])('nodes converge through gossip rounds alone when a digest only fits %s [slow]', (_, length, maxMessageBytes) => {
   const options = { maxMessageBytes, maxEntryBytes: 128, rumorFanout: 0 }
   const cluster = new RecordedCluster(options, { seed: 3, link: { latencyMs: 2 } })

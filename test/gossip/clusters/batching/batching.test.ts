@@ -29,11 +29,11 @@ describe('batching in a busy cluster', () => {
   })
 
   test.each<[string, boolean, string, (writer: Node, key: string) => void]>([
-    ['a rewrite needs the collector', false, 'load:0', (writer, key) => writer.set(key, 1, { ttlMs: 3000 })],
-    ['a new key leaves at once', true, 'new', (writer, key) => writer.set(key, 1, { ttlMs: 3000 })],
-    ['a deletion leaves at once', true, 'load:0', (writer, key) => writer.delete(key)],
+    ['sends a rewrite through the collector', false, 'load:0', (writer, key) => writer.set(key, 1, { ttlMs: 3000 })],
+    ['is bypassed for a new key', true, 'new', (writer, key) => writer.set(key, 1, { ttlMs: 3000 })],
+    ['is bypassed for a deletion', true, 'load:0', (writer, key) => writer.delete(key)],
     [
-      'a large rewrite leaves at once',
+      'is bypassed for a large rewrite',
       true,
       'load:0',
       (writer, key) => writer.set(key, 'x'.repeat(5000), { ttlMs: 3000 }),
@@ -67,7 +67,7 @@ test.each([
   ['in a quiet cluster', { keys: 3, ttlMs: 3000 }],
   ['if only one node changes its values', { writers: 1, keys: 40, ttlMs: 3000 }],
   ['if `maxBatchMs` is 0', { tuning: { maxBatchMs: 0 } }],
-  ['if the old value is about to end', { ttlMs: 2050 }],
+  ['if the old value is about to expire', { ttlMs: 2050 }],
 ])("writes aren't batched %s", (_, load) => {
   const { observe, collectors } = publishing(load)
   expect(observe(1000).maxDelayMs).toBeLessThanOrEqual(3) // allows for the occasional pull that renews flow control credit

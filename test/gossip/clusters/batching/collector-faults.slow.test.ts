@@ -7,10 +7,10 @@ describe.each<[string, (cluster: SimulatedCluster, name: string) => unknown]>([
   ['hangs', (cluster, name) => cluster.pause(name)],
   ['crashes', (cluster, name) => cluster.crash(name)],
   ['leaves', (cluster, name) => cluster.leave(name)],
-])('when the collector %s', (_, fault) => {
+])('when the collector %s,', (_, fault) => {
   test.each([
     ['leases', 3000],
-    ['values without an expiry', undefined],
+    ['values without a TTL', undefined],
   ])('%s keep flowing through the next collector', (_, ttlMs) => {
     const { cluster, names, collectors, observe } = publishing({ nodes: 12, ttlMs })
     const [collector = ''] = collectors.values()

@@ -27,7 +27,7 @@ const run = (peers: number, advertise: string, isSilent = false) => {
 describe.each([1, 2, 5, 30])('a node with an unreachable advertised address and %d peers', (peers) => {
   it.each([
     ['refuses connections', false],
-    ['is silent', true],
+    ['never responds', true],
   ])("reports address-unreachable within 10 s and isn't declared failed if the address %s", (_, isSilent) => {
     const { failed, reports } = run(peers, 'nowhere:7000', isSilent)
     expect(failed).toEqual([])

@@ -26,7 +26,7 @@ describe('a cluster whose round trips exceed probeTimeoutMs', () => {
 
   test.each([
     { where: 'everywhere', cluster: () => atRest({ latencyMs: 200 }) },
-    { where: 'by chance', cluster: () => atRest({ latencyMs: 20, jitterMs: 400 }) },
+    { where: 'at random', cluster: () => atRest({ latencyMs: 20, jitterMs: 400 }) },
     { where: 'between two regions', cluster: () => atRest({ latencyMs: 2 }, 10, { latencyMs: 150 }) },
   ])('sends less than 1.6x the messages of a fast cluster when links are slow $where', ({ cluster }) => {
     expect(messagesWithin(cluster(), minuteMs) / near).toBeLessThan(1.6)

@@ -78,9 +78,9 @@ describe('a peer paused for 4 s in a cluster of 100', () => {
 
 describe('a partition', () => {
   it.each([
-    ['in halves of 120', 120, 60, 25, 3, {}, 15],
-    ['of a tenth of 200', 200, 20, 40, 2, {}, 15],
-    ['in halves of 120 whose digests are limited to 1 KiB', 120, 60, 25, 3, { maxDigestBytes: 1024 }, 60],
+    ['120 nodes split in half', 120, 60, 25, 3, {}, 15],
+    ['20 of 200 nodes cut off', 200, 20, 40, 2, {}, 15],
+    ['120 nodes split in half, with 1 KiB digests', 120, 60, 25, 3, { maxDigestBytes: 1024 }, 60],
   ])('heals in time without further failures: %s', (_, count, few, splitS, seed, settings, withinS) => {
     const { cluster, log } = settled(count, { seed, settings })
     cluster.network.partition(cluster.names.slice(0, few), cluster.names.slice(few))

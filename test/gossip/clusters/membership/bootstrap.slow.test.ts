@@ -84,8 +84,8 @@ test("a new node has all of its busy peers' existing values when it's ready, and
 })
 
 test.each([
-  ['another key never', { encryptionKeys: [Buffer.alloc(32).toString('base64')] }, undefined],
-  ['another cluster name after 5 minutes', { cluster: 'other' }, 300_000],
+  ['a different encryption key never bootstraps', { encryptionKeys: [Buffer.alloc(32).toString('base64')] }, undefined],
+  ['a different cluster name bootstraps after 5 minutes', { cluster: 'other' }, 300_000],
 ])('a node whose seed has %s', (_, options, afterMs) => {
   const cluster = new SimulatedCluster()
   cluster.start('other', { options })

@@ -134,7 +134,7 @@ describe('a leave message', () => {
 
 describe('a peer whose leave message overtakes its join', () => {
   it.each([
-    ['joins, writes and leaves if it left after this node started', 4000, ['joined', 'set', 'left']],
+    ['emits joined, set and left if it left after this node started', 4000, ['joined', 'set', 'left']],
     ['stays hidden if it left before this node started', 6000, []],
   ])('%s', (_, ageMs, expected) => {
     const [a] = new RecordedCluster().join('a')
@@ -183,8 +183,8 @@ test("resending batched writes doesn't delay a leave message on a slow link", ()
 
 test.each([
   { peers: 'its only peer', size: 1 },
-  { peers: 'its only peer with keys', size: 1, encryptionKeys: [generateKey()] },
-  { peers: 'a peer beside two that hang', size: 3, hanging: 2 },
+  { peers: 'its only peer over an encrypted connection', size: 1, encryptionKeys: [generateKey()] },
+  { peers: 'one peer while two others hang', size: 3, hanging: 2 },
   { peers: '15 peers [slow]', size: 15 },
 ])(
   "just after a brief outage, a node's last write and leave message reach $peers",

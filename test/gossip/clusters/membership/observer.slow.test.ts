@@ -164,7 +164,7 @@ test.each([1, 2, 3])(
 
 describe.each([
   { source: 'its seed', host: 'n0', other: 'n1' },
-  { source: 'a member that is no seed', host: 'n1', other: 'n0' },
+  { source: 'a non-seed member', host: 'n1', other: 'n0' },
 ])('an observer whose only source is $source', ({ host, other }) => {
   it.each(['resetConnections', 'restart'] as const)('retries within 3 s if its requests are lost to %s()', (fault) => {
     const { cluster, observer } = watched(2)

@@ -154,7 +154,7 @@ test('if two processes start together with the same name, exactly one stops', ()
 test.each<[string, number, (cluster: RecordedCluster) => void]>([
   ['refuses connections', 1000, () => undefined],
   ['belongs to another node', 2000, (cluster) => cluster.add('d', { host: 'c' })],
-  ['is silent', 6000, (cluster) => cluster.network.partition(['c'])],
+  ['never responds', 6000, (cluster) => cluster.network.partition(['c'])],
 ])('a process that moves takes over its name if the old address %s (within %i ms)', (_, withinMs, change) => {
   const { cluster, a, b } = three()
   cluster.crash('c')
@@ -222,9 +222,9 @@ describe('a cloned node with the same generation as the original', () => {
 
 describe('a process that moves to a machine whose clock is behind', () => {
   it.each([
-    ['at once after a goodbye', 'leave', 2000, 100],
-    ['at once after a goodbye that no peer gossips any more', 'leave', 35_000, 100],
-    ['after it has watched its crashed predecessor', 'crash', 2000, 14_000],
+    ['immediately if its predecessor left', 'leave', 2000, 100],
+    ['immediately if its predecessor left and is no longer gossiped', 'leave', 35_000, 100],
+    ['after a wait if its predecessor crashed', 'crash', 2000, 14_000],
   ] as const)('becomes ready only once a peer accepts it: %s', (_, end, afterMs, withinMs) => {
     const { cluster, a } = three()
     cluster[end]('c')

@@ -26,7 +26,7 @@ describe('a node with a wrong wall clock', () => {
 })
 
 test.each([
-  ['at once', 0],
+  ['immediately', 0],
   ['after they were declared failed', 5000],
   ['after they were forgotten', 25_000],
 ])(

@@ -70,8 +70,8 @@ describe('a writer', () => {
 })
 
 test.each([
-  ['announces it to a peer with a broken link if it comes from the writer', 'c', ['b']],
-  ['announces nothing if it comes from an exchange with a third node', 'b', []],
+  ["directly from the writer announces it to a peer that can't reach the writer", 'c', ['b']],
+  ["from an exchange with a third node doesn't announce it", 'b', []],
 ])('a node that receives a write %s', (_, source, told) => {
   const cluster = new RecordedCluster()
   const [a, b, c] = cluster.join('a', 'b', 'c', 'd')

@@ -9,9 +9,9 @@ const low: Limits = { maxMessageBytes: 1200, maxEntryBytes: 64 }
 const high: Limits = { maxMessageBytes: 2 ** 24, maxEntryBytes: 2 ** 22, maxKeyBytes: 4096, maxDepth: 500 }
 
 describe.each<[string, string, Json, boolean]>([
-  ['an entry above maxEntryBytes', 'routes', 'x'.repeat(10_000), true],
-  ['an entry above maxMessageBytes', 'routes', 'x'.repeat(100_000), true],
-  ['a key above maxKeyBytes', 'k'.repeat(1000), 1, false],
+  ['an entry larger than maxEntryBytes', 'routes', 'x'.repeat(10_000), true],
+  ['an entry larger than maxMessageBytes', 'routes', 'x'.repeat(100_000), true],
+  ['a key longer than maxKeyBytes', 'k'.repeat(1000), 1, false],
   ['a value deeper than maxDepth', 'tree', JSON.parse('['.repeat(40) + ']'.repeat(40)) as Json, false],
 ])('a node that receives %s', (_, key, value, isReported) => {
   const publish = () => {
