@@ -14,13 +14,14 @@ interface Parsed {
 const current = jsonCodec()
 
 /**
- * The codec of one connection of an imagined later release that follows docs/internals/protocol.md. It makes each kind of change that the page allows:
+ * Creates the codec for one connection of a hypothetical later release. It makes every kind of change that
+ * docs/internals/protocol.md allows:
  *
- * - All its messages have a new property.
+ * - Every message has a new property.
  * - Every third rumor has the new type `hint`.
- * - Its version 2 nests the message in `body`, so that version 1 cannot read it.
+ * - Version 2 nests the message in `body`, so version 1 can't read it.
  *
- * @param written Receives the destination and the version of each message, once the other end has been heard.
+ * @param written Called with each message's destination and version, once the other end has sent something.
  */
 export const laterCodec = (vs: VersionRange, written: (to: string, version: number) => void): Codec => {
   let other: { readonly address: string; readonly versions: VersionRange } | undefined
