@@ -1,5 +1,5 @@
-// Jest runs each test file in a new AsyncLocalStorage, and never disables it. Up to Node 22, each enabled storage adds a
-// property to each promise, timer and AsyncResource. So each file would slow down all later files of its worker.
+// Jest runs each test file in a new AsyncLocalStorage and never disables it. Up to Node 22, every enabled storage adds
+// a property to every promise, timer and AsyncResource, so each file would slow down the later files in its worker.
 import { AsyncLocalStorage } from 'node:async_hooks'
 
 const enabled = new Set()
@@ -10,7 +10,7 @@ AsyncLocalStorage.prototype.run = function (...parameters) {
   return run.apply(this, parameters)
 }
 
-/** Call this at the end of a test file. A storage that runs again enables itself. */
+/** Disables every storage used so far. Call it after each test file. A storage re-enables itself on its next `run`. */
 export function disableStorages() {
   for (const storage of enabled) storage.disable()
   enabled.clear()

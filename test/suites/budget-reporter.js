@@ -1,6 +1,6 @@
 import { relative } from 'node:path'
 
-/** A file of the fast suite should take at most this long, with the time to load it. */
+/** The time budget for one file in the fast suite, including the time to load it. */
 const budgetMs = 3000
 
 const inSeconds = (ms) => `${(ms / 1000).toFixed(1)} s`
@@ -11,7 +11,7 @@ function describeFile({ testFilePath, perfStats, testResults }) {
   return slowest === undefined ? file : `${file}\n          slowest, ${inSeconds(slowest.duration)}: ${slowest.title}`
 }
 
-/** Lists the files that exceed their budget. It fails no run, because a slow machine must not fail a correct test. */
+/** Lists the files that exceed their time budget. It doesn't fail the run, because the machine may just be slow. */
 export default class BudgetReporter {
   onRunComplete(_contexts, { testResults: files }) {
     const overBudget = files

@@ -1,7 +1,7 @@
 import SharedEnvironment from './shared-environment.js'
 import { keepSuite } from './slow-tag.js'
 
-/** Runs only the fast tests of a file. */
+/** Runs only a file's fast tests. */
 export default class FastEnvironment extends SharedEnvironment {
   handleTestEvent(event, { rootDescribeBlock }) {
     if (event.name === 'run_start') keepSuite('fast', rootDescribeBlock)

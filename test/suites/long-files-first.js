@@ -1,12 +1,14 @@
 import Sequencer from '@jest/test-sequencer'
 
-/** Short files that wait for minutes, simulate many seeds, or install and build a framework. */
+/**
+ * Matches small but long-running files: they wait for minutes, simulate many seeds, or install and build a framework.
+ */
 const longFiles =
   /\/(old-suite|old-scripts|migration|histories|fuzz-run|fault-simulation|hostile|revalidate|nestjs|contract|angular|upgrade)\.slow\.test\.ts$/
 
 /**
- * Starts the long files first, so that no worker runs one of them alone at the end. Without the times of an earlier run,
- * Jest sorts the files by their size, and would start most of these last.
+ * Starts the long-running files first, so that the run doesn't end with one worker still busy with one. Without timings
+ * from an earlier run, Jest sorts by file size and would start most of them last.
  */
 export default class LongFilesFirst extends Sequencer {
   async sort(files) {

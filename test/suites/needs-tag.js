@@ -1,4 +1,5 @@
-// A test that not every system can run says so in its title, or in that of a `describe` around it: `[needs IPv6]`.
+// A test that can't run on every system declares its requirement in its own title or an enclosing `describe`'s, for
+// example `[needs IPv6]`.
 import { createServer } from 'node:net'
 
 const canListenOn = (host) =>
@@ -7,7 +8,7 @@ const canListenOn = (host) =>
     server.listen(0, host, () => server.close(() => resolve(true)))
   })
 
-/** Each function returns whether this system meets the need. */
+/** A check for each requirement, which returns whether this system meets it. */
 const needs = {
   IPv6: () => canListenOn('::1'),
   '127.0.0.2': () => canListenOn('127.0.0.2'),
@@ -15,12 +16,12 @@ const needs = {
   Linux: () => process.platform === 'linux',
 }
 
-/** CI on Linux runs every test, so that no test can be skipped everywhere. */
+/** Whether tests may be skipped. CI on Linux never skips, so every test runs somewhere. */
 const maySkip = !(process.env.CI && process.platform === 'linux')
 
 const titleOf = ({ name, parent }) => (parent === undefined ? '' : `${titleOf(parent)} ${name}`.trim())
 
-/** Skips a test that is about to start if this system lacks something that it needs, and prints the reason. */
+/** Skips a test that's about to start if this system doesn't meet its requirements, and prints its title. */
 export async function skipIfUnsupported(test) {
   const title = titleOf(test)
   for (const [, need] of title.matchAll(/\[needs (.+?)\]/g)) {

@@ -1,4 +1,4 @@
-// `.ci/run real-time`: the slow tests with real timers, sockets or processes.
+// Config for `.ci/run real-time`: the slow tests that use real timers, sockets or processes.
 import { availableParallelism } from 'node:os'
 import base from '../../jest.config.js'
 import { realTimeFiles } from './slow-files.js'
@@ -7,11 +7,11 @@ import { realTimeFiles } from './slow-files.js'
 export default {
   ...base,
   rootDir: '../..',
-  // Two of the workers spend most of the run waiting for the tests of the old package.
+  // Add two workers, because two spend most of the run waiting on the old package's tests.
   maxWorkers: availableParallelism() + 2,
   testMatch: realTimeFiles,
   testEnvironment: '<rootDir>/test/suites/real-time-environment.js',
   testSequencer: '<rootDir>/test/suites/long-files-first.js',
   testTimeout: 180_000,
-  slowTestThreshold: 0, // prints the time of each file
+  slowTestThreshold: 0, // prints every file's duration
 }

@@ -3,17 +3,20 @@ import { TestEnvironment } from 'jest-environment-node'
 import { disableStorages } from './async-storages.js'
 import { skipIfUnsupported } from './needs-tag.js'
 
-/** A test file that replaces or reloads modules, or registers a global tracer, needs a sandbox of its own. */
+/** Matches test files that need their own sandbox, because they mock or reload modules or register a global tracer. */
 const changesModules = /\bjest\.(mock|doMock|resetModules|isolateModules|isolateModulesAsync)\(|TracerProvider\(/
 
-/** The sandbox in which this worker runs its test files, one after the other. */
+/** The sandbox shared by the test files that this worker runs. */
 let sandboxOfWorker
 
-/** A watcher must load the changed sources again, and coverage is counted for each test file. */
+/**
+ * Returns whether a test file can use the shared sandbox. Watch mode has to reload changed sources, and coverage is
+ * collected per test file, so neither can share.
+ */
 const canShare = ({ watch, watchAll, collectCoverage }, testPath) =>
   !watch && !watchAll && !collectCoverage && !changesModules.test(readFileSync(testPath, 'utf8'))
 
-/** Lends a test file the sandbox of the worker, in which `SharedRuntime` keeps its modules. */
+/** Runs a test file in the worker's shared sandbox, where `SharedRuntime` caches modules, unless it needs its own. */
 export default class SharedEnvironment {
   #sandbox
 
@@ -42,12 +45,12 @@ export default class SharedEnvironment {
     if (event.name === 'test_start') await skipIfUnsupported(event.test)
   }
 
-  /** Jest itself restores the spies of the file. */
+  /** Cleans up after a test file. Spies are left alone, because Jest restores them. */
   async teardown() {
     disableStorages()
     if (!this.isShared) return this.#sandbox.teardown()
     this.fakeTimersModern.useRealTimers()
-    // Jest keeps the listeners of a file's results here, and would report the next file to them, too.
+    // Jest stores a file's result listeners here, and would otherwise send them the next file's results too.
     delete this.global[Symbol.for('EVENT_HANDLERS')]
   }
 }

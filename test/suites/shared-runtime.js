@@ -4,16 +4,16 @@ import jestRuntime from 'jest-runtime'
 const Runtime = jestRuntime.default ?? jestRuntime
 const sources = join(import.meta.dirname, '../../src', sep)
 
-/** Holds the sources and the packages for all test files of this worker. Nothing tears it down. */
+/** The runtime that caches `src` and package modules for all of this worker's test files. It's never torn down. */
 let runtimeOfWorker
 
 const isPackage = (name) => !name.startsWith('.') && !isAbsolute(name) && name !== '@jest/globals'
 const isSource = (from, name) => resolve(dirname(from), name).startsWith(sources)
 
 /**
- * Loads the sources and the packages once for each worker, and only the modules of `test` once for each test file.
- * Jest's own runtime loads everything for each file, which takes longer than most files run, and discards the code that
- * V8 has optimized.
+ * Loads `src` and packages once per worker, and reloads only the modules in `test` for each test file. Jest's own
+ * runtime reloads everything per file, which takes longer than most files take to run and throws away V8's optimized
+ * code.
  */
 export default class SharedRuntime extends Runtime {
   #shared
@@ -30,13 +30,16 @@ export default class SharedRuntime extends Runtime {
     return super.requireModuleOrMock(from, name)
   }
 
-  /** Jest loads its test framework without a name. That module holds the tests of one file, but its packages do not. */
+  /**
+   * Shares Jest's internal modules, except the test framework itself, which holds one file's tests. Jest loads that
+   * module without a `name`.
+   */
   requireInternalModule(from, name) {
     if (this.#shared && name !== undefined) return this.#shared.requireInternalModule(from, name)
     return super.requireInternalModule(from, name)
   }
 
-  /** Jest looks up the source map of each file in a stack trace. */
+  /** Includes the shared runtime's source maps, which Jest needs to map stack traces. */
   getSourceMaps() {
     const own = super.getSourceMaps()
     return {

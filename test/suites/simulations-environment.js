@@ -1,7 +1,7 @@
 import SharedEnvironment from './shared-environment.js'
 import { forSlowTests } from './slow-environment.js'
 
-/** Gives each test the time limit of the suite, because CI lets a simulation wait for the CPU. */
+/** Replaces per-test timeouts with the suite's timeout, because in CI a simulation may have to wait for the CPU. */
 export default class SimulationsEnvironment extends forSlowTests(SharedEnvironment) {
   handleTestEvent(event, state) {
     if (event.name === 'test_start') event.test.timeout = undefined

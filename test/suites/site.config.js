@@ -1,4 +1,4 @@
-// `.ci/run site`: uses the built site in Chromium.
+// Config for `.ci/run site`: tests the built site in Chromium.
 import base from '../../jest.config.js'
 
 /** @type {import('jest').Config} */

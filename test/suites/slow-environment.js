@@ -3,23 +3,25 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { disableStorages } from './async-storages.js'
 import { keepSuite } from './slow-tag.js'
 
-/** By default, Jest waits this long for a worker to exit. */
+/** How long Jest waits for a worker to exit by default. */
 const exitTimeoutMs = 500
 const pollMs = 20
 
-// Node opens these pipes at their first use, for which a test file would get the blame.
+// Node opens these pipes lazily. Open them now so they aren't reported as a test file's leak.
 void process.stdin
 void process.stdout
 void process.stderr
 
-/** The timers, sockets and processes that keep this process alive, apart from the earlier ones. */
+/** Returns the timers, sockets and processes that are keeping this process alive, excluding those in `earlier`. */
 function resourcesBeyond(earlier) {
   const resources = process.getActiveResourcesInfo()
   for (const kind of earlier) if (resources.includes(kind)) resources.splice(resources.indexOf(kind), 1)
   return resources
 }
 
-/** Extends an environment so that it runs only the slow tests of a file, and names a file that would keep its worker from exiting. */
+/**
+ * Extends an environment to run only a file's slow tests, and to report files that would keep the worker from exiting.
+ */
 export const forSlowTests = (Environment) =>
   class extends Environment {
     #file

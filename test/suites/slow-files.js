@@ -1,4 +1,5 @@
-// Divides the files with slow tests into those that only compute, and those that depend on real time or on the garbage collector.
+// Splits the files with slow tests into two suites: those that are purely CPU-bound, and those that depend on real time
+// or the garbage collector.
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { slowTag } from './slow-tag.js'
@@ -6,17 +7,20 @@ import { slowTag } from './slow-tag.js'
 const folder = join(import.meta.dirname, '..')
 const read = (file) => readFileSync(join(folder, file), 'utf8')
 
-/** A wrong match only costs time. A missing one lets a test with real timeouts run at the lowest priority in CI. */
+/**
+ * Patterns that suggest a file depends on real time. A false positive only costs time, but a false negative makes a
+ * test with real timeouts run at the lowest priority in CI.
+ */
 const signsOfRealTime = [
   /^import (?!type).* from '(execa|playwright-core|node:(dgram|http|http2|https|net|tls|v8|worker_threads))'/m,
   /\b(createGossip|tcpTransport|inspect|new Gossiper)[(<]/,
   /\b(setTimeout(?! as afterTimers)|setInterval|autoAdvance|Date\.now|performance\.now|process\.(cpuUsage|hrtime))\b/,
 ]
 
-/** This helper calls `createGossip` with a virtual clock and network. */
+/** This helper is exempt, because it calls `createGossip` with a virtual clock and network. */
 const virtualCluster = join('support', 'virtual-cluster.ts')
 
-/** A test file, and the modules of `test` that it imports directly or indirectly. */
+/** Returns a test file plus the modules in `test` that it imports, directly or indirectly. */
 function withHelpers(testFile) {
   const files = new Set([testFile])
   for (const file of files) {

@@ -1,7 +1,10 @@
-/** A test belongs to the slow suite if its title or that of a `describe` around it contains this text. */
+/** Puts a test in the slow suite when it appears in the test's title or an enclosing `describe`'s. */
 export const slowTag = '[slow]'
 
-/** Removes the tests of the other suite from a `describe` block, and the blocks that become empty. They do not appear as skipped. */
+/**
+ * Removes the other suite's tests from a `describe` block, along with any blocks left empty, so they don't show up as
+ * skipped.
+ */
 export function keepSuite(suite, block, isInSlowBlock = false) {
   const isSlow = ({ name }) => isInSlowBlock || name.includes(slowTag)
   for (const child of block.children) {

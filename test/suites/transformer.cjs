@@ -1,4 +1,4 @@
-// Compiles TypeScript for Jest. Types are checked apart, by `npm run typecheck`.
+// Compiles TypeScript for Jest. Types are checked separately, by `npm run typecheck`.
 const { join, sep } = require('node:path')
 
 const swc = require('@swc/jest').createTransformer({
@@ -10,7 +10,10 @@ const swc = require('@swc/jest').createTransformer({
 
 const sources = join(module.path, '../../src', sep)
 
-/** swc exports each name through a getter, which costs a call at each use. The sources have no cycles and reassign no export. */
+/**
+ * Replaces swc's export getters, which cost a call on every use, with plain properties. This is safe because `src` has
+ * no import cycles and never reassigns an export.
+ */
 const plainExports = "\nmodule.exports = Object.defineProperty({ ...exports }, '__esModule', { value: true })\n"
 
 exports.process = (source, path, options) => {

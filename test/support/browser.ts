@@ -3,17 +3,17 @@ import { type Browser, chromium } from 'playwright-core'
 
 const fullBrowsers = ['chromium', 'chromium-browser', 'google-chrome']
 
-/** Starts the Chromium that is on the PATH. The headless shell has the same engine, and spends no CPU time on the windows of a browser. */
+/** Starts a Chromium from the PATH. Prefers the headless shell, which has the same engine but uses less CPU. */
 export const startBrowser = (): Promise<Browser> => launch(['chromium-headless-shell', ...fullBrowsers])
 
-/** Starts a Chromium with tabs and a back-forward cache, which the headless shell lacks. */
+/** Starts a full Chromium, with the tabs and back-forward cache that the headless shell lacks. */
 export const startFullBrowser = (): Promise<Browser> => launch(fullBrowsers, ['--disable-back-forward-cache'])
 
 const launch = (programs: readonly string[], ignoreDefaultArgs: string[] = []): Promise<Browser> => {
   const executablePath = programs.map(findProgram).find((path) => path !== '')
   if (executablePath === undefined)
     throw new Error('this test needs Chromium on the PATH (Debian: apt install chromium)')
-  // On a machine without a GPU, Chromium would emulate one.
+  // Otherwise Chromium emulates a GPU on machines without one.
   return chromium.launch({ executablePath, args: ['--disable-gpu'], ignoreDefaultArgs })
 }
 

@@ -1,17 +1,18 @@
-// With `--import`, lets Node run a TypeScript program and the sources. It bundles them when Node loads the program, which takes less than
-// half of the CPU time that tsx needs for the single modules. For stack traces with the lines of the sources, use tsx instead.
+// Pass this to `--import` to let Node run a TypeScript program against `src`. It bundles the program on load, which
+// takes less than half the CPU time that tsx needs to compile modules one by one. Use tsx instead if you need stack
+// traces with the original line numbers.
 import { readFileSync } from 'node:fs'
 import { register } from 'node:module'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { isMainThread } from 'node:worker_threads'
 
-// Node loads this module once more in the thread that runs the hooks below.
+// Node loads this module a second time, in the thread that runs the hooks below.
 if (isMainThread) register(import.meta.url)
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const isProgram = (url = '') => /^file:.*\.(ts|mts|mjs)$/.test(url) && !url.includes('/node_modules/')
 
-/** This module of the sources finds its files by its own URL. */
+/** Preserves `import.meta.url` in dashboard-files.ts, which uses it to locate its files. */
 const keepModuleUrl = {
   name: 'keep-module-url',
   setup: ({ onLoad }) =>
@@ -21,7 +22,7 @@ const keepModuleUrl = {
     })),
 }
 
-/** A program in a temporary folder gets the packages of the repository, too. */
+/** Resolves a program's imports from the repository, so that a program in a temporary folder finds our packages. */
 export const resolve = (specifier, context, next) =>
   next(specifier, isProgram(context.parentURL) ? { ...context, parentURL: import.meta.url } : context)
 

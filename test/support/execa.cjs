@@ -1,5 +1,5 @@
-// Jest gives this module to every test that imports execa, which is ESM only. Node's own `require` loads it outside the sandbox:
-// once for each worker, and only when a test starts a process.
+// Jest substitutes this module for execa, which is ESM-only. It loads execa outside the sandbox with Node's own
+// `require`, once per worker and only when a test starts a process.
 const realProcess = require('node:vm').runInThisContext('process')
 const nativeRequire = realProcess.getBuiltinModule('node:module').createRequire(module.filename)
 

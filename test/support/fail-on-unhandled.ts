@@ -1,4 +1,5 @@
-// For mutation tests. RxJS throws an unhandled error from a timer, which would end Stryker's worker or count against the next mutant.
+// For mutation testing: fails the current test on an unhandled RxJS error. RxJS would otherwise throw it from a timer,
+// which would crash Stryker's worker or be blamed on the next mutant.
 import { setTimeout as afterTimers } from 'node:timers/promises'
 import { config } from 'rxjs'
 

@@ -1,4 +1,4 @@
-/** Freezes all that a value refers to, as NgRx and Immer do in development. */
+/** Deep-freezes a value, as NgRx and Immer do in development. */
 export const freezeDeeply = (value: unknown): void => {
   if (typeof value !== 'object' || value === null) return
   Object.freeze(value)

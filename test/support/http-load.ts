@@ -3,7 +3,10 @@ import { Agent, get, type IncomingMessage } from 'node:http'
 import { text } from 'node:stream/consumers'
 import { BehaviorSubject, filter, firstValueFrom } from 'rxjs'
 
-/** Four clients that request `/` without a pause and repeat nothing. Two keep their connections alive, and two open one for each request. */
+/**
+ * Starts four clients that request `/` back to back, without retries. Two use keep-alive, and two open a new connection
+ * per request.
+ */
 export const startLoad = (port: number) => {
   const bodies = new Set<string>()
   const errors = [] as string[]
@@ -23,9 +26,9 @@ export const startLoad = (port: number) => {
   }
   const clients = [true, true, false, false].map(run)
   return {
-    /** Resolves when the clients have received this many different bodies. */
+    /** Resolves once the clients have received `wanted` distinct response bodies. */
     untilBodies: (wanted: number) => firstValueFrom(count$.pipe(filter((count) => count >= wanted))),
-    /** Returns the different bodies, and all errors. */
+    /** Stops the clients, and returns the distinct response bodies and all errors. */
     stop: async () => {
       isRunning = false
       await Promise.all(clients)

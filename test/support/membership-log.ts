@@ -1,7 +1,7 @@
 import type { MembershipEvent } from '../../src/gossip/core/state/events.js'
 import type { GossipEnvironment } from '../../src/gossip/node/runtime/environment.js'
 
-/** Records the membership events of all nodes of a simulated cluster, in order. */
+/** Records the membership events of every node in a simulated cluster, in order. */
 export class MembershipLog {
   readonly seen: { readonly observer: string; readonly event: MembershipEvent }[] = []
 
@@ -11,7 +11,7 @@ export class MembershipLog {
     }
   }
 
-  /** The peers to which it happened, once for each observer and time. */
+  /** Returns the peer's name for every recorded event of this kind, so a peer can appear more than once. */
   of(kind: MembershipEvent['kind']): string[] {
     return this.seen.filter(({ event }) => event.kind === kind).map(({ event }) => event.peer)
   }

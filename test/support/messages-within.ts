@@ -1,6 +1,6 @@
 import type { SimulatedCluster } from '../../src/tools/testing/simulated-cluster.js'
 
-/** Lets that much time pass; returns how many messages all nodes sent in it. */
+/** Advances time by `ms`, and returns how many messages the nodes sent in that period. */
 export const messagesWithin = (cluster: SimulatedCluster, ms: number): number => {
   const { traffic } = cluster.network
   const before = traffic.messages

@@ -1,8 +1,8 @@
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 
-/** With these flags Node loads nssocket with the patches of the package. */
+/** Node flags that apply the package's patches to nssocket. */
 export const nssocketFlags = ['--require', join(__dirname, 'patch-nssocket.cjs')]
 
-/** With these flags Node runs the TypeScript sources. */
+/** Node flags for running the TypeScript sources directly. */
 export const sourceFlags = [...nssocketFlags, '--import', pathToFileURL(join(__dirname, 'bundle-on-load.mjs')).href]

@@ -1,4 +1,4 @@
-// Finds the other versions of Node that some slow tests and checks need. CONTRIBUTING.md lists their sources.
+// Finds the other Node versions that some slow tests and checks need. CONTRIBUTING.md says where they come from.
 import { existsSync, rmSync, symlinkSync } from 'node:fs'
 import { isBuiltin } from 'node:module'
 import { homedir } from 'node:os'
@@ -6,10 +6,13 @@ import { join } from 'node:path'
 import { execaSync } from 'execa'
 import { succeeds } from './processes.js'
 
-/** It is outside the repository, so that it survives `npm ci`, and Node for Windows cannot find the packages for Linux. */
+/**
+ * The download cache. It's outside the repository so that it survives `npm ci`, and so that Node for Windows can't pick
+ * up packages installed for Linux.
+ */
 export const cache = join(homedir(), '.cache/grapevine-rx')
 
-/** Installs Node from conda-forge unless the cache has it, and returns the path of the program. */
+/** Installs Node from conda-forge unless it's already cached, and returns the executable's path. */
 export const installNode = (major: number, platform: 'native' | 'win-64' = 'native'): string => {
   const folder = join(cache, `node-${major}-${platform}`)
   const node = join(folder, platform === 'win-64' || process.platform === 'win32' ? 'node.exe' : 'bin/node')
@@ -19,7 +22,8 @@ export const installNode = (major: number, platform: 'native' | 'win-64' = 'nati
     throw new Error(`Install micromamba, which downloads Node ${major} from conda-forge${alternative}.`)
   }
 
-  // Several tests may install at once, and a download may be interrupted. So only a complete installation gets the link.
+  // Tests may install concurrently and downloads can be interrupted, so install into a private folder and link to it
+  // only once it's complete.
   const ownFolder = `${folder}-${process.pid}`
   const flags = ['--override-channels', '-c', 'conda-forge', ...(platform === 'native' ? [] : ['--platform', platform])]
   try {
@@ -32,7 +36,7 @@ export const installNode = (major: number, platform: 'native' | 'win-64' = 'nati
   return node
 }
 
-/** The path of a Node that has reported this major version. The first call may download it. */
+/** Returns the path of a Node executable with this major version, after checking it. The first call may download it. */
 export const nodeOf = (major: number): string => {
   const isWanted = (version: string): boolean => version.startsWith(`v${major}.`)
   const variable = `NODE_${major}`
@@ -43,5 +47,5 @@ export const nodeOf = (major: number): string => {
   throw new Error(`"${node}" ${problem}. Set ${variable} to the absolute path of the program of Node ${major}.`)
 }
 
-/** The path of a Node that has `node:sqlite`, which Node 20 lacks. */
+/** Returns the path of a Node executable that has `node:sqlite`, which Node 20 lacks. */
 export const nodeWithSqlite = (): string => (isBuiltin('node:sqlite') ? process.execPath : nodeOf(22))

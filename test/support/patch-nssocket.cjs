@@ -1,4 +1,4 @@
-// Preloaded in each child process that runs the sources. Jest transforms only the files of its own processes.
+// Patches nssocket in child processes that run the sources, since Jest only transforms files in its own processes.
 const Module = require('node:module')
 const patches = require('../../scripts/nssocket-patches.cjs')
 

@@ -1,15 +1,15 @@
 import { createServer } from 'node:net'
 
-/** The operating system takes the ports for port 0 and for outgoing connections from above this range. */
+/** The bottom of the range that we reserve from. The OS picks ephemeral ports from above that range. */
 const minPort = 20_000
 const maxPort = 32_000
 const blockSize = 16
 
 /**
- * Reserves 15 consecutive ports until this process ends, and resolves to the first one.
+ * Reserves 15 consecutive ports until this process exits, and resolves with the first.
  *
- * Use it if a test must know a port before it listens, or needs a port to stay closed. A listener on the port before them keeps
- * the tests in other processes away.
+ * Use it when a test needs to know a port before listening, or needs a port to stay closed. A listener on the port just
+ * below the block acts as a lock against other test processes.
  */
 export const reservePorts = async (): Promise<number> => {
   for (let port = minPort; port < maxPort; port += blockSize) if (await lock(port)) return port + 1

@@ -1,4 +1,4 @@
-// Jest gives this module to every test that imports postgres.js, which is ESM only. See execa.cjs.
+// Jest substitutes this module for postgres.js, which is ESM-only. See execa.cjs.
 const realProcess = require('node:vm').runInThisContext('process')
 const nativeRequire = realProcess.getBuiltinModule('node:module').createRequire(module.filename)
 

@@ -4,7 +4,7 @@ import pg from 'pg'
 import postgres from 'postgres'
 import { blockWith } from '../docs/support.js'
 
-/** The packages of the clients that the guide shows. */
+/** The client packages that the database guide covers. */
 export const drivers = ['pg', 'postgres'] as const
 export type Driver = (typeof drivers)[number]
 
@@ -12,7 +12,7 @@ type Pool = PostgresPool & { end(): Promise<void> }
 
 const openPools: Pool[] = []
 
-/** Creates a pool with the very expression that the guide on the database has. */
+/** Creates a pool by evaluating the exact expression in the database guide. */
 export const poolOfGuide = (driver: Driver, databaseUrl: string): PostgresPool => {
   const [, expression] = /const pool = ([^]+)\nconst store/.exec(
     blockWith('docs/guides/database.md', `from '${driver}'`),
@@ -25,7 +25,7 @@ export const poolOfGuide = (driver: Driver, databaseUrl: string): PostgresPool =
   return pool
 }
 
-/** Ends all pools of `poolOfGuide`. */
+/** Closes every pool created by `poolOfGuide`. */
 export const endPools = async (): Promise<void> => {
   await Promise.all(openPools.splice(0).map((pool) => pool.end()))
 }

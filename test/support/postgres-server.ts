@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { execa } from 'execa'
 import { RunningProcess } from './processes.js'
 
-/** PostgreSQL and PgBouncer refuse to run as root. */
+/** The user to run the servers as when we're root, since PostgreSQL and PgBouncer refuse to run as root. */
 const user = process.getuid?.() === 0 ? { uid: 65534, gid: 65534 } : undefined
 
 const program = (name: string): string =>
@@ -19,15 +19,18 @@ const newFolder = (): string => {
 export interface PostgresOptions {
   /** Without a port, the server listens only on a Unix socket. */
   readonly port?: number
-  /** An IPv4 address of the server's network namespace. The server trusts its /16. Default: loopback. */
+  /**
+   * The IPv4 address to listen on, in the server's network namespace. Clients in its /16 are trusted. Default:
+   * loopback.
+   */
   readonly host?: string
-  /** The name of a network namespace to run in, which needs root. Default: that of this process. */
+  /** The network namespace to run in, which requires root. Default: this process's namespace. */
   readonly namespace?: string
-  /** Only a benchmark needs it. */
+  /** Enables fsync, which only benchmarks need. */
   readonly fsync?: boolean
 }
 
-/** Debian's PostgreSQL, with a new database in a temporary folder. `killProcesses` leaves it running. */
+/** Runs Debian's PostgreSQL with a fresh database in a temporary folder. `killProcesses` doesn't stop it. */
 export class PostgresServer {
   readonly connectionString: string
   /** Holds the data and the Unix socket. */
@@ -51,19 +54,21 @@ export class PostgresServer {
         : `postgresql://postgres@${host}:${port}/postgres`
   }
 
-  /** Resolves when it accepts connections. After a `stop`, it has its rows again. */
+  /** Starts the server, and resolves once it accepts connections. Data from before a `stop` is kept. */
   async start(): Promise<void> {
     if (this.#primary === undefined) await this.#createDatabase()
     this.#primary = this.#serve(this.#primaryData, this.#host, this.port)
     await this.#primary.prints('ready to accept connections')
   }
 
-  /** Ends the server as a crash would: without a checkpoint, and without waiting for its clients. */
+  /** Stops the server as a crash would, without a checkpoint or waiting for clients. */
   async stop(): Promise<void> {
     await this.#primary?.end('SIGQUIT')
   }
 
-  /** Restarts the server with a synchronous standby, which replicates over the Unix socket. Each commit then waits for that standby. */
+  /**
+   * Restarts the server with a synchronous standby that replicates over the Unix socket, so every commit waits for it.
+   */
   async addStandby(): Promise<void> {
     await this.#copyToStandby()
     await this.stop()
@@ -73,7 +78,7 @@ export class PostgresServer {
     await this.#standby.prints('started streaming')
   }
 
-  /** Starts an asynchronous standby on the next port. It applies each later commit only after an hour. */
+  /** Starts an asynchronous standby on the next port, which applies new commits an hour late. */
   async addLaggingStandby(): Promise<void> {
     await this.#copyToStandby()
     appendFileSync(join(this.folder, 'standby/postgresql.conf'), "recovery_min_apply_delay = '1h'\n")
@@ -81,12 +86,12 @@ export class PostgresServer {
     await this.#standby.prints(/ready to accept read.only connections/)
   }
 
-  /** Crashes the standby, so that no further commit returns. */
+  /** Crashes the standby. If it was synchronous, later commits hang. */
   async stopStandby(): Promise<void> {
     await this.#standby?.end('SIGQUIT')
   }
 
-  /** Crashes the primary for good, and promotes the standby at the same address. */
+  /** Crashes the primary permanently, and promotes the standby at the same address. */
   async failOver(): Promise<void> {
     await this.stop()
     await this.stopStandby()
@@ -147,7 +152,7 @@ export const startPgBouncer = async (server: PostgresServer, port: number): Prom
   return pgBouncer
 }
 
-/** Starts Debian's pgpool-II on loopback. It sends each read that it may balance to the standby of the server. */
+/** Starts Debian's pgpool-II on loopback. It sends every read that it can load-balance to the server's standby. */
 export const startPgpool = async (server: PostgresServer, port: number): Promise<RunningProcess> => {
   const { folder } = server
   const settings = {

@@ -1,7 +1,7 @@
 import pg from 'pg'
 import { PostgresServer } from './postgres-server.js'
 
-/** Runs Debian's PostgreSQL on a Unix socket during the tests of a file, which begin after the SQL statement `setup`. */
+/** Runs Debian's PostgreSQL on a Unix socket for the tests in a file. The `setup` SQL runs before the first test. */
 export const usePostgres = (setup = '') => {
   const server = new PostgresServer()
   const { connectionString } = server

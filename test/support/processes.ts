@@ -1,11 +1,11 @@
-// Tests and benchmarks start processes with execa. This module adds what they need for a process that runs beside them.
+// Helpers on top of execa for processes that run alongside a test or benchmark.
 import { on } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { stripVTControlCharacters } from 'node:util'
 import { execa, execaSync, type Options, type Subprocess } from 'execa'
 import { BehaviorSubject, filter, firstValueFrom, timeout } from 'rxjs'
 
-/** How a process has ended. Both fields are `undefined` if it could not start. */
+/** How a process exited. Both fields are `undefined` if it failed to start. */
 export interface Exit {
   readonly exitCode: number | undefined
   readonly signal: string | undefined
@@ -13,11 +13,14 @@ export interface Exit {
 
 type Message = object | string | number
 
-/** A process that runs beside a test. Unlike a subprocess of execa, it is not a promise, so an async function can return it. */
+/**
+ * A process that runs alongside a test. Unlike an execa subprocess, it isn't a promise, so an async function can return
+ * it.
+ */
 export class RunningProcess {
-  /** The streams, events and process id. */
+  /** The underlying subprocess, for its streams, events and pid. */
   readonly child: Subprocess
-  /** Resolves when the process has ended and its output is complete. It never rejects. */
+  /** Resolves once the process has exited and all its output has been read. Never rejects. */
   readonly exited: Promise<Exit>
   readonly #output = new BehaviorSubject('')
 
@@ -33,12 +36,15 @@ export class RunningProcess {
     this.exited = child.then(({ exitCode, signal }) => ({ exitCode, signal })).finally(() => this.#output.complete())
   }
 
-  /** The standard output and standard error so far, without colors. */
+  /** The combined stdout and stderr so far, without color codes. */
   get output(): string {
     return this.#output.value
   }
 
-  /** Resolves to the output as soon as it contains the text. Rejects with the output if the process ends or the time runs out. */
+  /**
+   * Resolves with the output once it contains `text`. Rejects, quoting the output, if the process exits first or the
+   * timeout expires.
+   */
   async prints(text: string | RegExp, timeoutMs = 90_000): Promise<string> {
     const hasText = (output: string): boolean => (typeof text === 'string' ? output.includes(text) : text.test(output))
     if (hasText(this.output)) return this.output
@@ -47,12 +53,12 @@ export class RunningProcess {
     })
   }
 
-  /** Sends an IPC message. If the process has ended, the message is dropped and `nextMessage` rejects. */
+  /** Sends an IPC message. If the process has exited, the message is dropped and `nextMessage` rejects. */
   send(message: Message): void {
     this.child.send(message, () => undefined)
   }
 
-  /** Resolves to the next IPC message. Rejects if the process ends first, or if the signal aborts. */
+  /** Resolves with the next IPC message. Rejects if the process exits first or the signal aborts. */
   async nextMessage<T>(signal?: AbortSignal): Promise<T> {
     if (this.child.connected) {
       for await (const [message] of on(this.child, 'message', { close: ['close'], signal })) return message as T
@@ -60,18 +66,18 @@ export class RunningProcess {
     throw this.#error(`has ended without a message: ${JSON.stringify(await this.exited)}`)
   }
 
-  /** Sends an IPC message, and resolves like `nextMessage`. */
+  /** Sends an IPC message, and waits for the next one as `nextMessage` does. */
   request<T>(message: Message, signal?: AbortSignal): Promise<T> {
     this.send(message)
     return this.nextMessage(signal)
   }
 
-  /** Sends a signal. Returns `false` if the process has already ended. */
+  /** Sends a signal. Returns `false` if the process has already exited. */
   kill(signal: NodeJS.Signals = 'SIGTERM'): boolean {
     return this.child.pid !== undefined && this.child.kill(signal)
   }
 
-  /** Sends a signal, and waits until the process has ended. */
+  /** Sends a signal, and waits for the process to exit. */
   end(signal: NodeJS.Signals): Promise<Exit> {
     this.kill(signal)
     return this.exited
@@ -84,7 +90,7 @@ export class RunningProcess {
 
 const running = new Set<RunningProcess>()
 
-/** Kills all processes of `startProcess`, `startNode` and `forkNode`. Pass it to `afterEach` or `afterAll`. */
+/** Kills every process started by `startProcess`, `startNode` or `forkNode`. Pass it to `afterEach` or `afterAll`. */
 export const killProcesses = async (): Promise<void> => {
   await Promise.all([...running].map((one) => one.end('SIGKILL')))
 }
@@ -99,11 +105,11 @@ export const startProcess = (program: string, args: readonly string[], options?:
   return started
 }
 
-/** Starts Node. To run TypeScript, begin the arguments with `sourceFlags`. */
+/** Starts a Node process. To run TypeScript, put `sourceFlags` first in `args`. */
 export const startNode = (args: readonly string[], options?: Options): RunningProcess =>
   startProcess(process.execPath, args, options)
 
-/** Starts a script with an IPC channel. By default, messages travel as JSON, and the script shares the output of this process. */
+/** Starts a script with an IPC channel. By default, messages are sent as JSON and the script inherits our stdio. */
 export const forkNode = (
   script: string | URL,
   args: readonly string[] = [],
@@ -113,10 +119,10 @@ export const forkNode = (
   return startNode([...nodeOptions, path, ...args], { ipc: true, serialization: 'json', stdio: 'inherit', ...options })
 }
 
-/** Runs Node until it ends, and resolves to its exact output. Rejects with that output if the process fails. */
+/** Runs Node to completion, and resolves with its exact output. Rejects with that output if the process fails. */
 export const runNode = (args: readonly string[], options: Pick<Options, 'cwd' | 'env' | 'timeout'> = {}) =>
   execa(process.execPath, args, { ...options, stripFinalNewline: false })
 
-/** Whether the program is installed and exits with the code 0. */
+/** Runs a program, and returns whether it's installed and exits with code 0. */
 export const succeeds = (program: string, ...args: string[]): boolean =>
   !execaSync(program, args, { stdio: 'ignore', reject: false }).failed

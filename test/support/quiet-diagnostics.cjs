@@ -1,4 +1,5 @@
-// Many tests cause faults on purpose, and do not subscribe to `diagnostics$`. Set PRINT_DIAGNOSTICS=1 to see what their nodes print.
+// Silences printed diagnostics, because many tests cause faults on purpose without subscribing to `diagnostics$`. Set
+// PRINT_DIAGNOSTICS=1 to see them.
 const printError = console.error.bind(console)
 
 console.error = (...parts) => {

@@ -1,2 +1,3 @@
-// `rxjs/testing` from the build that the tests use as `rxjs`. A TestScheduler controls only the schedulers of its own build.
+// Exports `rxjs/testing` from the same build that tests get as `rxjs`, because a TestScheduler only controls the
+// schedulers in its own build.
 module.exports = require('rxjs').testing

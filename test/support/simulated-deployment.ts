@@ -1,28 +1,31 @@
 import type { Diagnostic, Gossip } from '../../src/gossip/index.js'
 import { type NodeOptions, SimulatedCluster, type SimulatedClusterOptions } from '../../src/tools/testing/index.js'
 
-/** What the application of a simulated process gets at its start. */
+/** What a simulated process's application receives on startup. */
 export interface ProcessContext<Config> {
   readonly host: string
   readonly gossip: Gossip
-  /** The settings in which this process differs from the others, for example after a deploy. */
+  /** Settings specific to this process, such as those changed by a deploy. */
   readonly config: Config | undefined
 }
 
 export interface DeploymentOptions extends SimulatedClusterOptions {
-  /** Creates each application before its node starts, so that it can delay readiness. Default: just after the start. */
+  /**
+   * Creates each application before its node starts, so it can delay readiness. By default, it's created just after.
+   */
   readonly createsAppFirst?: boolean
   /** Selects the kinds that `diagnostics` records. Default: all. */
   readonly diagnosticKinds?: RegExp
-  /** How often `until` and `leave` check their condition. Default: 10. */
+  /** How often `until` and `leave` check their condition, in virtual milliseconds. Default: 10. */
   readonly stepMs?: number
 }
 
-/** A diagnostic, with the host that has reported it. */
+/** A diagnostic, plus the host that reported it. */
 type HostDiagnostic = Diagnostic & { readonly host: string }
 
 /**
- * Simulated processes that each run a node and an application. Faults of the network and of the clocks are on `cluster`.
+ * A set of simulated processes, each running a node and an application. Use `cluster` to inject network and clock
+ * faults.
  *
  * @example
  * const deployment = new SimulatedDeployment(({ gossip }) => createMessages(gossip))
@@ -32,7 +35,7 @@ type HostDiagnostic = Diagnostic & { readonly host: string }
  */
 export class SimulatedDeployment<App, Config = never> {
   readonly cluster: SimulatedCluster
-  /** The diagnostics of all processes, in the order of their reports. */
+  /** The diagnostics from all processes, in the order they were reported. */
   readonly diagnostics: HostDiagnostic[] = []
   readonly #createApp: (context: ProcessContext<Config>) => App
   readonly #options: DeploymentOptions
@@ -49,18 +52,18 @@ export class SimulatedDeployment<App, Config = never> {
     return this.cluster.scheduler.now()
   }
 
-  /** The application of the newest running process. */
+  /** The newest running process's application. */
   get latest(): App {
     return this.on(this.cluster.names.at(-1)!)
   }
 
-  /** The application of the last process on a host, also after its end. */
+  /** Returns the application of the most recent process on a host, even if that process has exited. */
   on(host: string): App {
     if (!this.#apps.has(host)) throw new Error(`no application has started on ${host}`)
     return this.#apps.get(host)!
   }
 
-  /** Starts a process. By default, all running nodes are its seeds. */
+  /** Starts a process. By default, it uses all running nodes as seeds. */
   start(host: string, config?: Config, node: NodeOptions = {}): App {
     const { createsAppFirst = false } = this.#options
     this.cluster.prepare(host, { seeds: this.cluster.names, ...node })
@@ -70,7 +73,7 @@ export class SimulatedDeployment<App, Config = never> {
     return app
   }
 
-  /** Starts several processes at once, and then advances the time. */
+  /** Starts several processes together, then advances time by `advanceMs`. */
   startAll(hosts: Iterable<string>, advanceMs: number): void {
     for (const host of hosts) this.start(host)
     this.cluster.advanceBy(advanceMs)
@@ -88,24 +91,24 @@ export class SimulatedDeployment<App, Config = never> {
     return app
   }
 
-  /** Advances the time until the node is ready. */
+  /** Advances time until the host's node is ready. */
   async ready(host: string): Promise<void> {
     await this.cluster.settle(this.cluster.gossip(host).ready())
   }
 
-  /** Lets a process leave, and advances the time until it has ended. */
+  /** Makes a process leave, and advances time until it has exited. */
   async leave(host: string): Promise<void> {
     this.cluster.leave(host)
     await this.until(() => !this.cluster.names.includes(host))
   }
 
-  /** Kills a process. Like a real one, it reports no further diagnostic. */
+  /** Kills a process. As with a real crash, it reports no more diagnostics. */
   crash(host: string): void {
     this.#crashed.add(this.cluster.gossip(host))
     this.cluster.crash(host)
   }
 
-  /** Kills all processes of a machine, without closing their connections. */
+  /** Kills every process on a machine without closing their connections. */
   switchOff(machine: string): void {
     for (const host of this.cluster.namesOn(machine)) this.#crashed.add(this.cluster.gossip(host))
     this.cluster.switchOff(machine)
@@ -126,7 +129,7 @@ export class SimulatedDeployment<App, Config = never> {
     }
   }
 
-  /** Advances the time until the condition holds. Rejects after 30 s of virtual time. */
+  /** Advances time until the condition is true. Rejects after 30 s of virtual time. */
   async until(condition: () => boolean, stepMs = this.#options.stepMs ?? 10): Promise<void> {
     const elapsedMs = await this.cluster.runUntilAsync(condition, 30_000, stepMs)
     if (elapsedMs === undefined) throw new Error(`this condition is still false after 30 s: ${String(condition)}`)
@@ -136,7 +139,7 @@ export class SimulatedDeployment<App, Config = never> {
     return this.diagnostics.filter((diagnostic) => diagnostic.kind === kind)
   }
 
-  /** The messages of the recorded diagnostics of one kind. */
+  /** Returns the messages of the recorded diagnostics of this kind. */
   messagesOf(kind: Diagnostic['kind']): string[] {
     return this.diagnosticsOf(kind).map(({ message }) => message)
   }

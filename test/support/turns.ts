@@ -1,8 +1,8 @@
 import type { Observable } from 'rxjs'
 
 /**
- * Counts the emissions of each turn of the event loop that has any. Let virtual time pass with the asynchronous methods of the cluster,
- * because only those give each timer a turn of its own.
+ * Counts emissions per event loop turn, skipping turns that have none. Advance virtual time with the cluster's async
+ * methods, because only they run each timer in its own turn.
  */
 export const countPerTurn = (source$: Observable<unknown>): readonly number[] => {
   const counts: number[] = []

@@ -7,24 +7,25 @@ import type { Gossip } from '../../src/gossip/node/contract/types.js'
 import { seededRandom } from '../../src/lib/random.js'
 import { SimulatedCluster } from '../../src/tools/testing/simulated-cluster.js'
 
-/** Unix ms at which virtual time begins. */
+/** The Unix time, in milliseconds, at which virtual time starts. */
 const epochMs = 1_700_000_000_000
 
 /**
- * For tests of `createGossip`, `start()` and `stop()` themselves: the test makes and starts each node as an application
- * would, on the network and in the time of a simulated cluster. Other tests use `SimulatedCluster`, which does that for them.
+ * A cluster for testing `createGossip`, `start()` and `stop()` themselves. The test creates and starts each node as an
+ * application would, but on a simulated network and clock. Other tests use `SimulatedCluster`, which does that for
+ * them.
  */
 export class VirtualCluster {
   readonly #cluster = new SimulatedCluster({ encode: true })
   readonly network = this.#cluster.network
   readonly #nodes: Pick<Gossip<object>, 'stop'>[] = []
 
-  /** Unix ms. */
+  /** The current virtual time, in Unix milliseconds. */
   get nowMs(): number {
     return epochMs + this.#cluster.scheduler.now()
   }
 
-  /** A node `name` at `name:9000`, not started. */
+  /** Creates a node called `name` at `name:9000`, without starting it. */
   make<S extends Schema = Schema>(
     name: string,
     options: Partial<AllOptions<S>> = {},
@@ -39,7 +40,7 @@ export class VirtualCluster {
       random: seededRandom(this.#nodes.length),
       ...environment,
     })
-    // Only a test that replaces a part of the environment can intend an internal error.
+    // Fail on internal errors, unless the test overrides part of the environment and so may be causing one on purpose.
     if (Object.keys(environment).length === 0) {
       gossip.diagnostics$.subscribe((diagnostic) => expect(diagnostic).not.toMatchObject({ kind: 'internal-error' }))
     }
@@ -56,7 +57,7 @@ export class VirtualCluster {
     return gossip
   }
 
-  /** Lets time go by until a promise has settled. */
+  /** Advances time until the promise settles. */
   async until<T>(promise: Promise<T>): Promise<T> {
     let isSettled = false
     const settle = (): void => {
@@ -69,7 +70,7 @@ export class VirtualCluster {
     return promise
   }
 
-  /** Two nodes that know each other, with the same options. */
+  /** Starts two nodes with the same options, and waits until they know each other. */
   async pair<S extends Schema = Schema>(
     options: Partial<AllOptions<S>> = {},
   ): Promise<{ a: Gossip<ValuesOf<S>>; b: Gossip<ValuesOf<S>> }> {
@@ -80,7 +81,7 @@ export class VirtualCluster {
     return { a, b }
   }
 
-  /** Three nodes that know each other. */
+  /** Starts three nodes, and waits until they know each other. */
   async trio(): Promise<Record<'a' | 'b' | 'c', Gossip>> {
     const { a, b } = await this.pair()
     const c = await this.start('c', { seeds: ['a:9000'] })
@@ -89,7 +90,7 @@ export class VirtualCluster {
     return { a, b, c }
   }
 
-  /** Lets time go by. */
+  /** Advances virtual time. */
   run(ms: number): void {
     this.#cluster.advanceBy(ms)
   }
@@ -99,7 +100,7 @@ export class VirtualCluster {
   }
 }
 
-/** Everything that a stream says from now on, with its end. */
+/** Collects a stream's emissions into an array, and appends `'end'` when it completes. */
 export const record = <T, U = T>(stream$: Observable<T>, show: (value: T) => U = (value) => value as never): U[] => {
   const seen: unknown[] = []
   stream$.subscribe({ next: (value) => seen.push(show(value)), complete: () => seen.push('end') })

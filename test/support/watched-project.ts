@@ -5,18 +5,18 @@ import { install } from './install.js'
 
 export interface WatchedProject {
   readonly folder: string
-  /** The caller puts the package `grapevine-rx` here. */
+  /** Where the caller should install the `grapevine-rx` package. */
   readonly libraryFolder: string
   remove(): void
 }
 
-/** Creates a temporary project with Vite, nodemon and the command line of NestJS. It also finds all packages of the repository. */
+/** Creates a temporary project with Vite, nodemon and the NestJS CLI. It can also import the repository's packages. */
 export const createWatchedProject = (): WatchedProject => {
   const parent = mkdtempSync(join(tmpdir(), 'grapevine-rx-watch-'))
   symlinkSync(resolve('node_modules'), join(parent, 'node_modules'), 'junction')
   const folder = join(parent, 'project')
   install('watchers', folder)
-  // The command line brings its own RxJS, and the library would load it beside the one that NestJS loads.
+  // Remove the NestJS CLI's copy of RxJS, or the library and NestJS would load different copies.
   rmSync(join(folder, 'node_modules/rxjs'), { recursive: true })
   return {
     folder,

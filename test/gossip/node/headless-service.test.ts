@@ -17,7 +17,7 @@ const itselfFirst = (index: number): (() => number) => {
   return () => ((index + Math.max(0, draws++ - 1)) % 3) / 3
 }
 
-test('nodes of a headless service meet although DNS first returns their own address [needs 127.0.0.2]', async () => {
+test('nodes behind a headless service connect even if DNS returns their own address first [needs 127.0.0.2]', async () => {
   const scout = createGossip({ cluster: 'test', host: service.hosts[0]! }, { transport: transportOf(itselfFirst(0)) })
   await scout.start()
   const { port } = scout.address

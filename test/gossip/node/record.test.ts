@@ -28,7 +28,7 @@ describe('a recording', () => {
     [[], []],
     ['all', ['lease:1', 'token', 'lease:1', 'token']],
     [['*'], ['lease:1', 'token', 'lease:1', 'token']],
-  ] as const)('of the keys %j has no other key, and no key of a namespace', (keys, recorded) => {
+  ] as const)('with keys %j excludes all other keys, including namespace keys', (keys, recorded) => {
     const { ada, bob, write } = twoNodes()
     const writeAll = (value: string): void => {
       bob.namespace('feature').set('lease:1', value)
@@ -41,7 +41,7 @@ describe('a recording', () => {
     expect(events()).toMatchObject(recorded.map((key) => ({ key })))
   })
 
-  it('has a redacted value neither in its state, nor in a change, nor as the previous value', () => {
+  it("doesn't leak a redacted value in its initial state, its changes or its previous values", () => {
     const { ada, write } = twoNodes()
     write('token', 'first secret')
     const { lines, events } = collect(record(ada, { keys: 'all', redact: (_, key) => `a ${key}` }))
@@ -50,7 +50,7 @@ describe('a recording', () => {
     expect(lines.join('')).not.toContain('secret')
   })
 
-  it('has the own values of the named keys, redacted and with their ends', () => {
+  it("includes the node's own writes, deletions and expiries for the selected keys, redacted", () => {
     const { cluster, ada } = twoNodes()
     const writeAll = (): void => {
       for (const key of ['lease:1', 'token']) ada.set(key, 'secret', { ttlMs: 1000 })
@@ -66,7 +66,7 @@ describe('a recording', () => {
     expect(writes).toEqual([set, { kind: 'deleted', key: 'lease:1' }, set, { kind: 'expired', key: 'lease:1' }])
   })
 
-  it('errors if redact tries to change a value, and the node keeps that value', async () => {
+  it("errors if redact tries to mutate a value, leaving the node's value intact", async () => {
     const { cluster, ada, bob } = twoNodes()
     const ended = record(ada, { keys: 'all', redact: (value) => (value as number[]).fill(0) }).forEach(() => {})
     bob.set('pins', [1234])
@@ -75,7 +75,7 @@ describe('a recording', () => {
     expect(ada.value(bob.name, 'pins')).toEqual([1234])
   })
 
-  it('has the values that the schema of its node refuses', () => {
+  it("includes values that the node's schema rejects", () => {
     const { cluster, write } = twoNodes()
     const { events } = collect(
       record(cluster.start('cem', { options: { schema: { load: t.number } } }), { keys: 'all' }),
@@ -84,14 +84,14 @@ describe('a recording', () => {
     expect(events()).toContainEqual(expect.objectContaining({ value: 'high' }))
   })
 
-  it('does not repeat the step in which it begins', () => {
+  it("doesn't duplicate the step in which it starts", () => {
     const { ada, write } = twoNodes()
     const { events } = collect(ada.updates$.pipe(take(1)).pipe(concatMap(() => record(ada, { keys: 'all' }))))
     write('load', 'high')
     expect(events()).toHaveLength(1)
   })
 
-  it('begins when its node runs, has no line while nothing changes, and completes when the node stops', () => {
+  it('starts when its node does, emits nothing while idle, and completes when the node stops', () => {
     const cluster = new SimulatedCluster()
     const { lines, subscription } = collect(record(cluster.prepare('ada'), { keys: 'all' }))
     cluster.run('ada')
@@ -101,7 +101,7 @@ describe('a recording', () => {
     expect(subscription.closed).toBe(true)
   })
 
-  it('completes before the line that would exceed maxBytes', () => {
+  it('completes instead of emitting a line that would exceed maxBytes', () => {
     const { ada, write } = twoNodes()
     const { events, subscription } = collect(record(ada, { keys: 'all', maxBytes: 4000 }))
     for (const letter of 'äö') write('text', letter.repeat(1000))
@@ -120,11 +120,11 @@ test.each([
   [{ keys: 'load' }, `option "keys" must be 'all' or a list of keys`],
   [{ keys: 'all', redacts: String }, 'did you mean "redact"?'],
   [{ keys: 'all', maxBytes: 0 }, 'option "maxBytes" must be'],
-])('record refuses the options %j', (options, message) => {
+])('record rejects the options %j', (options, message) => {
   expect(() => record(new SimulatedCluster().start('ada'), options as RecordOptions)).toThrow(message)
 })
 
-test('record refuses a name that matches no key of the schema', () => {
+test('record rejects a key that matches nothing in the schema', () => {
   const schema = { load: t.number, 'lease:*': t.string }
   const ada = new SimulatedCluster({ options: { schema } }).start('ada')
   expect(() => record(ada, { keys: ['load', 'lo*', 'lease:*', 'lease:1', '*'] })).not.toThrow()

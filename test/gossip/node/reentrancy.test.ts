@@ -11,7 +11,7 @@ beforeEach(() => {
 afterEach(() => cluster.stop())
 
 describe('a subscriber that calls the node during an emission', () => {
-  test('set publishes the value after every subscriber has received the event', async () => {
+  test('can call set, which publishes only after every subscriber has received the event', async () => {
     const { a, b } = await cluster.pair()
     const seen: string[] = []
     const answers = record(b.updates$, ({ key, value }) => [key, value])
@@ -26,7 +26,7 @@ describe('a subscriber that calls the node during an emission', () => {
     expect(answers).toEqual([['echo', 1]])
   })
 
-  test('get returns the value of a set at once', async () => {
+  test('can immediately get a value that it has just set', async () => {
     const { a, b } = await cluster.pair()
     const got = record(a.updates$, ({ value }) => {
       a.set('echo', value!)
@@ -40,7 +40,7 @@ describe('a subscriber that calls the node during an emission', () => {
   test.each<[string, ('set' | 'delete')[], string[]]>([
     ['set', ['set'], ['held', 'k0', 'k1', 'k2', 'k3']],
     ['set twice', ['set', 'set'], ['held', 'k0', 'k1', 'k2', 'k3']],
-  ])('%s: the writes cannot exceed maxKeysPerPeer', async (_, writes, published) => {
+  ])("can't exceed maxKeysPerPeer by calling %s", async (_, writes, published) => {
     const { a, b } = await cluster.pair({ limits: { maxKeysPerPeer: 5 } })
     a.set('held', 0)
     const refused: unknown[] = []
@@ -62,7 +62,7 @@ describe('a subscriber that calls the node during an emission', () => {
     expect(() => a.set('late', 1)).toThrow(ValueError)
   })
 
-  test('a deletion makes room for another key at once', async () => {
+  test('can delete a key and immediately use its slot for another', async () => {
     const { a, b } = await cluster.pair({ limits: { maxKeysPerPeer: 1 } })
     a.set('k0', 0)
     a.updates$.pipe(take(1)).subscribe(() => {
@@ -76,7 +76,7 @@ describe('a subscriber that calls the node during an emission', () => {
     expect([...b.entries('a').keys()]).toEqual(['k10'])
   })
 
-  test('stop: every subscriber receives the event first, then the end', async () => {
+  test('can call stop, and other subscribers still get the event before completion', async () => {
     const { a, b } = await cluster.pair()
     a.updates$.subscribe(() => void a.stop())
     const seen = record(a.updates$, ({ key }) => key)
@@ -85,7 +85,7 @@ describe('a subscriber that calls the node during an emission', () => {
     expect(seen).toEqual(['ping', 'end'])
   })
 
-  test('stop on a membership event: failures$ still emits the failure', async () => {
+  test('can call stop on a membership event, and failures$ still emits the failure', async () => {
     const { a, b } = await cluster.pair()
     a.membership$.subscribe(() => void a.stop())
     const failures = record(a.failures$, ({ peer }) => peer)
@@ -94,7 +94,7 @@ describe('a subscriber that calls the node during an emission', () => {
     expect(failures).toEqual(['b', 'end'])
   })
 
-  test('before start, every subscriber receives the diagnostics in order', () => {
+  test("doesn't reorder diagnostics for other subscribers, even before start", () => {
     const node = cluster.make('a', { schema: { load: t.number } })
     const load = node.sink('load')
     node.diagnostics$.pipe(take(1)).subscribe(() => {
@@ -107,7 +107,7 @@ describe('a subscriber that calls the node during an emission', () => {
     expect(seen).toEqual(['sooner', 'later', 'end'])
   })
 
-  test('leave: peers report the node as left, not as failed', async () => {
+  test('can call leave, and peers report the node as left, not failed', async () => {
     const { a, b } = await cluster.pair()
     const events = record(b.membership$, ({ kind, peer }) => `${kind} ${peer}`)
     a.updates$.subscribe(() => void a.leave())
@@ -124,12 +124,12 @@ describe('a subscriber that calls the node during an emission', () => {
     ['rounds$', (act, node) => node.rounds$.subscribe(act)],
     ['heartbeats$', (act, node) => node.heartbeats$.subscribe(act)],
     ['phi$', (act, node) => node.phi$.subscribe(act)],
-  ])('any method in %s: nothing blocks, nothing throws [slow]', async (_, subscribe) => {
+  ])('can read, write and subscribe from %s without blocking or throwing [slow]', async (_, subscribe) => {
     const { a, b } = await cluster.pair()
     let calls = 0
     const reads: unknown[] = []
     const act = () => {
-      if (calls === 3) return // or it would write for ever
+      if (calls === 3) return // otherwise it would keep writing forever
       calls++
       a.set('calls', calls)
       a.set('lease', calls, cluster.nowMs + 1000)
@@ -151,8 +151,8 @@ describe('a subscriber that calls the node during an emission', () => {
   })
 })
 
-describe('a subscriber of phi$ that calls the node during an emission', () => {
-  test('stop: every subscriber receives the sample first, then the end', async () => {
+describe('a phi$ subscriber that calls the node during an emission', () => {
+  test('can call stop, and other subscribers still get the sample before completion', async () => {
     const { a } = await cluster.pair()
     a.phi$.subscribe(() => void a.stop())
     const seen = record(a.phi$, (phis) => [...phis.keys()])
@@ -160,7 +160,7 @@ describe('a subscriber of phi$ that calls the node during an emission', () => {
     expect(seen).toEqual([['b'], 'end'])
   })
 
-  test('the effects of the call follow the sample', async () => {
+  test('causes effects only after every subscriber has received the sample', async () => {
     const { a } = await cluster.pair()
     const seen: string[] = []
     a.diagnostics$.subscribe(({ kind }) => seen.push(kind))
@@ -171,8 +171,8 @@ describe('a subscriber of phi$ that calls the node during an emission', () => {
   })
 })
 
-describe('a subscriber that causes a change while it receives the current state', () => {
-  /** Nodes that know each other, and a lease of `b` that expires in the next step of `a`. */
+describe('a subscriber that causes a change while receiving the current state', () => {
+  /** Starts two connected nodes, where `b` holds a lease that expires in one second. */
   const withLeaseThatEnds = async () => {
     const { a, b } = await cluster.pair()
     b.set('lease', 'mine', cluster.nowMs + 6000)
@@ -180,7 +180,7 @@ describe('a subscriber that causes a change while it receives the current state'
     return { a, b }
   }
 
-  test('values$: emits the change next', async () => {
+  test('of values$ receives that change next', async () => {
     const { a } = await withLeaseThatEnds()
     const seen: unknown[] = []
     a.values$('lease').subscribe((having) => {
@@ -191,7 +191,7 @@ describe('a subscriber that causes a change while it receives the current state'
     expect(seen).toEqual([{ b: 'mine' }, 'told', {}, 'told'])
   })
 
-  test('peers$: emits the change next', async () => {
+  test('of peers$ receives that change next', async () => {
     const { a, b } = await cluster.pair()
     const seen: unknown[] = []
     a.peers$.subscribe((peers) => {
@@ -203,7 +203,7 @@ describe('a subscriber that causes a change while it receives the current state'
     expect(seen).toEqual(['alive', 'left'])
   })
 
-  test('pressure$: emits that writes wait', async () => {
+  test('of pressure$ is then told that its writes are queued', async () => {
     const { a } = await cluster.pair()
     cluster.network.setLinks({ bytesPerSecond: 50_000 })
     for (let i = 0; i < 300; i++) a.set(`large-${i}`, 'x'.repeat(1000))
@@ -216,7 +216,7 @@ describe('a subscriber that causes a change while it receives the current state'
     expect(seen).toEqual([0, 1])
   })
 
-  test('stop: the stream completes', async () => {
+  test('by calling stop sees the stream complete', async () => {
     const { a } = await cluster.pair()
     const seen: unknown[] = []
     a.peers$.subscribe({ next: () => seen.push(a.stop()), complete: () => seen.push('end') })
@@ -224,7 +224,7 @@ describe('a subscriber that causes a change while it receives the current state'
   })
 })
 
-describe('a subscriber that is called while the values from before the start are published', () => {
+describe('a subscriber that runs while values set before start are being published', () => {
   const many = Array.from({ length: 2000 }, (_, i) => `k${i}`)
   const published$ = (node: ReturnType<VirtualCluster['make']>) =>
     node.values$('k1000').pipe(first(({ size }) => size > 0))
@@ -249,7 +249,7 @@ describe('a subscriber that is called while the values from before the start are
     expect(['k1997', 'k1998', 'k1999'].map((key) => a.get(key))).toEqual(['before', 'while told', undefined])
   })
 
-  test('cannot exceed the limit of keys', async () => {
+  test("can't exceed maxKeysPerPeer", async () => {
     const a = cluster.make('a', { limits: { maxKeysPerPeer: (9 / 8) * many.length } })
     for (const key of many) a.set(key, 'before')
     const told = record(published$(a), () => {
@@ -263,7 +263,7 @@ describe('a subscriber that is called while the values from before the start are
 })
 
 describe('a subscriber that throws', () => {
-  test('affects neither the node nor other subscribers, and RxJS reports its error', async () => {
+  test("doesn't affect the node or other subscribers, and RxJS reports its error", async () => {
     const { a, b } = await cluster.pair()
     const seen = record(b.updates$, ({ value }) => value)
     const unhandled = await unhandledDuring(() => {

@@ -18,7 +18,7 @@ const dateFromISO = new t.Type<Date, string>(
   (date) => date.toISOString(),
 )
 
-/** A codec between a list of texts and something else. */
+/** Creates a codec that encodes a `T` as an array of strings. */
 const listCodec = <T>(
   name: string,
   is: (u: unknown) => u is T,
@@ -36,7 +36,7 @@ type Bare = Record<string, string>
 const bare = (parts: string[]): Bare => Object.assign(Object.create(null) as Bare, parts)
 const isBare = (u: unknown): u is Bare => typeof u === 'object' && u !== null && Object.getPrototypeOf(u) === null
 
-/** As the types of Temporal: `valueOf` throws. */
+/** A class whose `valueOf` throws, like Temporal's types. */
 class Opaque {
   constructor(readonly parts: string[]) {}
   valueOf(): never {
@@ -63,7 +63,7 @@ const opaque = listCodec(
 const numeric = { load: t.number }
 const textual = { load: t.string }
 
-/** Two nodes that disagree about `load`: `a` wants a number, `b` publishes text. */
+/** Starts two nodes with different schemas for `load`: `a` accepts only numbers, while `b` also accepts strings. */
 const disagreeing = async () => {
   const a = await cluster.start('a', { schema: numeric })
   const b = await cluster.start('b', { schema: { load: t.union([t.number, t.string]) }, seeds: ['a:9000'] })
@@ -118,7 +118,7 @@ describe("a peer's value that fails validation", () => {
     expect(account).toEqual(new Map())
   })
 
-  test('emits no deletion, and is not the previous value of a later update', async () => {
+  test("doesn't emit a deletion or appear as the previous value of a later update", async () => {
     const { a, b } = await disagreeing()
     const updates = record(a.updates$)
     b.set('load', 'high')
@@ -158,7 +158,7 @@ describe("a peer's value that fails validation", () => {
     expect(c.value('b', 'load')).toBe('high')
   })
 
-  test('under a codec that throws is a diagnostic, not an uncaught error', async () => {
+  test('is reported as a diagnostic, not an uncaught error, if the codec throws', async () => {
     const unhandled = await unhandledDuring(async () => {
       const touchy = new t.Type<number>(
         'Touchy',
@@ -183,8 +183,8 @@ describe.each<[string, t.Mixed, (...parts: string[]) => unknown]>([
   ['Set', setOfText, (...parts) => new Set(parts)],
   ['object without prototype', bareRecord, (...parts) => bare(parts)],
   ['object that refuses to be converted', opaque, (...parts) => new Opaque(parts)],
-])('a codec that decodes to a %s', (_, codec, make) => {
-  test('values$ emits only changes', async () => {
+])('with a codec that decodes to %s,', (_, codec, make) => {
+  test('values$ emits only when the value changes', async () => {
     const { a, b } = await cluster.pair({ schema: { tags: codec, other: t.number } })
     const values = record(a.values$('tags'), (map) => codec.encode(map.get('b') ?? make('none')) as unknown)
     const steps = [['x'], ['x', 'y'], ['x', 'y'], ['z', 'y']]
@@ -197,12 +197,12 @@ describe.each<[string, t.Mixed, (...parts: string[]) => unknown]>([
   })
 })
 
-describe('a codec that transforms', () => {
+describe('a transforming codec', () => {
   const schema = { since: dateFromISO }
   const y2k = new Date('2000-01-01T00:00:00.000Z')
   const later = new Date('2001-01-01T00:00:00.000Z')
 
-  test('sends the encoded value, and every node reads the decoded value', async () => {
+  test('sends the encoded value, which nodes with that codec read decoded', async () => {
     const { a, b } = await cluster.pair({ schema })
     const plain = await cluster.start('c', { seeds: ['a:9000'] })
     const updates = record(a.updates$)
@@ -217,7 +217,7 @@ describe('a codec that transforms', () => {
     expect(plain.value('b', 'since')).toBe(later.toISOString())
   })
 
-  test('causes no update for a value whose encoded form is unchanged', async () => {
+  test("doesn't cause an update if the encoded value is unchanged", async () => {
     const { a, b } = await cluster.pair({ schema })
     const updates = record(a.updates$)
     b.set('since', y2k)

@@ -1,11 +1,11 @@
-// Real sockets. `STARTS=400 npx jest test/gossip/node/shared-seed` repeats each start that often.
+// Uses real sockets. To repeat the startup tests 400 times, run `STARTS=400 npx jest test/gossip/node/shared-seed`.
 import { randomInt } from 'node:crypto'
 import { createGossip, type Gossip, nssocketTransport } from '../../../src/gossip/index.js'
 import { tcpProxy } from '../network/transport/proxies.js'
 import { cleanUp, closeAll, next } from '../network/transport/sockets.js'
 
 const starts = Number(process.env['STARTS'] ?? 2)
-/** Below the ephemeral ports, and each test process has its own loopback addresses. */
+/** A fixed port is safe: it's below the ephemeral range, and each test process has its own loopback addresses. */
 const port = 7946
 const subnet = `127.${1 + ((process.pid >> 8) % 250)}.${process.pid % 256}`
 
@@ -15,7 +15,9 @@ const allKnow = (nodes: readonly Gossip[], count: number) =>
   Promise.all(nodes.map(({ peers$ }) => next(peers$, ({ size }) => size === count)))
 
 describe.each(['a DNS name', 'a load balancer'])('nodes whose only seed is %s', (seedKind) => {
-  /** `shownTo` says which hosts the seed stands for at the moment, for the node with that index. */
+  /**
+   * Starts `size` nodes. `shownTo` returns the hosts that the seed currently leads to, as seen by the node at `index`.
+   */
   const start = (size: number, shownTo: (hosts: string[], index: number) => string[]): Promise<Gossip[]> => {
     const hosts = Array.from({ length: size }, (_, i) => `${subnet}.${i + 1}`)
     return Promise.all(
@@ -33,7 +35,7 @@ describe.each(['a DNS name', 'a load balancer'])('nodes whose only seed is %s', 
   }
 
   test.each([4, 6])(
-    'form one cluster when %i start together',
+    'form a single cluster when %i of them start together',
     async (size) => {
       for (let i = 0; i < starts; i++) {
         expect(await allKnow(await start(size, (hosts) => hosts), size - 1)).toHaveLength(size)
@@ -43,7 +45,7 @@ describe.each(['a DNS name', 'a load balancer'])('nodes whose only seed is %s', 
     starts * 30_000,
   )
 
-  test('merge two groups once the seed leads to both', async () => {
+  test('merge from two groups into one once the seed leads to both', async () => {
     let showsAll = false
     const nodes = await start(4, (hosts, index) => hosts.filter((_, i) => showsAll || i % 2 === index % 2))
     await allKnow(nodes, 1)
@@ -52,7 +54,7 @@ describe.each(['a DNS name', 'a load balancer'])('nodes whose only seed is %s', 
   }, 60_000)
 })
 
-describe('behind one DNS name', () => {
+describe('behind a single DNS name,', () => {
   const hosts = [1, 2, 3, 4, 5].map((i) => `${subnet}.${i}`)
   const keyOf = (byte: number): string[] => [Buffer.alloc(32, byte).toString('base64')]
 
@@ -63,7 +65,7 @@ describe('behind one DNS name', () => {
     return node
   }
 
-  /** The members that a node knows at the moment at which it joins. */
+  /** Starts a node, and returns the members it knows about at the moment it becomes ready. */
   const membersAtJoin = async (node: Gossip): Promise<string[]> => {
     let members: string[] = []
     node.status$.subscribe((status) => {
@@ -91,7 +93,7 @@ describe('behind one DNS name', () => {
     starts * 30_000,
   )
 
-  test('a pod with the wrong key owns nothing, although it may bootstrap a cluster at once', async () => {
+  test('a pod with the wrong encryption key stays "joining" and owns nothing, even with aloneAfterMs 0', async () => {
     const old = createGossip(
       { cluster: 'test', host: hosts[0]!, port, encryptionKeys: keyOf(1) },
       { transport: nssocketTransport() },

@@ -3,7 +3,7 @@ import { SimulatedCluster } from 'grapevine-rx/testing'
 
 const large = 'x'.repeat(2000)
 
-/** Writes until the node refuses. Returns how many writes it took, and the refusal. */
+/** Writes until the node rejects a value. Returns the number of accepted writes and the error. */
 const fill = (keys: Pick<Gossip, 'set' | 'get'>, value = large): { count: number; error: ValueError } => {
   for (let count = 0; count < 10_000; count++) {
     try {
@@ -29,23 +29,26 @@ const startThree = (limits: GossipOptions['limits'] = { maxStateBytes: 600_000 }
 test.each([
   ['maxKeysPerPeer', 90, 80],
   ['maxStateBytes', 600_000, 97],
-] as const)('after a namespace has used its share of %s, all other writes and the drain arrive', (name, max, share) => {
-  const { cluster, a, b, c, problems } = startThree({ [name]: max })
-  const { count, error } = fill(a.namespace('greedy'))
-  expect([count, error.limit]).toEqual([share, { name, max }])
-  expect(error.message).toContain(`the namespace "greedy" has used its share of ${name} = ${max}`)
-  const applications = fill(a).count
-  a.namespace('small').set('key', 1)
-  c.set('key', large)
-  void a.drain()
-  cluster.advanceBy(3000)
-  expect(applications).toBeGreaterThan(0)
-  expect([b.entries(a.name).size, b.namespace('small').value(a.name, 'key')]).toEqual([applications, 1])
-  expect([b.value(c.name, 'key'), b.peers.get(a.name)?.isDraining]).toEqual([large, true])
-  expect(problems).not.toContain('limit-exceeded')
-})
+] as const)(
+  'other writes and a drain still replicate after one namespace has used its share of %s',
+  (name, max, share) => {
+    const { cluster, a, b, c, problems } = startThree({ [name]: max })
+    const { count, error } = fill(a.namespace('greedy'))
+    expect([count, error.limit]).toEqual([share, { name, max }])
+    expect(error.message).toContain(`the namespace "greedy" has used its share of ${name} = ${max}`)
+    const applications = fill(a).count
+    a.namespace('small').set('key', 1)
+    c.set('key', large)
+    void a.drain()
+    cluster.advanceBy(3000)
+    expect(applications).toBeGreaterThan(0)
+    expect([b.entries(a.name).size, b.namespace('small').value(a.name, 'key')]).toEqual([applications, 1])
+    expect([b.value(c.name, 'key'), b.peers.get(a.name)?.isDraining]).toEqual([large, true])
+    expect(problems).not.toContain('limit-exceeded')
+  },
+)
 
-test('nodes that use their shares without seeing each other still fit together', () => {
+test("nodes that fill their shares concurrently stay within the cluster's limit", () => {
   const { cluster, a, b, c, problems } = startThree()
   const counts = [a, b, c].map((node) => fill(node).count)
   cluster.advanceBy(3000)
@@ -56,7 +59,7 @@ test('nodes that use their shares without seeing each other still fit together',
   expect(problems).not.toContain('limit-exceeded')
 })
 
-test('the values of live peers reduce the share, and those of a failed peer do not', () => {
+test("live peers' values reduce a node's share, but a failed peer's values don't", () => {
   const { cluster, a, b } = startThree()
   const alone = fill(a).count
   cluster.advanceBy(3000)
@@ -66,12 +69,12 @@ test('the values of live peers reduce the share, and those of a failed peer do n
   expect(fill(b).count).toBe(alone)
 })
 
-test('on a congested link, a small namespace and the drain do not wait for the backlog of a large one [slow]', () => {
+test("on a congested link, a small namespace and a drain don't wait behind a large namespace's backlog [slow]", () => {
   const cluster = new SimulatedCluster({ link: { bytesPerSecond: 100_000 } })
   const [a, b] = cluster.startMany(['a', 'b'])
   cluster.advanceBy(3000)
   for (let i = 0; i < 1000; i++) {
-    a.namespace('greedy').set(`key-${i}`, large) // twice as much as the link carries
+    a.namespace('greedy').set(`key-${i}`, large) // twice the link's bandwidth
     cluster.advanceBy(10)
   }
   a.namespace('small').set('key', 1)
@@ -81,7 +84,7 @@ test('on a congested link, a small namespace and the drain do not wait for the b
   expect(b.namespace('greedy').entries(a.name).size).toBeLessThan(600)
 })
 
-test('a full share refuses a larger value, and takes a smaller one', () => {
+test('when a share is full, a value can be replaced by a smaller one but not a larger one', () => {
   const { a } = startThree()
   fill(a)
   expect(() => a.set('key-0', large.repeat(3))).toThrow(ValueError)
@@ -90,7 +93,7 @@ test('a full share refuses a larger value, and takes a smaller one', () => {
   expect(a.get('key-0')).toBe('small')
 })
 
-test('deleted and expired values free their space, also before the start', () => {
+test('deleted and expired values free up their share, even before start', () => {
   const cluster = new SimulatedCluster({ options: { limits: { maxStateBytes: 600_000 } } })
   const a = cluster.prepare('a')
   fill(a)

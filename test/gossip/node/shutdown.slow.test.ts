@@ -11,7 +11,7 @@ const fixture = 'test/gossip/node/fixtures/server.ts'
 
 afterEach(closeAll)
 
-test('a server with event streams, timers and a sink lets its last request use the cluster, leaves, and ends within a second of that response', async () => {
+test('on SIGTERM, a server finishes its last request using the cluster, leaves, and exits within a second', async () => {
   const peer = createGossip({ cluster: 'test', name: 'peer' })
   cleanUp(() => peer.stop())
   await peer.start()

@@ -2,12 +2,12 @@ import net from 'node:net'
 import { filter, firstValueFrom, timeout } from 'rxjs'
 import { reservePorts } from '../../support/ports.js'
 
-/** Windows sends a refused SYN again several times before it reports the refusal of another machine. */
+/** How long Windows takes to report that another machine refused a connection, since it retries the SYN first. */
 const refusalDelayMs = 2030
 
 afterEach(() => jest.restoreAllMocks())
 
-/** Leads all connections to loopback, and reports a refusal as late as Windows does. */
+/** Redirects all connections to loopback, and delays "connection refused" errors as Windows does. */
 const delayRefusals = (): void => {
   const { connect } = net
   const connectSlowly = (options: net.TcpNetConnectOpts): net.Socket => {
@@ -23,7 +23,7 @@ const delayRefusals = (): void => {
   jest.spyOn(net, 'connect').mockImplementation(connectSlowly as typeof net.connect)
 }
 
-test('a node on Windows bootstraps a cluster although a listed seed on another machine is down', async () => {
+test('a node on Windows bootstraps a cluster even if a seed on another machine is down', async () => {
   Object.defineProperty(process, 'platform', { value: 'win32' }) // each test file has its own copy of `process`
   const { createGossip } = await import('grapevine-rx')
   delayRefusals()

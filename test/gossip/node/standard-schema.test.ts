@@ -27,12 +27,12 @@ export type Inferred = [
   Expect<Equal<ReturnType<typeof make.Valibot>, Gossip<{ readonly [K in keyof Values]: Values[K] }>>>,
 ]
 
-describe.each(['Zod', 'Valibot'] as const)('a schema of %s', (library) => {
-  it('checks values before they are published, and those of peers', async () => {
+describe.each(['Zod', 'Valibot'] as const)('a %s schema', (library) => {
+  it("validates both local writes and peers' values", async () => {
     const node = make[library]([])
     cleanUp(() => node.stop())
     await node.start()
-    // without a schema, as a program of another version
+    // The peer has no schema, like a different version of the app.
     const seeds = [`${node.address.host}:${node.address.port}`]
     const peer = createGossip({ cluster: 'test', seeds, tuning: { roundIntervalMs: 50 } })
     cleanUp(() => peer.stop())
@@ -53,7 +53,7 @@ describe.each(['Zod', 'Valibot'] as const)('a schema of %s', (library) => {
   })
 })
 
-test('a schema that transforms a DTO does not publish the fields that it strips', () => {
+test("fields that a transforming schema strips from a DTO aren't published", () => {
   class User {
     readonly age = '7'
     readonly password = 'secret'

@@ -15,7 +15,7 @@ test('stats show the round-trip time and the state size of a healthy cluster, an
   expect(stateBytes).toBeGreaterThan(1000)
 })
 
-test('a paused node counts its pause; its peers see staleness and timeouts [slow]', () => {
+test("stats count a node's own pause, while its peers see staleness and timeouts [slow]", () => {
   const { cluster, a, b } = settled()
   cluster.pause('b')
   expect(cluster.runUntil(() => a.stats.stalenessMs > 2500, 5000)).toBeDefined()
@@ -26,7 +26,7 @@ test('a paused node counts its pause; its peers see staleness and timeouts [slow
   expect(b.stats.pauseSumMs).toBeGreaterThan(19_000)
 })
 
-test('exchanges with a crashed peer count as unreachable [slow]', () => {
+test('stats count exchanges with a crashed peer as unreachable [slow]', () => {
   const { cluster, a } = settled()
   cluster.crash('b')
   cluster.advanceBy(20_000)

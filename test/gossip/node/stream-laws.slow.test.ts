@@ -1,4 +1,4 @@
-// The laws of docs/reference/streams.md, in random histories of two writers and a reader.
+// Checks the laws in docs/reference/streams.md against random histories with two writers and one reader.
 import * as fc from 'fast-check'
 import * as t from 'io-ts'
 import { merge, skip, take } from 'rxjs'
@@ -21,11 +21,11 @@ interface Arguments {
 
 type Step = Arguments & { readonly action: keyof typeof actions }
 
-/** A cluster, and all that the streams of its reader have emitted. Only the reader has a schema. */
+/** A cluster, plus everything that its reader's streams have emitted. Only the reader has a schema. */
 class History {
   readonly cluster: SimulatedCluster
   readonly reader: Gossip
-  /** The updates of each subscription. */
+  /** The updates that each subscription has received. */
   readonly subscriptions: Seen[][] = []
   readonly pauses: { readonly from: number; readonly until: number }[] = []
   readonly membership
@@ -50,7 +50,7 @@ class History {
     this.subscriptions.push(record(this.reader.updates$, (update) => ({ ...update, at: this.cluster.now() })))
   }
 
-  /** Adds a subscription now, and another in the middle of the next step that changes anything. */
+  /** Plays one step of the script. Subscribes to `updates$` beforehand, and again in the middle of the next change. */
   play(step: Step): void {
     const { cluster, reader } = this
     this.subscribe()
@@ -90,7 +90,7 @@ const steps: fc.Arbitrary<Step> = fc.record({
   waitMs: fc.constantFrom(10, 100, 1000, 5000, 62_000),
 })
 
-/** Checks a law after each step of each history. */
+/** Returns a test body that checks `law` after every step of several random histories. */
 const always = (law: (history: History) => void) => (): void => {
   const holds = (seed: number, script: readonly Step[]): void => {
     const history = new History(seed)
@@ -122,14 +122,14 @@ const foldStatuses = (events: readonly MembershipEvent[]): Map<string, string> =
 
 const peerNames = writers.map((name) => `${name}:7000`)
 
-/** The updates of each key of each peer, for each subscription. */
+/** Splits each subscription's updates into one list per peer and key. */
 const byKey = (subscriptions: readonly Seen[][]): Seen[][] =>
   subscriptions.flatMap((updates) =>
     peerNames.flatMap((peer) => keys.map((key) => updates.filter((seen) => seen.peer === peer && seen.key === key))),
   )
 
 test(
-  'a fold of updates$ equals entries, whenever it has begun',
+  'folding updates$ reproduces entries, no matter when the subscription started',
   always(({ subscriptions, reader }) => {
     for (const updates of subscriptions) {
       for (const peer of peerNames) expect(fold(updates, peer)).toEqual(reader.entries(peer))
@@ -138,7 +138,7 @@ test(
 )
 
 test(
-  'previous is the last value that the subscription got for the key',
+  'an update\'s "previous" is the last value that the subscription received for that key',
   always(({ subscriptions }) => {
     for (const updates of byKey(subscriptions)) {
       expect(updates.map(({ previous }) => previous)).toEqual(updates.map((_, i) => updates[i - 1]?.value))
@@ -147,9 +147,9 @@ test(
 )
 
 test(
-  'updates$ replaces or ends each value by its expiresAt, or within a second of running time after a pause',
+  'updates$ replaces or removes each value by its expiresAt, or within a second of resuming from a pause',
   always(({ subscriptions, cluster, pauses }) => {
-    const roundingMs = 1.5 // `expiresAt` is rounded, and a timer is rounded up
+    const roundingMs = 1.5 // `expiresAt` is rounded, and timers round up
     const dueAt = (expiresAt: number): number => {
       const pause = pauses.findLast(({ from }) => from <= expiresAt + roundingMs)
       if (pause === undefined) return expiresAt
@@ -164,7 +164,7 @@ test(
 )
 
 test(
-  'peers$ equals a fold of membership$, and values$ a fold of updates$ for the live peers',
+  'peers$ equals a fold of membership$, and values$ equals a fold of updates$ for live peers',
   always(({ subscriptions, membership, peers, values }) => {
     const statuses = foldStatuses(membership)
     expect(new Map([...peers.at(-1)!].map(([name, { status }]) => [name, status]))).toEqual(statuses)
@@ -177,7 +177,7 @@ test(
 )
 
 test(
-  'values$ of a family has what values$ gives for each of its keys',
+  'values$ for a key family matches values$ for each of its keys',
   always(({ reader, families }) => {
     const byKey = keys.map((key) => [key, record(reader.values$(key).pipe(take(1)))[0]!] as const)
     expect([...families.at(-1)!]).toEqual(byKey.filter(([, values]) => values.size > 0))

@@ -15,7 +15,7 @@ const brief = ({ peer, kind, key, value, version }: Update<Record<string, Json>>
   `${version} ${peer} ${kind} ${key} ${JSON.stringify(value)}`
 
 describe('updates$', () => {
-  test('set, overwrite and delete carry the previous and the new value', async () => {
+  test('includes the previous and new values for a set, an overwrite and a delete', async () => {
     const { a, b } = await cluster.pair()
     const updates = record(a.updates$)
     for (const write of [() => b.set('load', 1), () => b.set('load', { x: 2 }), () => b.delete('load')]) {
@@ -30,7 +30,7 @@ describe('updates$', () => {
     ])
   })
 
-  test('emits the wall-clock expiry of a value, and later an expired update', async () => {
+  test('emits a value\'s wall-clock expiry time, and later an "expired" update', async () => {
     const { a, b } = await cluster.pair()
     const updates = record(a.updates$)
     const expiresAt = cluster.nowMs + 8000
@@ -40,10 +40,10 @@ describe('updates$', () => {
       { kind: 'set', value: 'me', version: 1 },
       { kind: 'expired', value: undefined, previous: 'me', version: 1, expiresAt: undefined },
     ])
-    expect(Math.abs(updates[0]!.expiresAt! - expiresAt)).toBeLessThanOrEqual(5) // the time under way
+    expect(Math.abs(updates[0]!.expiresAt! - expiresAt)).toBeLessThanOrEqual(5) // allows for time in transit
   })
 
-  test('a very late expiry is capped at the maximum Date', async () => {
+  test('caps a very distant expiry at the maximum Date', async () => {
     const { a, b } = await cluster.pair()
     const updates = record(a.updates$, ({ expiresAt }) => new Date(expiresAt!).toISOString())
     for (const [i, never] of [Number.MAX_SAFE_INTEGER, 8.64e15].entries()) {
@@ -54,7 +54,7 @@ describe('updates$', () => {
     expect(updates).toEqual(['+275760-09-13T00:00:00.000Z', '+275760-09-13T00:00:00.000Z'])
   })
 
-  test('an equal value changes nothing, also when it is another object', async () => {
+  test("doesn't emit for a deeply equal value, even if it's a different object", async () => {
     const { a, b } = await cluster.pair()
     const updates = record(a.updates$, brief)
     for (const value of [{ x: [1, { y: 2 }] }, { x: [1, { y: 2 }] }, { x: [1, { y: 3 }] }]) {
@@ -64,7 +64,7 @@ describe('updates$', () => {
     expect(updates).toEqual(['1 b set load {"x":[1,{"y":2}]}', '2 b set load {"x":[1,{"y":3}]}'])
   })
 
-  test('mutating and setting an object again does not change the earlier value', async () => {
+  test("emits a mutated object that is set again, and the mutation doesn't affect the earlier value", async () => {
     const { a, b } = await cluster.pair()
     const updates = record(a.updates$, brief)
     const config = { limit: 1 }
@@ -76,7 +76,7 @@ describe('updates$', () => {
     expect(updates).toEqual(['2 b set config {"limit":2}'])
   })
 
-  test('emits the updates of each peer exactly once and in version order [slow]', async () => {
+  test("emits each peer's updates exactly once, in version order [slow]", async () => {
     const nodes = await Promise.all(
       ['a', 'b', 'c', 'd', 'e'].map((name) => cluster.start(name, { seeds: ['a:9000', 'b:9000'] })),
     )
@@ -119,10 +119,10 @@ describe('updates$', () => {
     expect(updates).toEqual(['1 b set load 2'])
   })
 
-  test('a value that expires during start does not make start fail [slow]', async () => {
+  test("doesn't make start fail when a value expires during startup [slow]", async () => {
     for (let inMs = 1; inMs < 20; inMs++) {
       let nowMs = 1_700_000_000_000
-      const clock = () => ({ monotonicMs: nowMs, wallMs: nowMs++ }) // each look takes a millisecond
+      const clock = () => ({ monotonicMs: nowMs, wallMs: nowMs++ }) // advances 1 ms per read
       const gossip = createGossip({ cluster: 'test' }, { clock, transport: new SimulatedNetwork().transport() })
       gossip.set('lease', 'me', nowMs + inMs)
       await expect(gossip.start()).resolves.toBeUndefined()

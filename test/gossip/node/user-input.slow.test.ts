@@ -1,4 +1,4 @@
-// End users often choose the keys, topics and values of the features.
+// End users often control the keys, topics and values that apps pass to shared maps, presence and messages.
 import { ValueError } from 'grapevine-rx'
 import { createMessages } from 'grapevine-rx/messages'
 import { createPresence } from 'grapevine-rx/presence'
@@ -8,7 +8,7 @@ import { SimulatedCluster } from 'grapevine-rx/testing'
 const names = ['', '*', 'a', 'a*', 'a\0', 'a\n', 'a\ud800', 'a\udc00', 'a\ufffd', '1:a', '__proto__', 'toString']
 const nested = (depth: number) => JSON.parse('['.repeat(depth) + ']'.repeat(depth)) as never
 
-test('maps, presence and messages refuse a value that cannot travel at its sender, and keep similar names apart', async () => {
+test('maps, presence and messages reject unsendable values at the sender, and keep similar names distinct', async () => {
   const cluster = new SimulatedCluster()
   const start = (name: string) => {
     const gossip = cluster.start(name, { seeds: ['a'] })

@@ -28,7 +28,7 @@ describe('peers$', () => {
     expect(statuses.at(-1)).toBe('end')
   })
 
-  test('contains name, address, generation and time of each peer', async () => {
+  test("includes each peer's name, address, status, generation and `since` time", async () => {
     const { a, b } = await cluster.trio()
     const { name, address, status, generation, since } = a.peers.get('b')!
     expect({ name, address, status }).toEqual({ name: 'b', address: b.address, status: 'alive' })
@@ -92,7 +92,7 @@ describe('values$', () => {
     expect(seen.map((maps) => maps.at(-1))).toEqual(Array(3).fill('[["a",1],["b",2],["c",0]]'))
   })
 
-  test('emits when this node publishes, deletes or loses its own value', async () => {
+  test("emits when this node's own value is set, is deleted or expires", async () => {
     const a = cluster.make('a')
     a.set('load', 1)
     const values = record(a.values$('load'), (map) => Object.fromEntries(map))
@@ -104,7 +104,7 @@ describe('values$', () => {
     expect(values).toEqual([{}, { a: 1 }, {}, { a: 2 }, {}])
   })
 
-  test('leaves out the writes of an observer, which reach no member', async () => {
+  test("excludes an observer's own writes, which no member receives", async () => {
     const observer = await cluster.start('observer', { observer: true, seeds: 'a:9000' })
     observer.set('load', 1)
     expect(record(observer.values$('load'))).toEqual([new Map()])
@@ -137,7 +137,7 @@ describe('values$', () => {
     await c.stop()
     cluster.run(60_000)
     expect(values).toEqual([{ b: 1, c: 2 }, { c: 2 }, {}])
-    expect(a.value('c', 'load')).toBe(2) // the last that was heard
+    expect(a.value('c', 'load')).toBe(2) // the last known value is still readable
   })
 
   test('does not emit while the values of its key are unchanged', async () => {
@@ -162,15 +162,18 @@ describe('values$', () => {
     expect(values).toEqual([{}, { b: ['me'] }])
   })
 
-  test.each(['valueOf', 'toString', 'constructor'])('compares values that have a key %s', async (name) => {
-    const { a, b } = await cluster.trio()
-    const values = record(a.values$('doc'), (map) => map.get('b'))
-    for (const value of [1, 2, 2]) {
-      b.set('doc', { [name]: value })
-      cluster.run(5000)
-    }
-    expect(values).toEqual([undefined, { [name]: 1 }, { [name]: 2 }])
-  })
+  test.each(['valueOf', 'toString', 'constructor'])(
+    'correctly compares values that have a property named %s',
+    async (name) => {
+      const { a, b } = await cluster.trio()
+      const values = record(a.values$('doc'), (map) => map.get('b'))
+      for (const value of [1, 2, 2]) {
+        b.set('doc', { [name]: value })
+        cluster.run(5000)
+      }
+      expect(values).toEqual([undefined, { [name]: 1 }, { [name]: 2 }])
+    },
+  )
 
   test('removes a value when it expires', async () => {
     const { a, b } = await cluster.trio()
@@ -192,13 +195,13 @@ describe('pressure$', () => {
     const told = [...pressures]
     expect(told[1]).toBeGreaterThan(0)
     expect(told.at(-1)).toBe(0)
-    expect(told).toHaveLength(21) // at once, and then once a heartbeat for twenty seconds
+    expect(told).toHaveLength(21) // once on subscription, then once per heartbeat for 20 s
     cluster.run(60_000)
     expect(pressures).toEqual(told)
   })
 })
 
-describe('reading', () => {
+describe('reading values:', () => {
   test('get, value and entries return the published values', async () => {
     const { a, b } = await cluster.trio()
     b.set('load', 1)
@@ -208,7 +211,7 @@ describe('reading', () => {
     expect(a.value('b', 'role')).toEqual(['api'])
     expect(Object.fromEntries(a.entries('b'))).toEqual({ load: 1, role: ['api'] })
     expect([a.get('load'), a.value('c', 'load'), a.value('nobody', 'load')]).toEqual([undefined, undefined, undefined])
-    expect([a.entries('nobody').size, b.value('b', 'load')]).toEqual([0, 1]) // this node is a member, too
+    expect([a.entries('nobody').size, b.value('b', 'load')]).toEqual([0, 1]) // a node can read its own values by name
   })
 
   test.each<[string, object]>([
@@ -218,7 +221,7 @@ describe('reading', () => {
       'with a schema that copies',
       { schema: { doc: z.object({ list: z.array(z.number()), at: z.object({ n: z.number() }) }) } },
     ],
-  ])('%s, returned values are frozen', async (_, options) => {
+  ])('%s, the returned values are deeply frozen', async (_, options) => {
     const a = await cluster.start('a', options)
     const b = await cluster.start('b', { ...options, seeds: ['a:9000'] })
     const read: Doc[] = []
@@ -239,7 +242,7 @@ describe('reading', () => {
       expect(() => delete (seen as Partial<Doc>).at).toThrow(TypeError)
     }
     expect(read).toHaveLength(9)
-    expect(doc).toEqual({ list: [3, 1, 2], at: { n: 1 } }) // the writer's own object is its own
+    expect(doc).toEqual({ list: [3, 1, 2], at: { n: 1 } }) // the caller's object is left untouched
     doc.list.push(4)
     await a.stop()
     const c = await cluster.start('c', { seeds: ['b:9000'] })
@@ -248,7 +251,7 @@ describe('reading', () => {
   })
 })
 
-test('a value that was set before start expires on time, on the node and on its peer', async () => {
+test('a value set before start expires on time, both locally and on a peer', async () => {
   const b = await cluster.start('b')
   const a = cluster.make('a', { seeds: ['b:9000'] })
   const expiresAt = cluster.nowMs + 10_000

@@ -3,7 +3,7 @@ import { SimulatedCluster } from 'grapevine-rx/testing'
 
 const zonesOf = (members: ReadonlyMap<string, Peer>): string[] => [...members.values()].map(({ zone }) => zone)
 
-test('every node sees the zone of each member, which is by default its advertised host', () => {
+test("every node sees each member's zone, which defaults to its advertised host", () => {
   const cluster = new SimulatedCluster()
   const nodes = [
     cluster.start('a', { options: { zone: 'east' } }),
@@ -14,7 +14,7 @@ test('every node sees the zone of each member, which is by default its advertise
   for (const node of nodes) expect(zonesOf(node.members)).toEqual(['east', 'b', 'b'])
 })
 
-test('peers$ shows the new zone of a peer that restarts elsewhere', () => {
+test("peers$ shows a peer's new zone after it restarts in a different one", () => {
   const cluster = new SimulatedCluster()
   const a = cluster.start('a')
   cluster.start('b', { options: { zone: 'east' } })
@@ -29,7 +29,7 @@ test('peers$ shows the new zone of a peer that restarts elsewhere', () => {
   expect(zones).toEqual(['west'])
 })
 
-test('the default zone takes no entry, and a zone that is set is hidden from the application', () => {
+test("the default zone doesn't use an entry, and an explicit zone's entry is hidden from the application", () => {
   const cluster = new SimulatedCluster()
   const a = cluster.start('a')
   const b = cluster.start('b', { options: { zone: 'east' } })
@@ -38,6 +38,6 @@ test('the default zone takes no entry, and a zone that is set is hidden from the
   expect(a.entries(b.name).size).toBe(0)
 })
 
-test.each(['', 'two\nlines', 3, ['east']])('createGossip refuses the zone %j', (zone) => {
+test.each(['', 'two\nlines', 3, ['east']])('createGossip rejects the zone %j', (zone) => {
   expect(() => createGossip({ cluster: 'shop', zone: zone as string })).toThrow(ConfigError)
 })

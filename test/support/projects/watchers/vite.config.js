@@ -1,4 +1,5 @@
-// As a framework does, this server loads a module for each request. It adds an offer, and tells the status of each node so far.
+// Loads the app's module on every request, as a framework's dev server would. Each request adds an offer and returns
+// the status of every node seen so far.
 const nodes = new Set()
 
 const configureServer = (server) => {
