@@ -13,13 +13,13 @@ const quiet: FaultSimulation = {
   endsMs: 3000,
 }
 
-test('a simulation with an odd seed sets no option, and must converge within exactly 25 s', () => {
+test('a simulation with an odd seed uses default options and has a convergence bound of 25 s', () => {
   const simulation = drawSimulation(7)
   expect({ ...simulation.options, ...simulation.own }).toEqual({})
   expect(convergenceBoundMs(simulation)).toBe(25_000)
 })
 
-test('tiny messages in a large cluster extend the bound for the collection of tombstones, but not for values', () => {
+test('tiny messages in a large cluster extend the bound for tombstone collection, but not for values', () => {
   const nodes = Array.from({ length: 34 }, (_, i) => `n${i}`)
   const large = { ...quiet, nodes, options: smallMessages(1024) }
   expect([convergenceBoundMs(large), collectionDelayMs(large)]).toEqual([60_000, 120_000])
@@ -31,12 +31,12 @@ test.each<[string, (ms: number) => boolean, number | undefined]>([
   ['does not count if it begins after the bound', (ms) => ms > 60_000, undefined],
   ['counts from the end of its last break', (ms) => ms < 10_000 || ms >= 20_000, 20_000],
   ['does not count if it breaks again and again', (ms) => ms % 10_000 !== 0, undefined],
-])('convergence %s', (_, isConvergedAt, expectedMs) => {
+])('timeToConverge %s', (_, isConvergedAt, expectedMs) => {
   const cluster = new SimulatedCluster()
   expect(timeToConverge(cluster, () => isConvergedAt(cluster.scheduler.now()), 60_000)).toBe(expectedMs)
 })
 
-test('a simulation fails if only another restart would make the cluster converge [slow]', () => {
+test("a simulation fails if the cluster can't converge without another restart [slow]", () => {
   const clockOffsetMs = 101 * 365 * 86_400_000
   const { violations } = runSimulation({
     ...quiet,
@@ -45,7 +45,7 @@ test('a simulation fails if only another restart would make the cluster converge
   expect(violations.map(({ rule }) => rule)).toEqual(['converges'])
 })
 
-test('a simulation notices a node that stops although no fault has ended it', () => {
+test('FaultInjector detects a node that stopped without being killed by a fault', () => {
   const cluster = new SimulatedCluster()
   const injector = new FaultInjector(cluster, quiet)
   for (const host of quiet.nodes) injector.start(host, 0)
@@ -54,7 +54,7 @@ test('a simulation notices a node that stops although no fault has ended it', ()
   expect(injector.selfStopped().map(({ own }) => own.name)).toEqual(['n1'])
 })
 
-test('a throttled host delays only its own work, also after a restart, and its queue does not extend the bound', () => {
+test('a throttle set before a host starts delays only that host, and endFaults flushes its queue instantly', () => {
   const cluster = new SimulatedCluster()
   const injector = new FaultInjector(cluster, quiet)
   injector.apply({ kind: 'throttle', node: 'n0', costMs: 100 })

@@ -1,7 +1,7 @@
 import { drawSimulation, runSimulation, type FaultSimulation } from './simulation/index.js'
 import type { Step } from './checkers/index.js'
 
-test('the same seed makes the same run, bit for bit', () => {
+test('running a simulation twice with the same seed produces identical steps', () => {
   const logOf = (simulation: FaultSimulation): string[] => {
     const log: string[] = []
     const text = (part: unknown): string =>

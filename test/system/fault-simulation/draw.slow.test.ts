@@ -1,14 +1,14 @@
 import { describeFailure } from './fuzz/describe.js'
 import { drawSimulation, shrinkSimulation } from './simulation/index.js'
 
-test('a failure shows its seed, the replay command and the simulation', () => {
+test('describeFailure shows the seed, the replay command and the smallest failing simulation', () => {
   const simulation = { ...drawSimulation(3), actions: [] }
   const text = describeFailure({ seed: 3, simulation, violations: [{ rule: 'none', detail: 'made up' }] })
   expect(text).toMatch(/^seed 3 fails:\n {2}none: made up\nreplay: npm run fuzz -- --seeds 1 --from 3\n/)
   expect(text).toMatch(/smallest simulation \(0 of 0 actions\):\n {2}seed 3 \(/)
 })
 
-test('all families are generated, each with its own faults', () => {
+test('drawSimulation generates every family, each with its own faults', () => {
   const kinds = new Map<string, Set<string>>()
   for (let seed = 1; seed <= 100; seed++) {
     const { family, actions } = drawSimulation(seed)
@@ -20,19 +20,19 @@ test('all families are generated, each with its own faults', () => {
   expect(kinds.get('general')).toContain('move')
 })
 
-test('a fifth of the simulations have more than 32 peers for each node', () => {
+test('one in five generated simulations has more than 32 peers per node', () => {
   const simulations = Array.from({ length: 100 }, (_, i) => drawSimulation(1000 + i))
   expect(simulations.filter(({ nodes }) => nodes.length > 33)).toHaveLength(20)
 })
 
-test('a fifth of the simulations have throttled nodes, and so has a fifth of the large ones', () => {
+test('one in five generated simulations has throttled nodes, as does one in five of the large ones', () => {
   const simulations = Array.from({ length: 100 }, (_, i) => drawSimulation(1000 + i))
   const throttled = simulations.filter(({ actions }) => actions.some(({ kind }) => kind === 'throttle'))
   expect(throttled).toHaveLength(20)
   expect(throttled.filter(({ nodes }) => nodes.length > 33)).toHaveLength(4)
 })
 
-test('some simulations mix options, except for message limits and the peer limit of seeds', () => {
+test("some simulations vary options between hosts, but never the message limits or a seed's maxPeers", () => {
   const simulations = Array.from({ length: 200 }, (_, i) => drawSimulation(2 * (i + 1)))
   const mixed = simulations.filter(({ own }) => Object.keys(own ?? {}).length > 0)
   expect(mixed.length).toBeGreaterThan(40)
@@ -45,7 +45,7 @@ test('some simulations mix options, except for message limits and the peer limit
   }
 })
 
-test('a failing simulation shrinks to a minimal one', () => {
+test('shrinkSimulation reduces a failing simulation to the fewest actions and nodes that still fail', () => {
   const simulation = drawSimulation(2)
   const crashes = {
     ...simulation,

@@ -3,13 +3,16 @@ import type { Entry } from '../../../../src/gossip/core/state/maps/entry.js'
 import { drainingKey, zoneKey } from '../../../../src/gossip/core/state/maps/peer-state.js'
 import { type Checker, peersOf } from './step.js'
 
-/** A node with encryption publishes the ids of its encryption keys under this key. */
+/** The key under which an encrypted node publishes the ids of its encryption keys. */
 const keyIdsKey = '\0'
 
-/** These keys take the room of tombstones, so that a full node still has its zone, can rotate its encryption keys, and can drain. */
+/**
+ * Keys that don't count toward `maxKeysPerPeer`. They use the space reserved for tombstones, so that a node at its
+ * limit can still publish its zone, rotate its encryption keys and drain.
+ */
 const keysBeyondLimit = [zoneKey, keyIdsKey, drainingKey]
 
-/** The memory limits hold, and the byte counts are correct. */
+/** Checks that a node stays within its memory limits, and that its byte count matches what it actually stores. */
 export const memoryIsBounded = (limits: Pick<Settings, 'maxPeers' | 'maxStateBytes' | 'maxKeysPerPeer'>): Checker => {
   const { maxPeers, maxStateBytes, maxKeysPerPeer } = limits
   return (step) => {

@@ -2,10 +2,13 @@ import type { Generation } from '../../../../src/gossip/core/state/generation.js
 import type { PeerName } from '../../../../src/gossip/core/state/messages/message.js'
 import { type Checker, only } from './step.js'
 
-/** Whether this generation of the node is running, as far as the node on the host `observer` can tell. */
+/** Returns whether this generation of a node is running, as far as the node on the `observer` host can tell. */
 export type Runs = (name: PeerName, generation: Generation, observer: string) => boolean
 
-/** No live node is declared failed. This holds after the last fault, and during a throttle with which the node keeps up. */
+/**
+ * Checks that no running node is declared failed. This must hold once the faults are over, and also while a node is
+ * throttled, as long as it keeps up.
+ */
 export const noFalseFailures =
   (runs: Runs): Checker =>
   ({ node, effects }) => {

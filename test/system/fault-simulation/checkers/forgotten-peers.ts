@@ -7,7 +7,10 @@ interface Known {
   readonly isPresent: boolean
 }
 
-/** A forgotten peer returns only with a higher heartbeat or generation. A node remembers `memoryOf` forgotten peers. */
+/**
+ * Checks that a forgotten peer only returns with a higher heartbeat or generation. `memoryOf` gives the number of
+ * forgotten peers that a node remembers.
+ */
 export const theForgottenStayAway = (memoryOf: (node: GossipNode) => number): Checker => {
   const peers = new PerPeer<Known>()
   return ({ node }) => {
@@ -23,7 +26,7 @@ export const theForgottenStayAway = (memoryOf: (node: GossipNode) => number): Ch
     if (known.size === node.peers.size) return undefined
     for (const [name, peer] of [...known]) {
       if (!peer.isPresent || node.peers.get(name) !== undefined) continue
-      known.delete(name) // keeps the forgotten peers in order, the oldest first
+      known.delete(name) // reinsert to keep forgotten peers ordered oldest first
       known.set(name, { ...peer, isPresent: false })
     }
     for (const [name, { isPresent }] of known) {

@@ -17,14 +17,14 @@ import { onlyWhatWasWritten } from './written-values.js'
 export { noFalseFailures } from './false-failures.js'
 export type { Checker, Step } from './step.js'
 
-/** What a checker found. */
+/** A rule violation found by a checker. */
 export interface Violation {
-  /** Which rule is broken. */
+  /** The name of the violated rule. */
   readonly rule: string
   readonly detail: string
 }
 
-/** All safety checkers together, one after the other on every step. Nodes may differ in their settings. */
+/** Returns a function that runs every safety checker on a step. `settingsOf` lets each node have different settings. */
 export const safetyCheckers = (
   settingsOf: (node: GossipNode) => Settings,
   codec: Codec,
@@ -54,7 +54,10 @@ export const safetyCheckers = (
   }
 }
 
-/** Wraps a checker that reads only replicas and membership events. A step with such an event always has a scan. */
+/**
+ * Runs a checker only on steps that include a scan. Use it for checkers that read nothing but replicas and membership
+ * events, since a step with a membership event is always scanned.
+ */
 const inScans =
   (check: Checker): Checker =>
   (step) =>

@@ -1,7 +1,7 @@
 import type { GossipNode } from '../../../../src/gossip/core/node.js'
 import type { Checker } from './step.js'
 
-/** The cached counts and indexes of a node match its state. */
+/** Checks that a node's cached counts and indexes match its state. */
 export const indexesMatch = (): Checker => (step) => {
   const fault = lists(step.node)
   return fault === undefined ? undefined : `${step.node.own.name}: ${fault}`

@@ -3,17 +3,17 @@ import type { Entry } from '../../../../src/gossip/core/state/maps/entry.js'
 
 interface Run {
   readonly writes: Map<number, Entry>
-  /** The highest version that was recorded. */
+  /** The highest version recorded so far. */
   recorded: number
   heartbeat: number
   left: boolean
 }
 
-/** Every write by (name, generation, version), and the highest heartbeat of each run. */
+/** Records every write by name, generation and version, along with the highest heartbeat of each generation. */
 export class Ledger {
   readonly #runs = new Map<string, Map<number, Run>>()
 
-  /** Call it after each step of a node, before the checkers run. */
+  /** Records the node's new writes, heartbeat and status. Call it after each step, before the checkers run. */
   record({ own }: Pick<GossipNode, 'own'>): void {
     const run = this.#run(own.name, own.generation)
     if (own.maxVersion > run.recorded) {
@@ -24,12 +24,12 @@ export class Ledger {
     run.left ||= own.status === 'left'
   }
 
-  /** The owner's write with this version. For an expired entry, it is the original value. */
+  /** Returns the entry that the owner wrote at this version. If it has since expired, this is the original value. */
   written(name: string, generation: number, version: number): Entry | undefined {
     return this.#runs.get(name)?.get(generation)?.writes.get(version)
   }
 
-  /** That run of a name, if there ever was one. */
+  /** Returns what was recorded for this generation of a node, or `undefined` if it never ran. */
   run(name: string, generation: number): Pick<Run, 'heartbeat' | 'left'> | undefined {
     return this.#runs.get(name)?.get(generation)
   }

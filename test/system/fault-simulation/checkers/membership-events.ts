@@ -4,14 +4,14 @@ import { type Checker, only, PerPeer } from './step.js'
 
 type Shown = 'alive' | 'failed' | 'left' | undefined
 
-/** The state of a peer according to its membership events. */
+/** A peer's state according to its membership events. */
 interface Told {
   readonly status: Shown
-  /** The generation in the last event. */
+  /** The generation in the most recent event. */
   readonly generation: number
 }
 
-/** The valid transitions of a peer's status. */
+/** The status transitions that each kind of membership event may make. */
 const lives: Readonly<Record<MembershipEvent['kind'], { readonly from: readonly Shown[]; readonly to: Shown }>> = {
   joined: { from: [undefined], to: 'alive' },
   recovered: { from: ['failed'], to: 'alive' },
@@ -21,7 +21,9 @@ const lives: Readonly<Record<MembershipEvent['kind'], { readonly from: readonly 
   forgotten: { from: ['failed', 'left'], to: undefined },
 }
 
-/** Membership events are valid transitions, and lead to the stored status and generation. */
+/**
+ * Checks that membership events are valid transitions, and that they lead to the status and generation the node stores.
+ */
 export const eventsInOrder = (): Checker => {
   const memory = new PerPeer<Told>()
   return ({ node, effects }) => {
@@ -46,7 +48,7 @@ export const eventsInOrder = (): Checker => {
   }
 }
 
-/** No node stores a generation, heartbeat or goodbye that the peer never had. */
+/** Checks that no node stores a generation, heartbeat or `left` status that the peer never had. */
 export const peersAreReal =
   (ledger: Ledger): Checker =>
   ({ node }) => {

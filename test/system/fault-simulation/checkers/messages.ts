@@ -3,11 +3,10 @@ import type { Message } from '../../../../src/gossip/core/state/messages/message
 import type { Checker } from './step.js'
 
 /**
- * Every message can be decoded and fits into `maxMessageBytes`. A digest takes at most
- * half of the limit.
+ * Checks that every message can be decoded and fits in `maxMessageBytes`. A digest may use at most half of that limit.
  */
 export const messagesFit = (codec: Codec): Checker => {
-  const fitting = new WeakSet<Message>() // several peers may get the same digest
+  const fitting = new WeakSet<Message>() // the same digest may be sent to several peers
   const fault = (message: Message): string | undefined => {
     if (fitting.has(message)) return undefined
     fitting.add(message)

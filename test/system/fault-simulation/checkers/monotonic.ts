@@ -4,8 +4,8 @@ import { type Checker, only, PerPeer } from './step.js'
 type Position = readonly number[]
 
 /**
- * Generations never decrease. Within a generation, neither do the heartbeat, the gc version, the max version and the
- * goal of a resync. A peer that was forgotten or evicted may start over.
+ * Checks that generations never decrease and that, within a generation, neither do the heartbeat, gc version, max
+ * version or resync goal. A peer that was forgotten or evicted may start over.
  */
 export const neverGoesBack = (): Checker => {
   const memory = new PerPeer<{ order: Position; parts: Position; hiddenCopy: PeerState | undefined }>()
@@ -19,7 +19,7 @@ export const neverGoesBack = (): Checker => {
       const hiddenCopy = 'announced' in holding && !holding.announced ? holding : undefined
       const is = { order: orderOf(holding), parts: partsOf(holding), hiddenCopy }
       before.set(holding.name, is)
-      // No event tells that a hidden peer was forgotten, but it then gets another copy.
+      // Forgetting a hidden peer emits no event, but we can tell because the peer comes back as a new replica object.
       if (was === undefined || (was.hiddenCopy ?? holding) !== holding) continue
       if (isBelow(is.order, was.order)) {
         return `${node.own.name}: ${holding.name} went back from (${was.order.join(', ')}) to (${is.order.join(', ')})`
@@ -30,7 +30,7 @@ export const neverGoesBack = (): Checker => {
         return `${node.own.name}: max, gc or heartbeat of ${holding.name} went back ${words}`
       }
     }
-    for (const name of before.keys()) if (!names.has(name)) before.delete(name) // forgotten: it may start over
+    for (const name of before.keys()) if (!names.has(name)) before.delete(name) // a forgotten peer may start over
     return undefined
   }
 }

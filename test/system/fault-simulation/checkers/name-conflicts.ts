@@ -1,13 +1,13 @@
 import type { GossipNode } from '../../../../src/gossip/core/node.js'
 import { type Checker, only } from './step.js'
 
-/** A process, and whether another one of its name took a step while it ran. */
+/** A process, and whether another process with the same name took a step while it was running. */
 interface Runner {
   readonly node: GossipNode
   hadRival: boolean
 }
 
-/** A node gives up its name only if another process with that name ran at the same time. */
+/** Checks that a node only gives up its name if another process with that name ran at the same time. */
 export const noFalseNameConflicts = (): Checker => {
   const byName = new Map<string, Runner[]>()
   return ({ node, effects }) => {

@@ -5,12 +5,17 @@ import { type Checker, type HeldPeer, peersOf, PerPeer } from './step.js'
 interface Seen {
   readonly generation: Generation
   checked?: HeldPeer['entries']
-  /** For each key, the version of its last value, or the version below which it is deleted. */
+  /**
+   * `live` has the version of each key's current value. `buried` has the version up to which a key's values are gone.
+   */
   readonly live: Map<string, number>
   readonly buried: Map<string, number>
 }
 
-/** No deleted or expired key comes back, and no key returns to an older value, without a newer write of its owner. */
+/**
+ * Checks that a deleted or expired key only comes back if its owner writes it again, and that no key reverts to an
+ * older value.
+ */
 export const nothingComesBack = (): Checker => {
   const memory = new PerPeer<Seen>()
   return (step) => {

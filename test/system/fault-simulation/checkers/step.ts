@@ -4,19 +4,21 @@ import type { Replica } from '../../../../src/gossip/core/state/peers/replica.js
 import type { Effect } from '../../../../src/gossip/core/state/journal.js'
 import type { Input } from '../../../../src/gossip/core/wiring/inputs.js'
 
-/** What a checker reads: a node right after a step, with what went in and what came out. */
+/** The input to a checker: a node immediately after a step, along with the step's input and effects. */
 export interface Step {
   readonly node: GossipNode
   readonly input: Input
   readonly effects: readonly Effect[]
-  /** Tells the checkers to read only the effects of this step, and not all replicas of the node. */
+  /** If true, checkers look only at this step's effects instead of scanning all of the node's replicas. */
   readonly skipsScan?: boolean
 }
 
-/** Describes the invariant that a step violated, or returns `undefined`. It may keep state between steps. */
+/**
+ * Returns a description of the invariant that a step violated, or `undefined`. A checker may keep state between steps.
+ */
 export type Checker = (step: Step) => string | undefined
 
-/** A checker's state by node and peer name. A restarted process starts with none. */
+/** Stores a checker's state per node and peer name. A restarted process starts with empty state. */
 export class PerPeer<T> {
   readonly #byNode = new WeakMap<GossipNode, Map<string, T>>()
 
@@ -30,17 +32,20 @@ export class PerPeer<T> {
   }
 }
 
-/** A peer of a node after a step. */
+/** What a node stores about one peer after a step. */
 export interface HeldPeer {
   readonly replica: Replica
-  /** The same array as after the previous step if no entry has changed, so that a checker need not read it again. */
+  /** If no entry has changed, this is the same array as in the previous step, so checkers can skip it. */
   readonly entries: readonly Entry[]
 }
 
 const lastEntries = new PerPeer<readonly Entry[]>()
 let last: { readonly step: Step; readonly peers: readonly HeldPeer[] } | undefined
 
-/** The peers of a node, read once for all checkers. It compares the entries themselves, and trusts no version counter. */
+/**
+ * Returns a node's peers, computed once per step and shared by all checkers. Detects changes by comparing the entries
+ * themselves instead of trusting version counters.
+ */
 export const peersOf = (step: Step): readonly HeldPeer[] => {
   if (last?.step === step) return last.peers
   const known = lastEntries.of(step.node)
@@ -64,7 +69,7 @@ const isSame = (a: Entry, b: Entry): boolean =>
   a.deadlineMs === b.deadlineMs &&
   a.bytes === b.bytes
 
-/** The effects of one kind. */
+/** Returns the effects of the given kind. */
 export const only = <K extends Effect['kind']>(
   effects: readonly Effect[],
   kind: K,

@@ -17,24 +17,24 @@ export const codec = jsonCodec(settings.maxMessageBytes)
 
 const atMs = (ms: number) => ({ monotonicMs: ms, wallMs: 1_700_000_000_000 + ms })
 
-/** The generation of every owner in these tests. */
+/** The default generation of the nodes and deltas in the checker tests. */
 export const generation = makeGeneration(1_700_000_000_000, () => 0)
 
-/** A real node, so that what a checker reads is what a node holds. */
+/** Creates a real node, so that checkers are tested against real node state. */
 export const nodeNamed = (name: string): GossipNode => {
   const address = { host: name, port: 1 }
   const environment = { settings, random: seededRandom(1), sizes: jsonSizes }
   return new GossipNode(environment, { name, address, generation, seeds: [] }, atMs(0))
 }
 
-/** A step that a node really takes. */
+/** Feeds an input to the node and returns the resulting step. */
 export const stepOf = (node: GossipNode, input: Input, ms = 0): Step => ({
   node,
   input,
   effects: node.step(input, atMs(ms)),
 })
 
-/** A forged step. */
+/** Returns a fake step with the given effects, without running the node. */
 export const forged = (node: GossipNode, effects: readonly Effect[] = []): Step => ({
   node,
   input: { kind: 'wake' },
@@ -50,7 +50,7 @@ export const entry = (version: number, key: string, value: string | null = `${ke
   bytes: 20,
 })
 
-/** A delta about a peer `b` that is complete up to its last entry. */
+/** Returns a delta for peer `b` that covers every version up to its last entry. */
 export const delta = (entries: readonly DeltaEntry[], more: Partial<Delta> = {}): Delta => {
   const max = entries.at(-1)?.version ?? 0
   const life = { heartbeat: 1, status: 'alive', ageMs: 0 } as const

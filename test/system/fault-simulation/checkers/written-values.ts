@@ -4,9 +4,9 @@ import { type Checker, peersOf, type Step } from './step.js'
 
 type Claim = Pick<DeltaEntry, 'key' | 'version' | 'kind' | 'value'>
 
-/** No replica holds, no message carries and no observer sees a value that its owner did not write as that version. */
+/** Checks that every value in a replica, message or update is the one that its owner wrote at that version. */
 export const onlyWhatWasWritten = (ledger: Ledger): Checker => {
-  const checked = new WeakSet<object>() // entries never change, so each is looked up once
+  const checked = new WeakSet<object>() // entries are immutable, so check each one only once
   const fault = (name: string, generation: number, claim: Claim): string | undefined => {
     if (checked.has(claim)) return undefined
     checked.add(claim)
@@ -17,7 +17,7 @@ export const onlyWhatWasWritten = (ledger: Ledger): Checker => {
     if (written.key !== key) return `${what}: that version wrote ${written.key}`
     if (kind === 'expired')
       return written.deadlineMs === Infinity && written.kind === 'set' ? `${what}: does not expire` : undefined
-    if (written.kind === 'expired') return undefined // recorded after it expired: its value is not known any more
+    if (written.kind === 'expired') return undefined // recorded after it expired, so the value is unknown
     const same = written.kind === kind && JSON.stringify(written.value) === JSON.stringify(value)
     return same ? undefined : `${what}: written was ${written.kind} ${JSON.stringify(written.value)}`
   }

@@ -2,7 +2,7 @@ import { fuzz } from './fuzz-run.js'
 import { describeFailure, describeResult, replayCommand } from './describe.js'
 import { parseFlags } from './flags.js'
 
-/** A shorter fuzz run cannot be expected to meet every kind of fault. */
+/** Runs with at least this many seeds must hit every kind of fault. Shorter runs can't be expected to. */
 const seedsForAllKinds = 200
 
 const { seeds, from, failures, encrypted, batching, leases, tiny } = parseFlags(process.argv.slice(2))
@@ -22,7 +22,7 @@ const result = await fuzz({
 })
 showProgress('')
 console.log(describeResult(result))
-// Shrinking a large simulation can take longer than the whole run, so all commands come first.
+// Print all the replay commands first, because shrinking a large simulation can take longer than the run itself.
 for (const failure of result.failed) console.log(`fails: ${replayCommand(failure)}`)
 for (const failure of result.failed) console.log(`\n${describeFailure(failure)}`)
 
