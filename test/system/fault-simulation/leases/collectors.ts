@@ -2,20 +2,21 @@ import type { Input } from '../../../../src/gossip/core/wiring/inputs.js'
 import type { Census } from '../simulation/census.js'
 import type { Fault } from '../simulation/simulation.js'
 
-/** A host counts as a collector for this time after one of its batches has arrived. */
+/** How long a host counts as a collector after one of its batches arrives. */
 const collectsForMs = 1000
 
 const prefix = 'collector or '
 
 /**
- * Only the run shows which node collects, so a fault may name this placeholder instead of a host. From its first use on, it stands for
- * the collector of that moment, or for `fallback` if there was none. `id` tells the placeholders of a simulation apart.
+ * Returns a placeholder that a fault can use instead of a host, since the collector isn't known until the simulation
+ * runs. On first use, it resolves to the current collector, or to `fallback` if there is none, and then stays fixed.
+ * `id` distinguishes the placeholders within a simulation.
  */
 export const collectorOr = (fallback: string, id: number): string => `${prefix}${fallback} #${id}`
 
-/** Learns the collectors from the messages of a simulation, aims faults at them, and counts the faults that hit one. */
+/** Identifies collectors from a simulation's messages, aims faults at them, and records which faults hit one. */
 export class Collectors {
-  /** Each entry is 1, so that a fuzz run counts simulations. */
+  /** Entries are set to 1 rather than incremented, so that a fuzz run's totals count simulations. */
   readonly census: Census = {}
   readonly #lastBatchMs = new Map<string, number>()
   readonly #placeholders = new Map<string, string>()
@@ -30,7 +31,7 @@ export class Collectors {
     this.census['runs with batches'] = 1
   }
 
-  /** Replaces a placeholder by its host. */
+  /** Returns the fault with any collector placeholder resolved to a host. */
   aim(fault: Fault): Fault {
     if (fault.kind === 'cut') return { ...fault, from: this.#hostOf(fault.from) }
     return 'node' in fault ? { ...fault, node: this.#hostOf(fault.node) } : fault
@@ -49,7 +50,7 @@ export class Collectors {
     return host
   }
 
-  /** The one with the latest batch comes first. */
+  /** Returns the current collectors, starting with the one whose batch arrived most recently. */
   #current(): string[] {
     return [...this.#lastBatchMs]
       .filter(([, atMs]) => this.now() - atMs <= collectsForMs)

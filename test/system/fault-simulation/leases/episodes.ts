@@ -8,7 +8,7 @@ interface Context {
   readonly startMs: number
 }
 
-/** A fault and its end, in ms from its start. */
+/** Generates a fault and its recovery, with times relative to the start of the episode. */
 export type Episode = (dice: Dice, context: Context) => Action[]
 
 export const pause = (node: string, fromMs: number, toMs: number): Action[] => [
@@ -21,14 +21,14 @@ export const replace = (node: string, kind: 'crash' | 'leave', fromMs: number, t
   { atMs: toMs, kind: 'restart', node, clockOffsetMs: 0 },
 ]
 
-/** The longest pauses outlast the connections, and the tombstones of some simulations. */
+/** Picks the length of a pause. The longest ones outlast connections and, in some simulations, tombstones. */
 const drawPauseMs = (dice: Dice): number => dice.between(100, dice.one([2000, 4000, 12_000, 25_000]))
 
 const drawEnd = (dice: Dice): 'crash' | 'leave' => dice.one(['crash', 'leave'] as const)
 
 const collector = (dice: Dice, { nodes, startMs }: Context): string => collectorOr(dice.one(nodes), startMs)
 
-/** A pause that takes most of the slack of a lease of 3 s. */
+/** Pauses a node for most of a 3-second lease's slack. */
 export const stall: Episode = (dice, { nodes }) => pause(dice.one(nodes), 0, dice.between(1000, 2000))
 
 const longHang: Episode = (dice, { nodes }) => pause(dice.one(nodes), 0, dice.between(8000, 20_000))
@@ -45,7 +45,9 @@ const crash: Episode = (dice, { nodes }) =>
     .some(nodes, dice.between(1, Math.ceil(nodes.length / 4)))
     .flatMap((node) => replace(node, 'crash', 0, dice.between(100, 6000)))
 
-/** Replaces some processes in turn. In a cluster that can spare it, another one hangs meanwhile. */
+/**
+ * Replaces some processes one after another. If the cluster is large enough, another process hangs during the deploy.
+ */
 const deploy: Episode = (dice, { nodes }) => {
   const [hung, ...replaced] = dice.some(nodes, dice.between(2, 7)) as [string, ...string[]]
   const stepMs = dice.between(700, 4000)
@@ -55,7 +57,7 @@ const deploy: Episode = (dice, { nodes }) => {
   return nodes.length >= 9 ? [...steps, ...pause(hung, 0, drawPauseMs(dice))] : steps
 }
 
-/** All seeds and usually one more node start again at nearly the same time. */
+/** Restarts all the seeds, and usually one other node, at nearly the same time. */
 export const seedsRestart: Episode = (dice, { nodes, seeds }) => {
   const downMs = dice.between(100, 6000)
   const spreadMs = dice.one([10, 300, 3000])
@@ -103,7 +105,7 @@ export const clockStep: Episode = (dice, { nodes }) => [
   },
 ]
 
-/** A host runs one synchronous task after another, and returns to its event loop only briefly. */
+/** Makes a host run one blocking task after another, returning to its event loop only briefly in between. */
 export const blockingHost: Episode = (dice, { nodes }) => {
   const node = dice.one(nodes)
   const maxBlockMs = dice.one([300, 300, 1500])

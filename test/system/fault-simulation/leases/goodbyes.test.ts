@@ -10,7 +10,7 @@ test.each<[string, number, Action[], number]>([
   ['may be lost during a cut', Infinity, [cut], 0],
   ['must not be lost just after a cut', Infinity, [cut, { atMs: 999, kind: 'heal' }], 1],
   ['may wait for a paused peer', 1500, [{ atMs: 0, kind: 'pause', node: 'peer' }], 0],
-])('a goodbye %s', (_, atMs, faults, violations) => {
+])('checkGoodbyes %s', (_, atMs, faults, violations) => {
   const log = emptyLog()
   log.processes.push(
     { ...newProcess('leaver', 0), endedMs: 1000, redialledHosts: ['peer'] },

@@ -3,8 +3,9 @@ import { transitMs } from './conditions.js'
 import { type Log, overlaps, type Process, runsThroughout } from './log.js'
 
 /**
- * Checks that each peer reports `left` at once if its link to the leaving process works, however recently that link was cut. A goodbye
- * that waits for a retransmission would end with the network of its container.
+ * Checks that each peer reports `left` immediately if its link to the leaving process works, no matter how recently
+ * that link was cut. A goodbye can't wait for a retransmission, because it would be lost when the container's network
+ * is torn down.
  */
 export const checkGoodbyes = (log: Log, nowMs: number) => {
   const pairs = log.processes

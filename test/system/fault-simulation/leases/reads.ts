@@ -2,14 +2,17 @@ import type { Gossip } from '../../../../src/gossip/index.js'
 import type { Violation } from '../checkers/index.js'
 import { queueLength, queueNamespace } from './workers.js'
 
-/** Compares the reads of each node with its own updates. That needs no log and no excuse, so it also holds for an observer. */
+/**
+ * Checks each node's reads against the updates it has emitted. This needs no log and allows no excuses, so it also
+ * works for observers.
+ */
 export class ReadChecker {
   /** The first violation of each rule. */
   readonly violations: Violation[] = []
-  /** The values of each peer according to the updates of a running node. */
+  /** For each running node, its peers' values according to the updates it has emitted. */
   readonly #folds = new Map<Gossip, Map<string, Map<string, unknown>>>()
 
-  /** Call it before the node has got its first message. */
+  /** Starts tracking a node's updates. Call it before the node receives its first message. */
   follow(gossip: Gossip): void {
     const folds = new Map<string, Map<string, unknown>>()
     this.#folds.set(gossip, folds)
@@ -32,7 +35,7 @@ export class ReadChecker {
     })
   }
 
-  /** Looks for updates that are missing. Call it from time to time. */
+  /** Checks that each node's updates account for all the values it can read. Call it periodically. */
   scan(): void {
     for (const [gossip, folds] of this.#folds) {
       for (const peer of gossip.peers.keys()) {

@@ -14,7 +14,10 @@ const program = new Command('npm run fuzz:mutants --')
   .parse()
 const { from, seconds } = program.opts<{ from?: number; seconds: number }>()
 
-/** Bundles the fuzz run with the mutant, so no file of the checkout changes. */
+/**
+ * Returns a `fuzz` function that runs with the mutant applied. It's built as a bundle, so the source files aren't
+ * touched.
+ */
 const fuzzWith = async (mutant: Mutant): Promise<typeof fuzz> => {
   const outfile = resolve(`node_modules/.cache/mutants/${mutant.name}.mjs`)
   const sources = mutatedSources(mutant)
@@ -45,7 +48,7 @@ const cpuSeconds = (): number => {
   return (user + system) / 1e6
 }
 
-/** Runs seeds until one fails only with the mutant. */
+/** Tries seeds until one fails with the mutant and passes without it, or until time runs out. */
 const hunt = async (mutant: Mutant): Promise<{ readonly isDetected: boolean; readonly text: string }> => {
   const { generator = 'tiny' } = mutant
   const mutatedFuzz = await fuzzWith(mutant)

@@ -1,5 +1,5 @@
 import { mutants, mutatedSources } from './mutants.js'
 
-test.each(mutants)('the mutant $name still fits the code', (mutant) => {
+test.each(mutants)('mutant $name still applies to the current source', (mutant) => {
   expect(() => mutatedSources(mutant)).not.toThrow()
 })
