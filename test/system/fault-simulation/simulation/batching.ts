@@ -2,7 +2,10 @@ import { seededRandom } from '../../../../src/lib/random.js'
 import { Dice } from './dice.js'
 import { type Action, type FaultSimulation, forcedBatching } from './simulation.js'
 
-/** The same simulation with nodes that always batch. Few of the drawn writes are rewrites, so two nodes also publish a load. */
+/**
+ * Returns the simulation with batching forced on. Few of the generated writes are rewrites, so unless the simulation
+ * has leases, two nodes also publish a `load` value regularly.
+ */
 export const batchingVariantOf = (simulation: FaultSimulation): FaultSimulation => {
   const { seed, nodes, options, leases, actions, endsMs } = simulation
   const dice = new Dice(seededRandom(seed))

@@ -3,13 +3,21 @@ import { maxDirectPeers } from '../../../../src/gossip/core/replication/rumors.j
 import { configOn } from './mixed.js'
 import { hostsOf, type FaultSimulation } from './simulation.js'
 
-/** The promise of docs/guides/guarantees.md: with default options, a cluster converges within this time after its last fault. */
+/**
+ * How soon a cluster with default options must converge after its last fault, as promised in docs/guides/guarantees.md.
+ */
 export const defaultBoundMs = 25_000
 
-/** The bound for other options. With tight limits on the state and a fan-out of 1, simulation 36 needs far longer than the default. */
+/**
+ * The convergence bound for non-default options. With tight state limits and a fan-out of 1, simulation 36 takes far
+ * longer than the default bound.
+ */
 const tunedBoundMs = 60_000
 
-/** With the short names of these simulations, the digest in a message of this size lists about three peers. */
+/**
+ * The message size at which digests count as tiny. With the short names in these simulations, such a digest lists about
+ * three peers.
+ */
 const tinyMessageBytes = 1024
 
 const hasTinyDigests = (simulation: FaultSimulation): boolean =>
@@ -17,21 +25,24 @@ const hasTinyDigests = (simulation: FaultSimulation): boolean =>
   hostsOf(simulation).every((host) => configOn(simulation, host).settings.maxMessageBytes <= tinyMessageBytes)
 
 /**
- * Without rumors and with tiny digests, two nodes hardly learn of each other until a round of one reaches the other. The schedule of
- * simulation 208210038 then needs 150 to 280 s, in twelve runs with different random choices.
+ * Extra time for clusters with tiny digests and no rumors, where two nodes rarely learn of each other until one picks
+ * the other for a round. Simulation 208210038's schedule took 150 to 280 s across twelve runs with different random
+ * choices.
  */
 const slowDiscoveryMs = 500_000
 
-/** Whether a node's grace time is so short that it must also forget the stopped peers in order to converge. */
+/**
+ * Returns whether a node's grace period is short enough that it must also forget stopped peers to count as converged.
+ */
 export const mustForget = ({ failedGraceMs }: Pick<Settings, 'failedGraceMs'>): boolean => failedGraceMs <= tunedBoundMs
 
 /**
- * The time in which a simulation must converge. Options that tell a node to wait extend the bound for other options:
+ * Returns the time within which a simulation must converge. Options that make a node wait extend `tunedBoundMs`:
  *
- * - The protocol counts time in rounds and heartbeats, so intervals above 1 s multiply the bound.
- * - Forgetting a stopped peer takes `failedGraceMs` more.
- * - Exponential phi reaches `suspectPhi` only after a silence of `suspectPhi` x ln 10 intervals.
- * - A large cluster with tiny digests and without rumors takes `slowDiscoveryMs` more.
+ * - The protocol measures time in rounds and heartbeats, so intervals above 1 s multiply the bound.
+ * - Forgetting a stopped peer adds `failedGraceMs`.
+ * - Exponential phi only reaches `suspectPhi` after `suspectPhi` x ln 10 intervals of silence.
+ * - A large cluster with tiny digests and no rumors gets an extra `slowDiscoveryMs`.
  */
 export const convergenceBoundMs = (simulation: FaultSimulation): number => {
   if (Object.keys({ ...simulation.options, ...simulation.own }).length === 0) return defaultBoundMs
@@ -50,8 +61,9 @@ export const convergenceBoundMs = (simulation: FaultSimulation): number => {
 }
 
 /**
- * How much longer than the values a gc version may take. Only digests spread it, and no application sees it. If they list a tenth of a
- * large cluster, it gets three times the bound in all: simulation 43000188 needs 178 s.
+ * Returns how much longer a gc version may take to converge than the values. It only spreads through digests, and
+ * applications never see it. If digests list only a tenth of a large cluster, it gets three times the bound in total
+ * (simulation 43000188 needs 178 s).
  */
 export const collectionDelayMs = (simulation: FaultSimulation): number =>
   hasTinyDigests(simulation) ? 2 * convergenceBoundMs(simulation) : 0

@@ -26,7 +26,7 @@ export const wanted: readonly string[] = [
   ...mixedOptions.map((option) => `own ${option}`),
 ]
 
-/** Adds one count to another. */
+/** Adds the counts in `more` to `total`. */
 export const add = (total: Census, more: Census): void => {
   for (const [what, count] of Object.entries(more)) total[what] = (total[what] ?? 0) + count
 }
@@ -38,7 +38,7 @@ interface Known {
   staged: number
 }
 
-/** Counts what happens, step by step. */
+/** Counts a simulation's faults and protocol events, one step at a time. */
 export class Counter {
   readonly census: Census = {}
   readonly #peers = new PerPeer<Known>()
@@ -125,7 +125,7 @@ export class Counter {
         if (was.resync !== undefined && was.resync === resync && resync.maxVersion > was.staged) {
           this.#count('resync continued')
         }
-        const swapped = resync === undefined && gcVersion > was.maxVersion // only a finished resync raises the gc version so far
+        const swapped = resync === undefined && gcVersion > was.maxVersion // only a finished resync raises it this high
         if (swapped || (was.resync !== undefined && resync === undefined)) {
           this.#count('resync ended')
           const removals = effects.filter(

@@ -4,12 +4,12 @@ import { pickOne, pickSome, type Random, randomBelow } from '../../../../src/lib
 export class Dice {
   constructor(readonly random: Random) {}
 
-  /** A whole number, both ends included. */
+  /** Returns a random integer from `least` to `most`, inclusive. */
   between(least: number, most: number): number {
     return least + randomBelow(this.random, most - least + 1)
   }
 
-  /** Like `between`, but each order of magnitude is as likely. */
+  /** Like `between`, but every order of magnitude is equally likely. */
   magnitude(least: number, most: number): number {
     return Math.round(least * (most / least) ** this.random())
   }

@@ -2,13 +2,13 @@ import type { LinkRule } from '../../../../src/tools/testing/link.js'
 import type { Dice } from './dice.js'
 import type { Fault } from './simulation.js'
 
-/** Draws one fault for a cluster on these hosts. */
+/** Generates a random fault for a cluster on these hosts. */
 export type Draw = (dice: Dice, hosts: readonly string[]) => Fault
 
 const hourMs = 3_600_000
 const dayMs = 24 * hourMs
 
-/** The clock offsets after a restart. Most are 0. */
+/** The clock offsets to choose from on a restart. Zero is the most likely. */
 const usualOffsetsMs = [0, 0, 0, -hourMs, -10_000, 10_000, hourMs]
 const farOffsetsMs = [0, 0, 400 * dayMs, 400 * dayMs, 1100 * dayMs, -400 * dayMs]
 
@@ -79,7 +79,10 @@ const drift: Draw = (dice, hosts) => ({
   rate: dice.one([0.7, 0.9, 0.99, 1.01, 1.1, 1.4]),
 })
 
-/** An idle node has about eight inputs per second. At 20 ms each, seven nodes overload a core; at 50 ms, three do. */
+/**
+ * Sets the CPU cost per input. An idle node handles about eight inputs per second, so seven nodes overload a core at 20
+ * ms per input, and three do at 50 ms.
+ */
 const core: Draw = (dice) => ({ kind: 'core', costMs: dice.one([0, 0, 1, 5, 20, 50]) })
 
 export const writes: Draw = (dice, hosts) => ({

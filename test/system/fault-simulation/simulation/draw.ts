@@ -11,7 +11,7 @@ export interface SimulationConfig {
   readonly maxNodes: number
   readonly minDurationMs: number
   readonly maxDurationMs: number
-  /** One simulation in so many goes through the wire format. */
+  /** One in this many simulations encodes its messages in the wire format. */
   readonly encodeEvery: number
 }
 
@@ -23,37 +23,43 @@ export const defaultSimulationConfig: SimulationConfig = {
   encodeEvery: 11,
 }
 
-/** Spare hosts for nodes that move. */
+/** Spare hosts for nodes to move to. */
 const spareHosts = ['s0', 's1']
 
-/** Every second simulation has the faults of its family, but sets no option. */
+/** Returns whether a seed uses default options. Every other seed does, while keeping its family's faults. */
 export const hasDefaultOptions = (seed: number): boolean => seed % 2 === 1
 
-/** CI runs the simulations up to this seed, so they are small. */
+/** Seeds up to this one are kept small, because CI runs them. */
 const lastPlainSeed = 40
 
-/** Every fifth simulation has more than 32 peers for each node, so that the nodes relay news. */
+/** Returns whether a seed gets more than 32 peers per node, which makes nodes forward changes. One in five does. */
 const isLarge = (seed: number): boolean => seed > lastPlainSeed && seed % 5 === 3
 
-/** Five consecutive simulations in 25 have throttled nodes, so one of those is large. */
+/** Returns whether a seed gets throttled nodes. Five consecutive seeds in every 25 do, so one of the five is large. */
 const isThrottled = (seed: number): boolean => seed > lastPlainSeed && Math.floor(seed / 5) % 5 === 1
 
-/** Two simulations in twenty have a congested writer: one with default options, and one with others. Neither is large. */
+/**
+ * Returns whether a seed gets a congested writer. Two in twenty do: one with default options and one without. Neither
+ * is large.
+ */
 const isCongested = (seed: number): boolean => seed > lastPlainSeed && [6, 11].includes(seed % 20)
 
-/** Zones shape only the trees of large clusters. Three in seven of those have zones. */
+/**
+ * Returns whether a seed gets zones. Three in seven large clusters do, since zones only affect the trees that large
+ * clusters use.
+ */
 const hasZones = (seed: number): boolean => isLarge(seed) && [2, 3, 4].includes(seed % 7)
 
 /**
- * Large simulations are expensive, so they are shorter and have fewer steady writers.
- * Crashes and partitions take the smaller of these clusters below 33 peers and back.
+ * Limits for large simulations. They're expensive, so they run for less time and have fewer steady writers. Crashes and
+ * partitions take the smaller ones below 33 peers and back.
  */
 const large = { minNodes: 34, maxNodes: 40, minDurationMs: 15_000, maxDurationMs: 30_000, maxWriters: 2 }
 
-/** The simulation of a seed: the same seed and configuration give the same list. */
+/** Generates the simulation for a seed. The same seed and config always produce the same simulation. */
 export const drawSimulation = (seed: number, config: SimulationConfig = defaultSimulationConfig): FaultSimulation => {
   const random = seededRandom(seed)
-  for (let i = 0; i < 8; i++) random() // neighbouring seeds begin alike
+  for (let i = 0; i < 8; i++) random() // adjacent seeds start with similar output
   const dice = new Dice(random)
   const family = dice.one(families)
   const limits = isLarge(seed) ? { ...large, crowd: 1 } : { ...config, crowd: family.crowd, maxWriters: Infinity }
@@ -74,7 +80,7 @@ export const drawSimulation = (seed: number, config: SimulationConfig = defaultS
   const encode = seed % config.encodeEvery === 0
   const heartbeatIntervalMs = dice.one([1000, 1000, 1000, 100])
   const all = { ...options, heartbeatIntervalMs }
-  // These are drawn last, so that they do not change the rest of the simulation.
+  // Draw these last, so that they don't affect the rest of the simulation.
   const own = drawMixed(dice, hosts, { nodes, options: all })
   const zones = hasZones(seed) ? drawZones(dice, hosts) : {}
   if (hasZones(seed)) actions.push(...lossOfZone(dice, zones, endsMs))
@@ -85,8 +91,8 @@ export const drawSimulation = (seed: number, config: SimulationConfig = defaultS
   return { seed, family: family.name, nodes, stableNames, ...configuration, zones, encode, actions, endsMs }
 }
 
-// Short grace times make collection, resyncs and forgetting happen within a minute. `maxIntervalMs` bounds the
-// detection time.
+// Short grace periods make tombstone collection, resyncs and forgetting happen within a minute. `maxIntervalMs` bounds
+// the failure detection time.
 const drawOptions = (dice: Dice): FaultSimulation['options'] => ({
   ...smallMessages(dice.one([1024, 1280, 1536, 2048, 4096, 65_536])),
   tombstoneGraceMs: dice.one([200, 800, 2000, 5000]) + dice.between(0, 500),
@@ -101,7 +107,7 @@ const drawOptions = (dice: Dice): FaultSimulation['options'] => ({
   phiWindow: dice.one([10, 50]),
 })
 
-/** One node writes and deletes constantly, so that resyncs race with tombstone collection. */
+/** Makes one node write and delete constantly, so that resyncs race with tombstone collection. */
 const steadyWork = (dice: Dice, family: Family, hosts: readonly string[], endsMs: number): Action[] => {
   const host = dice.one(hosts)
   const everyMs = dice.one(family.writeEveryMs)
@@ -111,13 +117,13 @@ const steadyWork = (dice: Dice, family: Family, hosts: readonly string[], endsMs
   return times.filter((atMs) => atMs < endsMs).map((atMs) => ({ atMs, ...dice.one(draws)(dice, [host]) }))
 }
 
-/** A few regions or many machines. Some hosts set no zone. */
+/** Assigns hosts to zones that model either a few regions or many machines. Some hosts get no zone. */
 const drawZones = (dice: Dice, hosts: readonly string[]): Record<string, string> => {
   const count = dice.one([2, 3, 12])
   return Object.fromEntries(hosts.filter(() => dice.chance(0.9)).map((host) => [host, `z${dice.between(1, count)}`]))
 }
 
-/** All nodes of one zone are cut off, hang or crash at once. */
+/** Partitions, pauses or crashes all the nodes in one zone at the same time. */
 const lossOfZone = (dice: Dice, zones: Record<string, string>, endsMs: number): Action[] => {
   const lost = dice.one(Object.values(zones))
   const hosts = Object.keys(zones).filter((host) => zones[host] === lost)
@@ -126,14 +132,20 @@ const lossOfZone = (dice: Dice, zones: Record<string, string>, endsMs: number): 
   return kind === 'partition' ? [{ atMs, kind, groups: [hosts] }] : hosts.map((node) => ({ atMs, kind, node }))
 }
 
-/** One node, half of them or all get a quota. An input that needs 1 ms of CPU takes 10 ms at 100 millicores, and 100 ms at 10. */
+/**
+ * Puts a CPU quota on one node, half of the nodes or all of them. An input that needs 1 ms of CPU takes 10 ms at 100
+ * millicores, and 100 ms at 10 millicores.
+ */
 const throttling = (dice: Dice, nodes: readonly string[], endsMs: number): Action[] => {
   const count = dice.one([1, Math.ceil(nodes.length / 2), nodes.length])
   const atMs = dice.one([0, dice.between(0, Math.floor(endsMs / 2))])
   return dice.some(nodes, count).map((node) => ({ atMs, kind: 'throttle', node, costMs: dice.one([10, 25, 25, 100]) }))
 }
 
-/** All links become slow, and one node writes more than they carry for up to 10 s. Random faults almost never make writes wait. */
+/**
+ * Slows down every link, and has one node write more than the links can carry for up to 10 s. Random faults alone
+ * almost never cause writes to queue.
+ */
 const congestion = (dice: Dice, nodes: readonly string[], endsMs: number): Action[] => {
   const fromMs = dice.between(0, Math.floor(endsMs / 2))
   const node = dice.one(nodes)

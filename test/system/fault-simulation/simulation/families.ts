@@ -16,20 +16,23 @@ import {
 /** The options and faults of one kind of simulation. */
 export interface Family {
   readonly name: string
-  /** Multiplies the number of nodes. */
+  /** A multiplier for the number of nodes. */
   readonly crowd: number
   readonly stableNames: (dice: Dice) => boolean
   /** The options that this family overrides. */
   readonly options: (dice: Dice, nodes: number) => FlatOptions
   /** The faults to draw from. */
   readonly faults: (dice: Dice, stableNames: boolean) => readonly Draw[]
-  /** How many nodes write all the time. */
+  /** How many nodes write continuously. */
   readonly busy: (dice: Dice, nodes: number) => number
   readonly writeEveryMs: readonly number[]
   readonly steadyDraws: readonly (readonly Draw[])[]
 }
 
-/** Each simulation favours a few faults, because an even mix rarely reaches rare states. */
+/**
+ * Picks the faults for a simulation. Most simulations favor just a few kinds, because an even mix seldom reaches rare
+ * states.
+ */
 const favourites = (dice: Dice, special: readonly Draw[]): readonly Draw[] => {
   const all = [...special, ...lifeFaults, ...networkFaults, ...writeFaults, ...writeFaults]
   return dice.chance(0.4) ? all : [...writeFaults, ...special, ...dice.some(all, dice.between(2, 6))]
@@ -46,7 +49,7 @@ const general: Family = {
   steadyDraws: [[writes, deletes], [writes, deletes, expiring], [writes, deletes, deletes, expiring], [expiring]],
 }
 
-/** Two processes with one name. One of them must stop. */
+/** Runs two processes with the same name, so one of them must stop. */
 const conflicts: Family = {
   ...general,
   name: 'name conflicts',
@@ -54,14 +57,14 @@ const conflicts: Family = {
   faults: (dice) => favourites(dice, [...namesakes, ...moves]),
 }
 
-/** Wall clocks that are off by more than a year, at a start or by a step. */
+/** Sets wall clocks more than a year off, either at startup or with a jump. */
 const clocks: Family = {
   ...general,
   name: 'far clocks',
   faults: (dice) => favourites(dice, farClocks),
 }
 
-/** Caps on peers, keys and state, each of them small enough to be hit. */
+/** Sets limits on peers, keys and state that are low enough to be reached. */
 const caps: Family = {
   ...general,
   name: 'caps',
@@ -73,7 +76,7 @@ const caps: Family = {
   busy: (dice) => dice.one([1, 2, 4]),
 }
 
-/** More writes than fit into a message, so that nodes pull the rest. */
+/** Writes more than fits in a message, so that nodes have to pull the rest. */
 const pressure: Family = {
   ...general,
   name: 'write pressure',
@@ -86,7 +89,7 @@ const pressure: Family = {
   steadyDraws: [[writes], [writes, writes, deletes], [writes, expiring, deletes]],
 }
 
-/** So many nodes that their names do not fit into a digest. */
+/** Runs so many nodes that their names don't all fit in a digest. */
 const crowds: Family = {
   ...general,
   name: 'crowds',
@@ -96,7 +99,7 @@ const crowds: Family = {
   busy: (dice) => dice.one([0, 1]),
 }
 
-/** Digests cover only some peers at rest, so heartbeats arrive rarely. */
+/** Limits idle digests to some of the peers, so that heartbeats arrive infrequently. */
 const suspicions: Family = {
   ...crowds,
   name: 'suspicions',
@@ -104,7 +107,7 @@ const suspicions: Family = {
   options: (dice) => ({ maxDigestBytes: dice.one([400, 600, 1000]) }),
 }
 
-/** Budgets of a few entries, so that deltas are cut. */
+/** Returns options that limit a message to a few entries, so that deltas get truncated. */
 export const smallMessages = (
   maxMessageBytes: number,
 ): Required<Pick<FlatOptions, 'maxMessageBytes' | 'maxEntryBytes'>> => ({
@@ -112,7 +115,7 @@ export const smallMessages = (
   maxEntryBytes: Math.min(1024, Math.floor(maxMessageBytes / 4)),
 })
 
-/** The families and their frequencies. */
+/** The families to draw from. Listing one several times makes it more likely. */
 export const families: readonly Family[] = [
   general,
   general,

@@ -21,15 +21,15 @@ const draws = {
 
 type Mixed = keyof typeof draws
 
-/** The options that differ in some simulations; all nodes agree on the others. */
+/** The options that differ between hosts in some simulations. All other options are the same on every node. */
 export const mixedOptions = Object.keys(draws) as readonly Mixed[]
 
-/** One simulation in so many has nodes that differ. */
+/** One in this many simulations gives its nodes different options. */
 const oneSimulationIn = 3
 
 /**
  * Draws different options for some hosts, as in a rolling update. Seeds keep the full peer limit, because a node that
- * no seed accepts might never become known.
+ * no seed accepts might never be discovered.
  */
 export const drawMixed = (
   dice: Dice,
@@ -54,7 +54,7 @@ export const drawMixed = (
 
 type Own = NonNullable<FaultSimulation['own']>
 
-/** How a node is configured on that host. */
+/** Returns the options for the node on a host, including that host's overrides. */
 export const optionsOn = (
   { options, own = {} }: Pick<FaultSimulation, 'options' | 'own'>,
   host: string,
@@ -63,7 +63,7 @@ export const optionsOn = (
   ...own[host],
 })
 
-/** The validated settings of a host, with defaults. */
+/** Returns a host's validated config, with defaults filled in. */
 export const configOn = (simulation: Pick<FaultSimulation, 'options' | 'own'>, host: string): Config => {
   const config = parseOptions({ cluster: 'simulation' }, optionsOn(simulation, host))
   if (isLeft(config)) throw new Error(config.left)

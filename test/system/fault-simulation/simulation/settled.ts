@@ -6,7 +6,7 @@ import { mapDifferences } from '../../../../src/tools/testing/views.js'
 import type { LastWritten } from './apply.js'
 import { mustForget } from './bound.js'
 
-/** The settings that decide which state a node must hold. */
+/** The settings that determine how much state a node must hold. */
 type Caps = Pick<Settings, 'failedGraceMs' | 'maxPeers' | 'maxKeysPerPeer' | 'maxStateBytes'>
 
 export type Scope = 'values' | 'values and tombstones'
@@ -114,7 +114,9 @@ const notCopied = (
   return found
 }
 
-/** The additional space that a replica may need to equal its owner. A resync frees the entries that are gone. */
+/**
+ * Returns how many more bytes a replica may need to catch up with its owner. A resync frees the entries that are gone.
+ */
 const growthBytes = ({ maxVersion, gcVersion, entries, resync }: Replica, own: OwnPeer): number => {
   const isBehind = maxVersion < own.gcVersion && gcVersion < own.gcVersion
   if (isBehind || resync !== undefined) return Math.max(0, own.entries.bytes - entries.bytes)

@@ -1,8 +1,8 @@
 import type { Action, FaultSimulation } from './simulation.js'
 
 /**
- * The smallest simulation found that still fails, by delta debugging (Zeller & Hildebrandt 2002): ever smaller pieces of the
- * list are left out for as long as the rest fails.
+ * Returns the smallest failing simulation it can find, using delta debugging (Zeller & Hildebrandt 2002). It removes
+ * smaller and smaller chunks of actions for as long as the rest still fails.
  */
 export const shrinkSimulation = (
   simulation: FaultSimulation,
@@ -27,7 +27,7 @@ export const shrinkSimulation = (
   return fewerNodes(best, stillFails)
 }
 
-/** The simulation without each of its pieces of `size` actions in turn. */
+/** Splits the actions into chunks of `size`, and returns one simulation per chunk, with that chunk removed. */
 const without = (simulation: FaultSimulation, size: number): FaultSimulation[] => {
   const { actions } = simulation
   const starts = Array.from({ length: Math.ceil(actions.length / size) }, (_, i) => i * size)
