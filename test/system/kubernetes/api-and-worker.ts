@@ -1,4 +1,4 @@
-/** Follows the section of the deploys guide about an api and a worker. Their pods form a cluster of their own. */
+/** Follows the api-and-worker section of the deploys guide. Its pods form a separate cluster. */
 import assert from 'node:assert/strict'
 import { createInterface } from 'node:readline'
 import { execa } from 'execa'
@@ -36,7 +36,7 @@ export const apiAndWorker: KubernetesEvent = {
   },
 }
 
-/** Runs the users of the guide while each Deployment rolls out. Resolves to their distinct answers. */
+/** Runs the guide's `users.mjs` while each Deployment rolls out, and resolves to the distinct answers it got. */
 const answersDuringRollouts = async (): Promise<string[]> => {
   const serviceIp = await shell('kubectl get service invoices --output=jsonpath={.spec.clusterIP}')
   await untilReachable(serviceIp)
@@ -61,7 +61,9 @@ const answersDuringRollouts = async (): Promise<string[]> => {
   }
 }
 
-/** kube-proxy learns of the first ready pod a moment after kubectl. */
+/**
+ * Waits until the Service is reachable. kube-proxy learns about the first ready pod slightly later than kubectl does.
+ */
 const untilReachable = (serviceIp: string): Promise<void> =>
   until('the Service leads to the api', () =>
     fetchText(`http://${serviceIp}/ready`).then(

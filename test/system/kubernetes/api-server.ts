@@ -1,4 +1,4 @@
-/** Follows the section of the Kubernetes guide about seeds from the API server. */
+/** Follows the section of the Kubernetes guide on getting seeds from the API server. */
 import { fromGuide, replace } from './guides.js'
 import { buildImage } from './images.js'
 import { shell } from './programs.js'
@@ -7,7 +7,7 @@ const image = 'registry.example.com/orders:api-server'
 
 const commands = (): string[] => fromGuide('kubectl create role').split('\n')
 
-/** Returns the manifest. The first call builds its image and creates its service account. */
+/** Returns the Deployment manifest. The first call also builds its image and creates its service account. */
 export const apiServerDeployment = async (): Promise<string> => {
   if ((await shell('kubectl get serviceaccount orders --ignore-not-found')) === '') {
     await buildImage('api-server', image)
@@ -17,7 +17,7 @@ export const apiServerDeployment = async (): Promise<string> => {
   return replace(manifest, /^( +)containers:/m, '$1serviceAccountName: orders\n$&')
 }
 
-/** Lets the service account read the seeds, unless it may already. */
+/** Grants the service account permission to read the seeds, unless it already has it. */
 export const grantRole = async (): Promise<void> => {
   if ((await shell('kubectl get role orders-seeds --ignore-not-found')) === '')
     await shell(commands().slice(1).join('\n'))

@@ -1,4 +1,7 @@
-/** What the chaos test adds to the server of the Docker guide: requests between pods, a rate limit, two shared maps and a job. */
+/**
+ * What the chaos test adds to the Docker guide's server: requests between pods, a rate limit, two shared maps and a
+ * job.
+ */
 import type { RequestListener } from 'node:http'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Gossip } from 'grapevine-rx'
@@ -11,10 +14,11 @@ import pg from 'pg'
 import { firstValueFrom } from 'rxjs'
 import type { Host } from '../../../src/gossip/for-features.js'
 
-// A slow start, as when an image is pulled or much code is loaded. The server has neither a node nor a signal handler yet.
+// Simulate a slow start, such as an image pull or a lot of code to load. The server has no node or signal handler yet.
 await delay(Number(process.env['START_MS'] ?? 0))
 
-// PostgreSQL runs beside the control plane, at the `controlIp` of machines.ts. This file is packed alone, so it cannot import that.
+// PostgreSQL runs next to the control plane, at `controlIp` in machines.ts. This file is packed on its own, so it can't
+// import that.
 const pool = new pg.Pool({
   host: '10.77.0.1',
   user: 'postgres',
@@ -25,8 +29,9 @@ const pool = new pg.Pool({
 const store = postgresStore(pool)
 
 /**
- * The log of a node omits the repeats of a warning for a minute, but the chaos test needs the time of each. A subscription to
- * `diagnostics$` would switch that log off, so this reads the stream that the metrics use.
+ * Prints every `rate-limit-local` diagnostic. The node's log suppresses repeated warnings for a minute, but the chaos
+ * test needs the time of each one. Subscribing to `diagnostics$` would turn that log off, so this reads the stream that
+ * the metrics use.
  */
 const printEachLocalCount = (gossip: Gossip): void => {
   const { featureHost } = gossip as Gossip & { readonly featureHost: Host }
@@ -35,7 +40,7 @@ const printEachLocalCount = (gossip: Gossip): void => {
   })
 }
 
-/** Serves `/ROUTE/KEY`. The response is JSON, or status 500 with the error. */
+/** Returns a handler for `/ROUTE/KEY`. It responds with JSON, or with status 500 and the error. */
 export const createHandler = (gossip: Gossip): RequestListener => {
   const messages = createMessages(gossip)
   messages.answer('order', (id: string) => delay(20, id))
@@ -45,9 +50,11 @@ export const createHandler = (gossip: Gossip): RequestListener => {
   const limit = createRateLimitStore(gossip, 'api')
   limit.init({ windowMs: 60_000 })
   printEachLocalCount(gossip)
-  // A node has only one set of jobs, so the events about machines run the job with the store, and all others without it.
+  // A node can only have one set of jobs, so the machine events run the job with the store and all other events run it
+  // without.
   const jobs = createJobs(gossip, { store: process.env['JOB_STORE'] === undefined ? undefined : store })
-  // Scheduled earlier, the job would make up for each second of the first start, and rightly report those runs as late.
+  // Wait until we've joined. Otherwise the job would catch up on every second of the first start, and correctly report
+  // those runs as late.
   void gossip.joined().then(
     () =>
       jobs.schedule('tick', '* * * * * *', async ({ scheduledAt, attempt }) => {
@@ -83,7 +90,7 @@ export const createHandler = (gossip: Gossip): RequestListener => {
     )
 }
 
-/** The server listens only after this. The variable `DATABASE` makes a broken release. */
+/** Startup work that the server awaits before listening. Setting the `DATABASE` variable simulates a broken release. */
 export const connectToDatabase = async (): Promise<void> => {
   const database = process.env['DATABASE']
   if (database === undefined) return

@@ -1,4 +1,5 @@
-// The part of the chaos test that runs inside the sandbox. main.ts passes its folder, and then its own arguments.
+// The part of the chaos test that runs inside the sandbox. main.ts passes the sandbox folder, followed by its own
+// arguments.
 import assert from 'node:assert/strict'
 import { lookup } from 'node:dns/promises'
 import { writeFileSync } from 'node:fs'
@@ -31,7 +32,7 @@ const announce = (step: string): void => console.error(`${new Date().toTimeStrin
 const secondsSince = (startMs: number): number => Math.round((Date.now() - startMs) / 1000)
 
 const problems: string[] = []
-/** The lines of the chaos test itself in the file of `--log`. */
+/** The chaos test's own lines for the `--log` file. */
 const details: string[] = []
 const report = (name: string, found: readonly string[]): void => {
   for (const problem of found.slice(0, 10)) progress(`FAILED: ${problem}`)
@@ -39,11 +40,11 @@ const report = (name: string, found: readonly string[]): void => {
   if (found.length > 0) problems.push(`${name} (${found.length})`)
 }
 
-/** Follows the Kubernetes guide. Resolves to the seconds until its pods are ready. */
+/** Deploys as the Kubernetes guide describes. Resolves to the number of seconds until the pods were ready. */
 const firstStart = async (logs: Logs): Promise<number> => {
   await shell('kubectl apply --dry-run=server --validate=strict --warnings-as-errors --filename=-', allManifests())
   await shell(`cd dns\n${fromGuide('kubectl create secret')}`)
-  // The slowest case: a pod that starts early finds no address, and the DNS cache keeps that answer.
+  // Set up the slowest case, in which an early lookup finds no address and the DNS cache keeps that answer.
   await assert.rejects(lookup('orders-gossip.default.svc.cluster.local'), { code: 'ENOTFOUND' })
   const startMs = Date.now()
   await apply(
@@ -78,7 +79,7 @@ announce('first start')
 const firstStartSeconds = await firstStart(logs)
 await startPrometheus()
 
-/** An event that cannot be set up or judged has failed, and the later ones still run. */
+/** Runs an event. If it can't be set up or evaluated, it counts as failed and the remaining events still run. */
 const prepareAndObserve = async (event: KubernetesEvent): Promise<Outcome> => {
   try {
     await event.prepare?.(logs)

@@ -1,6 +1,6 @@
 /**
- * A Kubernetes cluster of three machines. The sandbox of the chaos test has the control plane, DNS and kube-proxy, and routes between the
- * machines. All files go into the working directory.
+ * A three-machine Kubernetes cluster. The chaos test's sandbox runs the control plane, DNS and kube-proxy, and routes
+ * traffic between the machines. All files are written to the working directory.
  */
 import { generateKeyPairSync, randomUUID } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
@@ -11,10 +11,10 @@ import { shell, startServer, untilSucceeds } from './programs.js'
 
 const serviceRange = '10.96.0.0/24'
 
-/** As in a cluster that kubeadm has set up. */
+/** How long DNS answers are cached. Matches a cluster set up by kubeadm. */
 export const dnsCacheSeconds = 30
 
-/** Resolves when the machines can run pods. From then on, `kubectl` has the rights of the administrator. */
+/** Starts the cluster and resolves once the machines can run pods. From then on, `kubectl` has admin rights. */
 export const startCluster = async (): Promise<void> => {
   await createNetwork()
   const kubeconfig = resolve('kubeconfig')
@@ -33,7 +33,7 @@ export const startCluster = async (): Promise<void> => {
   startServer('kube-proxy', {
     kubeconfig,
     'proxy-mode': 'nftables',
-    // Other values would change settings of the whole machine.
+    // Any other values would change settings for the whole host.
     'oom-score-adj': 0,
     'conntrack-max-per-core': 0,
     'conntrack-tcp-timeout-established': 0,
@@ -42,7 +42,9 @@ export const startCluster = async (): Promise<void> => {
   await untilSucceeds('pods have a service account', 'kubectl get serviceaccount/default configmap/kube-root-ca.crt')
 }
 
-/** The Services need a route, and kube-proxy then changes the address of each packet. */
+/**
+ * Sets up the sandbox's network. Service IPs need a route, even though kube-proxy then rewrites each packet's address.
+ */
 const createNetwork = (): Promise<string> =>
   shell(`
     hostname control
@@ -81,7 +83,7 @@ const startApiServer = (kubeconfig: string): void => {
     'service-account-key-file': 'accounts.key',
     'service-account-signing-key-file': 'accounts.key',
     'kubelet-preferred-address-types': 'InternalIP',
-    'feature-gates': 'SizeBasedListCostEstimate=false', // it needs a newer etcd
+    'feature-gates': 'SizeBasedListCostEstimate=false', // needs a newer etcd
   })
 }
 

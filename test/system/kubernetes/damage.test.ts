@@ -2,7 +2,7 @@
 import { exceededLimits, isNearWarning, isRepeatOfLostRun, missingKeys } from './damage.js'
 import type { Request } from './users.js'
 
-test('the Kubernetes chaos test notices a confirmed save that one copy lacks, and lets a failed one be missing', () => {
+test('missingKeys reports a confirmed save that is missing from one copy, and ignores failed saves', () => {
   const requests = [
     { route: 'save', key: 'kept' },
     { route: 'save', key: 'lost' },
@@ -18,12 +18,12 @@ test.each([
   ['refuses', 'a repeat of the run of a healthy pod', { ada: 1, bob: 2 }],
   ['refuses', 'two repeats', { lost: 1, ada: 2, bob: 3 }],
   ['refuses', 'a skipped run', {}],
-])('the Kubernetes chaos test %s %s', (result, _title, attempts) => {
+])('isRepeatOfLostRun %s %s', (result, _title, attempts) => {
   const starts = Object.entries<number>(attempts).map(([pod, attempt]) => ({ pod, attempt }))
   expect(isRepeatOfLostRun({ second: 0, starts }, ['lost'])).toBe(result === 'excuses')
 })
 
-/** Hits of one key that take 50 ms each. All have passed, because each got the count 1. */
+/** Returns `count` hits on one key, each taking 50 ms. They all passed the rate limit, since each got a count of 1. */
 const passedHits = (count: number, startMs: number): Request[] =>
   Array.from(
     { length: count },
@@ -36,13 +36,13 @@ test.each([
   ['excuses', '10 s after a warning', 70_000],
   ['refuses', 'more than 10 s after a warning', 70_001],
   ['excuses', 'near a later warning', 90_000],
-])('the Kubernetes chaos test %s a hit beyond the limit %s', (result, _title, startMs) => {
+])('the rate limit check %s an excess hit %s', (result, _title, startMs) => {
   const hits = [...passedHits(10, 50_000), ...passedHits(1, startMs)]
   const problems = exceededLimits(hits.filter((hit) => !isNearWarning(hit, [{ atMs: 60_000 }, { atMs: 90_000 }])))
   expect(problems).toEqual(result === 'excuses' ? [] : ['11 hits of ada have passed the limit'])
 })
 
-test('the Kubernetes chaos test counts neither a refused hit nor a failed one against the limit', () => {
+test("exceededLimits doesn't count rejected or failed hits toward the limit", () => {
   const [hit] = passedHits(1, 0) as [Request]
   expect(exceededLimits([...passedHits(10, 0), { ...hit, body: '11' }, { ...hit, error: 'status 500' }])).toEqual([])
 })

@@ -1,13 +1,13 @@
-/** Finds lost writes, hits beyond the rate limit, and runs of the job that have started too often. */
+/** Finds lost writes, hits that exceeded the rate limit, and job runs that started too many times. */
 import type { Line } from './logs.js'
 import type { Request } from './users.js'
 
 export const hasSucceeded = ({ error }: Request): boolean => error === undefined
 
-/** The keys of a map, by the pod or the store that holds them. */
+/** The keys in each copy of a map, by the pod or store that holds the copy. */
 export type Copies = ReadonlyMap<string, ReadonlySet<string>>
 
-/** The confirmed requests of a route whose key some copy lacks. */
+/** Describes each confirmed request to a route whose key is missing from at least one copy. */
 export const missingKeys = (requests: readonly Request[], route: 'write' | 'save', copies: Copies): string[] =>
   requests
     .filter((request) => request.route === route && hasSucceeded(request))
@@ -16,10 +16,10 @@ export const missingKeys = (requests: readonly Request[], route: 'write' | 'save
       return lacking.length === 0 ? [] : `the confirmed ${route} ${key} is missing in ${lacking.join(', ')}`
     })
 
-/** The hits of one key that a rate limiter would let through. */
+/** The number of hits per key that a rate limiter would allow. */
 const rateLimit = 10
 
-/** The keys of the rate limit for which too many of these requests would have passed. */
+/** Describes each rate limit key for which too many of these requests would have been allowed. */
 export const exceededLimits = (requests: readonly Request[]): string[] => {
   const passed = new Map<string, number>()
   for (const { route, key, body } of requests.filter(hasSucceeded)) {
@@ -30,22 +30,27 @@ export const exceededLimits = (requests: readonly Request[]): string[] => {
   )
 }
 
-/** A pod warns only after its hit has waited for the `timeoutMs` of the rate limit. */
+/**
+ * How long a hit may precede its warning. A pod only warns once the hit has waited for the rate limit's `timeoutMs`.
+ */
 const beforeWarningMs = 1000
-/** A pod that goes on counting alone repeats its warning after this time. */
+/** How long a hit may follow a warning. A pod that keeps counting locally repeats its warning after this time. */
 const afterWarningMs = 10_000
 
-/** Whether a pod may have counted this hit alone, judged by the lines in which the pods have reported `rate-limit-local`. */
+/** Returns whether a pod may have counted this hit locally, judging by when the pods logged `rate-limit-local`. */
 export const isNearWarning = ({ startMs, endMs }: Request, warnings: readonly Pick<Line, 'atMs'>[]): boolean =>
   warnings.some(({ atMs }) => endMs >= atMs - beforeWarningMs && startMs <= atMs + afterWarningMs)
 
-/** The run of the job for one second of the event. */
+/** The job's run for one second of the event. */
 export interface Run {
   readonly second: number
   readonly starts: readonly { readonly pod: string; readonly attempt: number }[]
 }
 
-/** A lost pod has begun the run, and one later attempt has repeated it. No attempt may start twice, even in a partition. */
+/**
+ * Returns whether a lost pod started the run and exactly one later attempt repeated it. The same attempt must never
+ * start twice, even during a partition.
+ */
 export const isRepeatOfLostRun = ({ starts: [first, repeat, ...more] }: Run, lostPods: readonly string[]): boolean => {
   if (first === undefined || repeat === undefined || more.length > 0) return false
   return lostPods.includes(first.pod) && repeat.attempt > first.attempt

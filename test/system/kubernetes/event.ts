@@ -6,42 +6,54 @@ import type { Request } from './users.js'
 /** An ordinary join or leave can cause this `rate-limit-local` warning. */
 export const rateLimitWarning = /rate limit .* is counting some requests locally/
 
-/** Five or more pods that start at once overload a computer with two cores, and say so. */
+/** Warnings that pods log when five or more of them start at the same time and overload a two-core computer. */
 export const overloadWarnings = [rateLimitWarning, /is starting .* late/]
 
-/** What is known about an event after it has ended. */
+/** What is known about an event once it's over. */
 export interface Course {
   readonly startMs: number
-  /** The pods before the event. */
+  /** The pods that were running before the event. */
   readonly pods: readonly Pod[]
-  /** What the pods have printed since its start. */
+  /** What the pods have printed since the event started. */
   readonly lines: readonly Line[]
 }
 
-/** Something that happens to running pods, while users send requests. */
+/** Something that happens to running pods while users are sending requests. */
 export interface KubernetesEvent {
-  /** The name for the command line. */
+  /** The name that selects this event on the command line. */
   readonly name: string
   readonly title: string
-  /** The project from which the event builds its image. Default `'dns'`. */
+  /** The project that the event builds its image from. Defaults to `'dns'`. */
   readonly project?: Project
-  /** Whether `run` sends requests and judges them, so that only its result counts. */
+  /** Whether `run` sends and checks its own requests, in which case only its result counts. */
   readonly hasOwnUsers?: boolean
-  /** Whether something is broken, so that pods may log warnings, alerts may fire, and a pod may count a rate limit alone. */
+  /**
+   * Whether the event breaks something. If so, pods may log warnings or count rate limits locally, and alerts may fire.
+   */
   readonly isFault?: boolean
-  /** What pods may log although nothing is broken. */
+  /** Warnings that pods may log even though nothing is broken. */
   readonly expectedWarnings?: readonly RegExp[]
   /**
-   * - `some`: the Service goes on sending to silent pods, so the users come through an ingress. Their run of the job may be repeated.
-   * - `all`: nobody can serve, and all state in memory is gone. So there are no users, and only the result of `run` counts.
+   * Which pods the event loses:
+   *
+   * - `some`: the Service keeps routing to unresponsive pods, so users connect through an ingress. A job run that a
+   *   lost pod started may be repeated.
+   * - `all`: no pod can serve and all in-memory state is lost, so there are no users and only the result of `run`
+   *   counts.
    */
   readonly lostPods?: 'some' | 'all'
-  /** The reasons for which a request may fail, by their names in the table. Default: none. */
+  /**
+   * The acceptable reasons for a request to fail, keyed by their names in the results table. By default, there are
+   * none.
+   */
   readonly excuses?: Readonly<Record<string, (request: Request, course: Course) => boolean>>
-  /** The longest time that a request to the owner of a key, or a write to the map with a store, may take. */
+  /** The time limit for a request to a key's owner, or for a write to the store-backed map. */
   readonly maxRequestMs?: number
   /** Replaces the pods before the users arrive. */
   readonly prepare?: (logs: Logs) => Promise<void>
-  /** Resolves to what the operator has seen, when all pods are ready again. Rejects if that is not what the guide promises. */
+  /**
+   * Performs the event. Resolves to what the operator saw once all pods are ready again, or rejects if that isn't what
+   * the guide promises.
+   */
   readonly run: (logs: Logs) => Promise<string>
 }

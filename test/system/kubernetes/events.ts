@@ -70,7 +70,7 @@ const newPodsBlocked: KubernetesEvent = {
   title: 'new pods cannot reach port 7820',
   isFault: true,
   run: async (logs) => {
-    // As under a new network policy, the open connections of the old pods stay.
+    // Block only new connections. The old pods keep their open ones, as they would under a new network policy.
     await whileDropping('tcp dport 7820 tcp flags syn', () =>
       expectHalt(logs, 'kubectl rollout restart deploy/orders', /has not joined .* firewalls and network policies/),
     )
@@ -138,7 +138,7 @@ const seedsFromApiServer: KubernetesEvent = {
   },
 }
 
-/** The last two replace the Deployment of the guide. */
+/** The deploy events. The last two replace the guide's Deployment. */
 const deployEvents: readonly KubernetesEvent[] = [
   rollout,
   scaling,
@@ -152,16 +152,19 @@ const deployEvents: readonly KubernetesEvent[] = [
   seedsFromApiServer,
 ]
 
-/** Each group has a table of this name in docs/internals/kubernetes-results.md. */
+/** The events by group. Each group has a table with the same name in docs/internals/kubernetes-results.md. */
 export const groups = { deploys: deployEvents, machines: machineEvents }
 
-/** In the order in which they run. */
+/** All events, in the order they run. */
 export const events = Object.values(groups).flat()
 
 const podsThatLog = (logs: Logs, pattern: RegExp): Set<string> =>
   new Set(logs().flatMap(({ pod, text }) => (pattern.test(text) ? pod : [])))
 
-/** Kubernetes would kill the new pod after 30 s, so a shorter time shows that its process has ended by itself. */
+/**
+ * Undoes the rollout and checks that the new pod exits on SIGTERM. Kubernetes would kill it after 30 s, so finishing
+ * sooner shows that it exited on its own.
+ */
 const rollBack = async (): Promise<void> => {
   progress('rolling back')
   const startMs = Date.now()
@@ -170,10 +173,13 @@ const rollBack = async (): Promise<void> => {
   assert.ok(Date.now() - startMs < 30_000, 'the new pod has not ended at SIGTERM')
 }
 
-/** Longer than a DNS cache and a bootstrap together, so that a pod has had the time to become ready by mistake. */
+/**
+ * How long a rollout must stay halted. This is longer than the DNS cache and a bootstrap combined, so a pod has time to
+ * become ready by mistake.
+ */
 const haltMs = 50_000
 
-/** Starts a rollout that must not get past its first pod, whose log must explain that. Resolves to this pod. */
+/** Starts a rollout and checks that it halts at its first pod, whose log must explain why. Resolves to that pod. */
 const expectHalt = async (logs: Logs, command: string, explanation: RegExp): Promise<Pod> => {
   const oldPods = await listPods()
   await shell(command)

@@ -2,7 +2,7 @@ import { Argument, Command } from 'commander'
 import { events, groups } from './events.js'
 
 export interface Flags {
-  /** The names of the chosen events. */
+  /** The names of the events to run. */
   readonly names: readonly string[]
   readonly build: boolean
   readonly write: boolean

@@ -1,4 +1,6 @@
-/** The files and commands of the Docker, Kubernetes and deploys guides. The chaos test has no copy of them. */
+/**
+ * Reads files and commands directly from the Docker, Kubernetes and deploys guides, so the chaos test needs no copies.
+ */
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { transformSync } from 'esbuild'
@@ -9,7 +11,7 @@ import { tools } from './tools.js'
 const dockerGuide = 'docs/guides/docker.md'
 const kubernetesGuide = 'docs/guides/kubernetes.md'
 
-/** The block of the Kubernetes guide that contains this text. */
+/** Returns the code block in the Kubernetes guide that contains this text. */
 export const fromGuide = (text: string): string => blockWith(kubernetesGuide, text)
 
 export const fromDeploysGuide = (text: string): string => blockWith('docs/guides/deploys.md', text)
@@ -19,7 +21,7 @@ export const allManifests = (): string =>
     .flatMap(({ code }) => (code.startsWith('apiVersion:') ? code : []))
     .join('---\n')
 
-/** Throws if the guide no longer has the part that the chaos test changes. */
+/** Replaces part of a guide's code block. Throws if the block no longer contains that part. */
 export const replace = (code: string, part: string | RegExp, replacement: string): string => {
   const hasPart = typeof part === 'string' ? code.includes(part) : part.test(code)
   if (!hasPart) throw new Error(`the chaos test expects ${part} in this block of a guide:\n${code}`)
@@ -27,14 +29,17 @@ export const replace = (code: string, part: string | RegExp, replacement: string
 }
 
 /**
- * Each project has a folder of this name, and an image. `dns` and `api-server` are the server of the Docker guide with these sources of
- * seeds. `invoices` is the program of the deploys guide.
+ * The name of a project, which is also its folder. Each project has its own image. `dns` and `api-server` are the
+ * Docker guide's server, named for where it gets its seeds. `invoices` is the program from the deploys guide.
  */
 export type Project = 'dns' | 'api-server' | 'invoices'
 
 const compile = (typescript: string): string => transformSync(typescript, { loader: 'ts' }).code
 
-/** Packs the built library, and application.ts as a second package, so that the Dockerfile needs no further line for it. */
+/**
+ * Packs the built library, and packs application.ts as a second package so that the Dockerfile needs no extra line for
+ * it.
+ */
 export const packPackages = (folder: string): void => {
   const packages = join(folder, 'packages')
   const application = join(folder, 'application')
@@ -57,7 +62,7 @@ interface Recipe {
   readonly files: Readonly<Record<string, string>>
 }
 
-/** The project of the Docker guide. Only its request handler and its start-up work are those of application.ts. */
+/** Returns the Docker guide's project, with only the request handler and startup work taken from application.ts. */
 const ordersRecipe = (project: Project): Recipe => {
   let commands = blockWith(dockerGuide, 'npm init')
   let server = `import * as application from 'application'\n${blockWith(dockerGuide, '// server.mjs')}`
@@ -79,7 +84,7 @@ const invoicesRecipe = (): Recipe => ({
   },
 })
 
-/** Follows a guide in an empty folder. */
+/** Creates a project in a new folder by following its guide. */
 export const createProject = (folder: string, project: Project): void => {
   const { commands, files } = project === 'invoices' ? invoicesRecipe() : ordersRecipe(project)
   const cwd = join(folder, project)
@@ -87,7 +92,7 @@ export const createProject = (folder: string, project: Project): void => {
   for (const [name, content] of Object.entries(files)) writeFileSync(join(cwd, name), content)
   const withTarball = replace(commands, 'cp ../', 'cp ../packages/')
   const install = replace(withTarball, 'npm install ./', 'npm install ../packages/application-*.tgz ./')
-  // The build of the image has no network. So `npm ci` runs here first, and leaves all that it needs in the cache.
+  // The image build has no network access, so run `npm ci` here first to fill the cache with everything it needs.
   const npmSettings = { npm_config_cache: tools.npmCache, npm_config_prefer_offline: 'true', npm_config_audit: 'false' }
   execaSync('bash', ['-ec', `${install}npm ci --omit=dev`], { cwd, env: { ...process.env, ...npmSettings } })
 }

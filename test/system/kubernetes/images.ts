@@ -1,4 +1,4 @@
-/** Builds images with buildah and hands them to each machine, because the sandbox reaches no registry. */
+/** Builds images with buildah and loads them onto each machine, because the sandbox can't reach a registry. */
 import { rmSync, writeFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { machines, pauseImage } from './machines.js'
@@ -8,7 +8,7 @@ import { tools } from './tools.js'
 const buildah = 'TMPDIR=$PWD buildah --root "$PWD/images" --runroot /run/buildah --storage-driver overlay'
 const quietly = '--quiet --signature-policy policy.json'
 
-/** Builds the image that holds the namespaces of a pod, and the one that the Dockerfile of the guide begins with. */
+/** Builds the pause image, which holds a pod's namespaces, and the base image for the guide's Dockerfile. */
 export const buildBaseImages = async (): Promise<void> => {
   writeFileSync('policy.json', JSON.stringify({ default: [{ type: 'insecureAcceptAnything' }] }))
   await commitFolder(tools.nodeImage, 'docker.io/library/node:22-slim', 'node')
@@ -16,7 +16,9 @@ export const buildBaseImages = async (): Promise<void> => {
   await load(pauseImage)
 }
 
-/** Builds the Dockerfile of a folder. Its `npm ci` finds the packages that `createProject` has fetched and packed. */
+/**
+ * Builds the Dockerfile in a folder. Its `npm ci` uses the packages that were fetched and packed for `createProject`.
+ */
 export const buildImage = async (folder: string, name: string): Promise<void> => {
   const registry = await shell('npm config get registry')
   writeFileSync('npmrc', `offline=true\naudit=false\nupdate-notifier=false\ncache=/npm-cache\nregistry=${registry}\n`)

@@ -1,4 +1,4 @@
-/** What an operator does with the pods of the guide. */
+/** The kubectl operations that an operator performs on the guide's pods. */
 import type { V1Pod, V1PodList } from '@kubernetes/client-node'
 import { until } from '../../support/polling.js'
 import { databaseUrl, machines } from './machines.js'
@@ -25,7 +25,7 @@ const podOf = ({ metadata, spec, status }: V1Pod): Pod => ({
 export const listPods = async (): Promise<Pod[]> =>
   (JSON.parse(await shell('kubectl get pods --output=json')) as V1PodList).items.map(podOf)
 
-/** Resolves when all new pods are ready, and all old ones have ended. */
+/** Resolves once all new pods are ready and all old ones have terminated. */
 export const rolledOut = async (workload = 'deploy/orders'): Promise<void> => {
   await shell(`kubectl rollout status ${workload} --timeout=180s`)
   await until(async () => !(await listPods()).some(({ isTerminating }) => isTerminating), { intervalMs: 1000 })
@@ -36,7 +36,10 @@ export const restart = async (workload = 'deploy/orders'): Promise<void> => {
   await rolledOut(workload)
 }
 
-/** Call it when no pod is left. Otherwise the next pods would make up for the missed runs of the job, and report them as late. */
+/**
+ * Drops the library's schema. Call it once no pods are left, or the next pods would catch up on the job's missed runs
+ * and report them as late.
+ */
 export const emptyDatabase = (): Promise<string> =>
   shell(`psql ${databaseUrl} --quiet --command='DROP SCHEMA IF EXISTS grapevine CASCADE'`)
 
@@ -45,7 +48,10 @@ export const deleteWorkload = async (): Promise<void> => {
   await emptyDatabase()
 }
 
-/** Drops the packets of pods that match an expression of nftables, while `during` runs. The bridge enforces no NetworkPolicy. */
+/**
+ * Drops pod packets that match an nftables expression while `during` runs. We can't use a NetworkPolicy, because the
+ * bridge doesn't enforce them.
+ */
 export const whileDropping = async <T>(packets: string, during: () => Promise<T>): Promise<T> => {
   const onEachMachine = (rules: string): Promise<unknown> =>
     Promise.all(machines.map(({ network }) => shell(`nsenter --net=${network} nft -f -`, rules)))

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { interval } from 'rxjs'
 import { machines } from './machines.js'
 
-/** A line that a pod has printed. */
+/** A line of output from a pod. */
 export interface Line {
   readonly pod: string
   readonly atMs: number
@@ -11,16 +11,16 @@ export interface Line {
   readonly text: string
 }
 
-/** Gives all that the pods have printed so far, in the order of time. */
+/** Returns everything that the pods have printed so far, in chronological order. */
 export type Logs = () => readonly Line[]
 
 /**
- * Follows the files in which containerd keeps the output of the pods. Unlike `kubectl logs`, this works for deleted pods, for a machine
- * that is cut off, and without the API server.
+ * Follows containerd's log files for the pods. Unlike `kubectl logs`, this works for deleted pods, for a machine that
+ * is cut off, and without the API server.
  */
 export const followLogs = (): Logs => {
   const files = new Map<string, { readonly descriptor: number; content: string }>()
-  // The kubelet removes the files of a pod that has ended, but an open file stays readable.
+  // The kubelet deletes a terminated pod's log files, but they stay readable if we already have them open.
   const openNewFiles = (folder: string): void => {
     try {
       for (const path of readdirSync(folder, { recursive: true, encoding: 'utf8' })) {

@@ -1,4 +1,4 @@
-/** The events that concern whole machines, or many pods at once. */
+/** Events that affect whole machines, or many pods at the same time. */
 import assert from 'node:assert/strict'
 import { availableParallelism } from 'node:os'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -14,17 +14,17 @@ import type { Request } from './users.js'
 
 const survivors = machines.filter((machine) => machine !== victim)
 
-/** Gossip reports the pods of a lost machine within this time. */
+/** The time within which gossip must report a lost machine's pods as failed. */
 const detectionMs = 10_000
 
-/** The time between the start of an event and the moment at which the router drops the packets of a machine. */
+/** The time from the start of an event until the router drops the machine's packets. */
 const cuttingMs = 500
 
 const slowStartMs = 25_000
 
 /**
- * The Deployment of the guide. Each call gives a new release, whose pods Kubernetes spreads evenly. Its job has the store, because
- * otherwise each side of a partition would run it.
+ * Returns the guide's Deployment. Each call produces a new release, whose pods Kubernetes spreads evenly. The job uses
+ * the store, because otherwise both sides of a partition would run it.
  */
 const deployment = (replicas: number, startMs = 0): string => {
   const variables = { RELEASE: Date.now(), START_MS: startMs, JOB_STORE: true }
@@ -35,7 +35,7 @@ const deployment = (replicas: number, startMs = 0): string => {
 
 const deployEvenly = async (replicas: number): Promise<void> => {
   await shell('kubectl delete statefulset/orders deploy/orders-green --ignore-not-found --cascade=foreground')
-  // Pods whose job has no store must not run beside pods whose job has one.
+  // Pods that run the job without a store must not overlap with pods that use one.
   if (!(await shell('kubectl get deployments --output=json')).includes('JOB_STORE')) await deleteWorkload()
   if ((await listPods()).length === 0) await emptyDatabase()
   await apply(deployment(replicas))
@@ -47,7 +47,10 @@ const deployEvenly = async (replicas: number): Promise<void> => {
 
 const deploySixPods = (): Promise<void> => deployEvenly(6)
 
-/** Keeps slow pods that run already. Others are deleted, because a rollout would take much longer than a first start. */
+/**
+ * Deploys slow-starting pods, unless they're already running. Any other pods are deleted first, because a rollout would
+ * take much longer than a fresh start.
+ */
 const deploySlowPods = async (): Promise<void> => {
   const variables = await shell('kubectl set env deployments --all --list')
   if (variables.includes(`START_MS=${slowStartMs}`)) return
@@ -56,7 +59,10 @@ const deploySlowPods = async (): Promise<void> => {
   await rolledOut()
 }
 
-/** As an upgrade of the cluster does, it goes on to the next machine without waiting for the new pods. */
+/**
+ * Drains each machine in turn. Like a cluster upgrade, it moves on to the next machine without waiting for the new
+ * pods.
+ */
 const drainInTurn = async (): Promise<string> => {
   for (const { name } of machines) {
     progress(`draining ${name}`)
@@ -78,19 +84,19 @@ const drains: KubernetesEvent = {
 const drainsWithSlowStart: KubernetesEvent = {
   name: 'slow-drains',
   title: 'all machines drained in turn, 3 pods that start in 25 s',
-  // Two pods remain, and they may share a machine.
+  // The two remaining pods may be on the same machine.
   expectedWarnings: [/zone/],
   prepare: deploySlowPods,
   run: drainInTurn,
 }
 
-/** The user's connection led to the machine when it was lost. */
+/** Returns whether the request was in flight to the machine when it was lost. */
 const wasInFlight = ({ status, connectedMs }: Request, { startMs }: Course): boolean =>
   status === undefined && connectedMs < startMs + cuttingMs
 
 /**
- * Another pod has passed the request on to a lost one, before gossip reported that pod. The caller cannot know whether the handler
- * has run, so it must not repeat the call.
+ * Returns whether another pod forwarded the request to a lost pod before gossip reported it as failed. The caller can't
+ * know whether the handler ran, so it must not retry.
  */
 const wasSentBeforeDetection = ({ route, connectedMs, body = '' }: Request, course: Course): boolean => {
   const callee = course.pods.find(({ name, machine }) => machine === victim.name && body.includes(name))
@@ -101,7 +107,10 @@ const wasSentBeforeDetection = ({ route, connectedMs, body = '' }: Request, cour
 
 const excusesOfLostMachine = { 'in flight': wasInFlight, 'before detection': wasSentBeforeDetection }
 
-/** Asks once a second, because each call of kubectl takes CPU from the pods. */
+/**
+ * Waits until the pods meet a condition. Polls only once a second, because every kubectl call takes CPU away from the
+ * pods.
+ */
 const untilPods = (what: string, hold: (pods: readonly Pod[]) => boolean): Promise<void> =>
   until(what, async () => hold(await delay(1000).then(listPods)))
 
@@ -165,8 +174,8 @@ const earlySigterm: KubernetesEvent = {
 }
 
 /**
- * Each kubelet offers all cores of this computer, so Kubernetes would admit more pods than it can run. Half a core remains for
- * Kubernetes itself, the database and the users.
+ * Returns whether this computer has enough CPU for that many pods, leaving half a core for Kubernetes, the database and
+ * the users. Every kubelet advertises all of the cores, so Kubernetes itself would admit more pods than can run.
  */
 const hasCpuFor = (pods: number): boolean => {
   const requestMillicores = Number(/requests: \{ cpu: (\d+)m/.exec(fromGuide('kind: Deployment'))![1])
@@ -193,7 +202,7 @@ const blueGreen: KubernetesEvent = {
   },
 }
 
-/** Kubernetes replaces the pods of an unreachable machine after five minutes. The chaos test does not wait that long. */
+/** Shortens the five minutes that Kubernetes normally waits before replacing the pods on an unreachable machine. */
 const toleration = '{ key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 1 }'
 
 const lastMachineLost: KubernetesEvent = {
@@ -224,7 +233,7 @@ const lastMachineLost: KubernetesEvent = {
   },
 }
 
-/** Each replaces the pods first. The last one leaves a machine switched off. */
+/** The machine events. Each starts by replacing the pods, and the last one leaves a machine switched off. */
 export const machineEvents: readonly KubernetesEvent[] = [
   switchedOff,
   drains,

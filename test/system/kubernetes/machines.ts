@@ -5,23 +5,25 @@ import { shell, untilSucceeds } from './programs.js'
 import { runInSandbox } from './sandbox.js'
 import { tools } from './tools.js'
 
-/** The address of the control plane, which is also the router of each machine. */
+/** The control plane's address, which is also every machine's router. */
 export const controlIp = '10.77.0.1'
 
-/** PostgreSQL runs beside the control plane. */
+/** The URL of PostgreSQL, which runs next to the control plane. */
 export const databaseUrl = `postgresql://postgres@${controlIp}:5432/postgres`
 export const dnsIp = '10.77.0.10'
 
-/** The image that holds the namespaces of a pod. */
+/** The image that holds a pod's namespaces. */
 export const pauseImage = 'localhost/pause:1'
 
-/** More than the control plane has, which a real cluster runs on other machines. */
+/**
+ * Each machine's CPU weight. It's higher than the control plane's, which would have its own machines in a real cluster.
+ */
 const cpuShares = 4096
 
-/** A Kubernetes node: a kubelet and containerd in a sandbox of their own, with one link to the router. */
+/** A Kubernetes node: a kubelet and containerd in their own sandbox, with a single link to the router. */
 export class Machine {
   readonly name: string
-  /** The file of its network namespace. */
+  /** The path of the machine's network namespace file. */
   readonly network: string
   readonly #ip: string
   readonly #podRange: string
@@ -34,12 +36,12 @@ export class Machine {
     this.#podRange = `10.77.${number}.0/24`
   }
 
-  /** The folder in which containerd keeps the output of the pods. */
+  /** The folder where containerd writes the pods' logs. */
   get podLogs(): string {
     return this.#path('var/log/pods')
   }
 
-  /** Resolves when the machine can run pods. It keeps its images from an earlier start. */
+  /** Starts the machine and resolves once it can run pods. Images from an earlier start are kept. */
   async switchOn(): Promise<void> {
     await this.#createNetwork()
     this.#configureContainerd()
@@ -55,7 +57,8 @@ export class Machine {
       wait -n || tail -n 20 /var/log/*.log`
     const power = new AbortController()
     const sandbox = { folder: this.#path(), network: this.network }
-    // Nothing awaits this while the machine is on, so an unexpected end fails the chaos test.
+    // Nothing awaits this while the machine is on, so an unexpected exit is an unhandled rejection that fails the chaos
+    // test.
     const ended = runInSandbox(sandbox, ['bash', '-ec', script], power.signal).then(
       () => Promise.reject(new Error(`${this.name} has ended`)),
       (error: unknown) => {
@@ -66,14 +69,14 @@ export class Machine {
     await untilSucceeds(`${this.name} is ready`, `kubectl wait --for=condition=Ready node/${this.name}`)
   }
 
-  /** Kills all its processes. No packet tells the other machines of that. */
+  /** Kills all of the machine's processes, without letting any packet tell the other machines. */
   async switchOff(): Promise<void> {
     await this.cutOff()
     this.#power?.switch.abort()
     await this.#power?.ended
   }
 
-  /** Lets Kubernetes forget a machine that is switched off, with all its pods, and starts it as a new one. */
+  /** Removes a switched-off machine and its pods from Kubernetes, then starts it as a new machine. */
   async replace(): Promise<void> {
     await shell(`
       kubectl delete node ${this.name}
@@ -84,7 +87,10 @@ export class Machine {
     await this.switchOn()
   }
 
-  /** Drops all packets from and to the machine. Taking its link down would let the router answer that it is unreachable. */
+  /**
+   * Drops all packets to and from the machine. If we took the link down instead, the router would reply that it's
+   * unreachable.
+   */
   async cutOff(): Promise<void> {
     await shell(
       'nft -f -',
@@ -107,7 +113,10 @@ export class Machine {
     return resolve(this.name, file)
   }
 
-  /** A bridge takes the lowest MAC address of its ports unless it has one, and each change would interrupt the pods. */
+  /**
+   * Creates the machine's network. The bridge gets a fixed MAC address, because it would otherwise use the lowest one
+   * among its ports, and every change would interrupt the pods.
+   */
   #createNetwork(): Promise<string> {
     const { name, number } = this
     return shell(`
@@ -156,7 +165,7 @@ export class Machine {
         resolvConf: '',
         volumePluginDir: this.#path('plugins'),
         cgroupDriver: 'cgroupfs',
-        // The kubelet takes the machine as it is.
+        // Make the kubelet accept the host as it is.
         failSwapOn: false,
         failCgroupV1: false,
         makeIPTablesUtilChains: false,

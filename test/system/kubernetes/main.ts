@@ -1,5 +1,5 @@
-// npm run test:kubernetes: fetches all that needs a network, runs chaos-test.ts in a sandbox, and removes what that has made.
-// It runs without the command tsx, which kills a process that does not take a Ctrl-C within milliseconds.
+// `npm run test:kubernetes` fetches everything that needs network access, runs chaos-test.ts in a sandbox, and cleans
+// up. It doesn't use the `tsx` command, which kills a process that doesn't handle Ctrl-C within milliseconds.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -41,7 +41,7 @@ try {
     interruption.signal,
   )
 } catch (error) {
-  await delay(100) // a Ctrl-C that has ended npm reaches its listener only now
+  await delay(100) // if Ctrl-C killed npm, give our own signal listener time to run
   if (!interruption.signal.aborted) throw error
   process.exitCode = 130
 } finally {

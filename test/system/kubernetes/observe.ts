@@ -1,4 +1,4 @@
-/** Runs an event under load, and judges it by what users, logs and Prometheus show. */
+/** Runs an event under load, and evaluates it based on user requests, logs and Prometheus. */
 import assert from 'node:assert/strict'
 import { setTimeout as delay } from 'node:timers/promises'
 import { from } from 'rxjs'
@@ -35,11 +35,11 @@ export const header = [
 ]
 
 export interface Outcome {
-  /** The cells under `header`. */
+  /** The event's row in the results table, with one cell per column of `header`. */
   readonly row: readonly string[]
-  /** Each promise of the guide that was not kept. */
+  /** The ways in which the guide's promises were broken. */
   readonly problems: readonly string[]
-  /** Each request that has failed for a reason that the event allows. */
+  /** The requests that failed for a reason that the event allows. */
   readonly excused?: readonly string[]
 }
 
@@ -49,10 +49,13 @@ export const rowWithoutFigures = ({ title }: KubernetesEvent, result: string): s
   ...header.slice(2).map(() => '–'),
 ]
 
-/** The users are there for this long before and after the event. */
+/** How long users send requests before and after the event. */
 const marginMs = 3000
 
-/** A save waits for the store alone. The other pods get it from its writer, or within two of their polls of the store. */
+/**
+ * How long a save may take to reach every pod. Saving only waits for the store, and other pods get the value either
+ * from its writer or within two polls of the store.
+ */
 const spreadMs = 10_000
 
 export const observe = async (event: KubernetesEvent, logs: Logs): Promise<Outcome> => {
@@ -119,7 +122,7 @@ export const observe = async (event: KubernetesEvent, logs: Logs): Promise<Outco
 
 const durationMs = ({ connectedMs, endMs }: Request): number => endMs - connectedMs
 
-/** For example `3/100 (1 in flight, 2 before detection)`. */
+/** Formats the failure count, for example `3/100 (1 in flight, 2 before detection)`. */
 const failuresOf = (requests: readonly Request[], excuseOf: (request: Request) => string | undefined): string => {
   const failed = requests.filter((request) => !hasSucceeded(request))
   const excuses = failed.flatMap((request) => excuseOf(request) ?? [])
@@ -128,7 +131,9 @@ const failuresOf = (requests: readonly Request[], excuseOf: (request: Request) =
   return counts.length === 0 ? total : `${total} (${counts.join(', ')})`
 }
 
-/** The servers of the guides print their warnings to the standard error. Node's own warnings go there, too. */
+/**
+ * Returns the warnings logged since `startMs`. Both the guides' servers and Node itself print their warnings to stderr.
+ */
 export const warningsSince = (lines: readonly Line[], startMs: number): string[] =>
   lines
     .filter(({ atMs, stream, text }) => atMs >= startMs && stream === 'stderr' && !/^info\b/.test(text))
@@ -141,7 +146,10 @@ const copiesOnPods = async (route: 'written' | 'saved'): Promise<Copies> => {
   return new Map(await Promise.all(pods.map(async ({ name, ip }) => [name, await keysOn(ip)] as const)))
 }
 
-/** The store must have each confirmed save at once, and each ready pod soon. */
+/**
+ * Describes each confirmed save that is missing. The store must have it immediately, and every ready pod within
+ * `spreadMs`.
+ */
 const missingSaves = async (requests: readonly Request[]): Promise<string[]> => {
   const stored = new Set((await storedMap(databaseUrl, 'orders', 'invoices')).keys())
   let missing: string[] = []
@@ -152,7 +160,10 @@ const missingSaves = async (requests: readonly Request[]): Promise<string[]> => 
   return missing
 }
 
-/** Late runs follow in order, so the last one shows that none is still to come. */
+/**
+ * Returns the job's run for each second of the period. Late runs start in order, so it's enough to wait for the last
+ * one.
+ */
 const runsOfJob = async (logs: Logs, startMs: number, endMs: number): Promise<Run[]> => {
   const first = Math.ceil(startMs / 1000)
   const last = Math.floor(endMs / 1000)

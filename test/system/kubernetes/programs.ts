@@ -1,9 +1,9 @@
-/** Runs programs inside the sandbox. All of them end with it. */
+/** Runs programs inside the sandbox. They're all killed when the sandbox exits. */
 import { execa } from 'execa'
 import { until } from '../chaos/deployment.js'
 import { startProcess } from '../../support/processes.js'
 
-/** Resolves to the output of a shell script, and rejects at its first command that fails. */
+/** Runs a shell script and resolves to its output. Rejects as soon as a command fails. */
 export const shell = async (script: string, input = ''): Promise<string> => {
   const { stdout } = await execa('bash', ['-ec', script], { input, timeout: 600_000 })
   return stdout.trim()
@@ -17,7 +17,7 @@ export const untilSucceeds = (what: string, script: string): Promise<void> =>
     ),
   )
 
-/** Starts a server that logs to `/var/log/PROGRAM.log`. The chaos test fails if it ends. */
+/** Starts a server that logs to `/var/log/PROGRAM.log`. The chaos test fails if the server exits. */
 export const startServer = (program: string, flags: Readonly<Record<string, string | number | boolean>>): void => {
   const logFile = `/var/log/${program}.log`
   const log = { file: logFile }

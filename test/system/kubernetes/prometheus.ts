@@ -6,7 +6,7 @@ import { fetchText } from './users.js'
 
 const address = '127.0.0.1:9090'
 
-/** Starts Prometheus with the configuration of the guide and the alerts of the package. The Secret must exist. */
+/** Starts Prometheus with the guide's configuration and the package's alert rules. The Secret must already exist. */
 export const startPrometheus = async (): Promise<void> => {
   mkdirSync('/etc/prometheus', { recursive: true })
   writeFileSync(
@@ -22,7 +22,7 @@ export const startPrometheus = async (): Promise<void> => {
   })
 }
 
-/** The names of the alerts that have fired since this time, and that did not fire already then. */
+/** Returns the names of the alerts that have fired since `startMs`, excluding any that were already firing then. */
 export const alertsSince = async (startMs: number): Promise<string[]> => {
   const firing = 'ALERTS{alertstate="firing"}'
   const range = `${Date.now() - startMs}ms`

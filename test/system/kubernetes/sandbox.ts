@@ -7,11 +7,11 @@ import { searchPath } from './tools.js'
 const controllers = ['cpu', 'cpuacct', 'cpuset', 'memory', 'devices', 'freezer', 'blkio', 'pids', 'systemd']
 const namespaces = ['--mount', '--pid', '--ipc', '--uts', '--cgroup']
 
-/** A set of namespaces and cgroups. The chaos test runs in one, and each machine of its cluster in another one inside that. */
+/** A set of namespaces and cgroups. The chaos test runs in one sandbox, with a nested sandbox for each machine. */
 export interface Sandbox {
-  /** The sandbox may write to it. Its last part names the cgroups. */
+  /** A folder that the sandbox may write to. The cgroups are named after its last path segment. */
   readonly folder: string
-  /** The file of a network namespace to enter. Default: a new one, without a route to the outside. */
+  /** The path of a network namespace to enter. By default, the sandbox gets a new one with no route to the outside. */
   readonly network?: string
   readonly variables?: Readonly<Record<string, string>>
 }
@@ -19,7 +19,8 @@ export interface Sandbox {
 /**
  * Runs a command in a sandbox.
  *
- * Resolves to its exit code when all its processes have ended and the cgroups are removed. The signal ends them at once.
+ * Resolves to its exit code once all its processes have exited and the cgroups have been removed. Aborting `signal`
+ * kills the processes immediately.
  */
 export const runInSandbox = async (
   { folder, network, variables }: Sandbox,
@@ -31,7 +32,7 @@ export const runInSandbox = async (
     cgroups.forEach(createCgroup)
     const enterCgroups = cgroups.map((cgroup) => `echo $$ >'${cgroup}/cgroup.procs'`).join(' && ')
     const enterNetwork = network === undefined ? ['unshare', '--net'] : ['nsenter', `--net=${network}`]
-    // With these flags the sandbox ends even if this process is killed.
+    // These flags make the sandbox exit even if this process is killed.
     const unshare = [
       'setpriv',
       '--pdeathsig=KILL',
@@ -61,7 +62,10 @@ export const runInSandbox = async (
   }
 }
 
-/** One folder in each hierarchy, below the cgroup of this process. containerd also uses the unified one, if it is mounted. */
+/**
+ * Returns a cgroup folder in each hierarchy, below this process's cgroup. Includes the unified hierarchy if it's
+ * mounted, because containerd uses that too.
+ */
 const cgroupsNamed = (name: string): string[] =>
   [...readFileSync('/proc/self/cgroup', 'utf8').matchAll(/^\d+:(?:name=)?(.*?):(.*)$/gm)]
     .map(([, hierarchy = '', path = '']) => join('/sys/fs/cgroup', hierarchy || 'unified', path, name))
@@ -69,13 +73,13 @@ const cgroupsNamed = (name: string): string[] =>
 
 const createCgroup = (cgroup: string): void => {
   mkdirSync(cgroup)
-  // A new cpuset has no CPU and no memory.
+  // A new cpuset has no CPUs or memory nodes, so copy the parent's.
   for (const file of ['cpuset.cpus', 'cpuset.mems'].filter((name) => existsSync(join(cgroup, name)))) {
     writeFileSync(join(cgroup, file), readFileSync(join(cgroup, '..', file)))
   }
 }
 
-/** Returns false while the cgroup or one below it still has a process. */
+/** Removes a cgroup and its descendants. Returns false if any of them still has a process. */
 const removeCgroup = (cgroup: string): boolean => {
   const children = readdirSync(cgroup, { withFileTypes: true }).filter((entry) => entry.isDirectory())
   if (!children.every(({ name }) => removeCgroup(join(cgroup, name)))) return false

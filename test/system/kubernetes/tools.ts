@@ -1,4 +1,4 @@
-/** Fetches the programs of a Kubernetes node into a cache folder. Nothing is installed on the machine itself. */
+/** Downloads the programs for a Kubernetes node into a cache folder. Nothing is installed on the host itself. */
 import { createHash } from 'node:crypto'
 import { cpSync, existsSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { homedir } from 'node:os'
@@ -16,17 +16,20 @@ const nodeOfImage = 'nodejs=22'
 
 const cache = join(homedir(), '.cache/grapevine-rx-kubernetes')
 
-/** The folders of the cache, which later runs use again. */
+/** The cache folders, which later runs reuse. */
 export const tools = {
   conda: join(cache, 'conda'),
   debian: join(cache, 'debian'),
-  /** The files of the two images that a real cluster would pull from a registry. */
+  /** The contents of the two images that a real cluster would pull from a registry. */
   nodeImage: join(cache, 'node-image'),
   pauseImage: join(cache, 'pause-image'),
   npmCache: join(cache, 'npm'),
 }
 
-/** The `PATH` with the fetched programs. Debian's containerd brings an older runc, so conda-forge comes first. */
+/**
+ * A `PATH` that includes the downloaded programs. conda-forge comes first, because Debian's containerd pulls in an
+ * older runc.
+ */
 export const searchPath = [
   join(tools.conda, 'bin'),
   process.env['PATH'],
@@ -38,7 +41,7 @@ const run = (program: string, ...args: string[]): string =>
 
 const lacks = (program: string): boolean => !succeeds('sh', '-c', `command -v ${program}`)
 
-/** What this machine lacks, as sentences with advice. */
+/** Returns a sentence of advice for each requirement that this machine doesn't meet. */
 export const missingRequirements = (): string[] => {
   const requirements: [isMissing: boolean, advice: string][] = [
     [process.getuid?.() !== 0, 'It must run as root, because it creates namespaces and cgroups.'],
@@ -54,7 +57,7 @@ export const missingRequirements = (): string[] => {
   return requirements.filter(([isMissing]) => isMissing).map(([, advice]) => advice)
 }
 
-/** Does nothing if an earlier run has fetched the same packages. */
+/** Downloads the tools, unless an earlier run has already fetched the same packages. */
 export const installTools = (): void => {
   const packages = JSON.stringify([fromCondaForge, fromDebian, nodeOfImage])
   const receipt = join(cache, `installed-${createHash('sha256').update(packages).digest('hex').slice(0, 8)}`)
@@ -71,7 +74,7 @@ export const installTools = (): void => {
 const createEnvironment = (folder: string, ...packages: string[]): void =>
   void run('micromamba', 'create', '-qy', '-p', folder, '--override-channels', '-c', 'conda-forge', ...packages)
 
-/** Also fetches the libraries that the machine lacks. */
+/** Downloads and unpacks the Debian packages, along with any libraries that this machine lacks. */
 const unpackDebianPackages = (): void => {
   const archives = join(cache, 'archives')
   mkdirSync(join(archives, 'partial'), { recursive: true })
@@ -93,7 +96,7 @@ const addBusybox = (root: string): void => {
   for (const path of ['bin/sh', 'bin/sleep', 'usr/bin/env']) symlinkSync('/bin/busybox', join(root, path))
 }
 
-/** A stand-in for `node:22-slim`: Node and npm, the C library of this machine, a shell, and the user `node`. */
+/** Creates a stand-in for `node:22-slim` with Node, npm, this machine's C library, a shell and the `node` user. */
 const createNodeImage = (root: string): void => {
   const prefix = join(root, 'usr/local')
   createEnvironment(prefix, nodeOfImage)

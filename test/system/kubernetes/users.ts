@@ -4,30 +4,30 @@ import { connect, type Socket } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { interval, lastValueFrom, merge, mergeMap, type Observable, range, takeUntil, toArray } from 'rxjs'
 
-/** An HTTP request of a user, and its outcome. */
+/** A user's HTTP request and its outcome. */
 export interface Request {
   readonly route: keyof typeof intervalsMs
-  /** Each request has a key of its own, except for the hits of the rate limit. */
+  /** A key that is unique to this request, except that rate limit hits share keys. */
   readonly key: string
   readonly startMs: number
-  /** When it was sent on a connection; `Infinity` if none has opened. */
+  /** When the request was sent on a connection, or `Infinity` if no connection was opened. */
   connectedMs: number
   endMs: number
-  /** `undefined` if no response has arrived. */
+  /** The HTTP status, or `undefined` if no response arrived. */
   status?: number | undefined
   body?: string
-  /** `undefined` if it has succeeded. */
+  /** Why the request failed, or `undefined` if it succeeded. */
   error?: string
 }
 
-/** The routes of application.ts, with the time between two requests. */
+/** The interval between requests for each route in application.ts. */
 const intervalsMs = { owner: 50, any: 250, write: 500, save: 100, hit: 200 }
 
 const firstSaveCount = 256
 const hitsPerKey = 20
 const maxWaitMs = 15_000
 
-/** An ingress tries another pod if a connection does not open within this time. */
+/** How long the ingress waits for a connection before trying another pod. */
 const connectTimeoutMs = 400
 
 const fetchResponse = async (
@@ -41,18 +41,21 @@ const fetchResponse = async (
   return { status: response.statusCode, body: await text(response) }
 }
 
-/** Resolves to the body of a successful response, and rejects otherwise. */
+/** Fetches a URL and resolves to the response body. Rejects unless the status is 200. */
 export const fetchText = async (url: string): Promise<string> => {
   const { status, body } = await fetchResponse(url, { agent: false })
   if (status !== 200) throw new Error(`status ${status}: ${body}`)
   return body
 }
 
-/** The users of a Service during one event. They never repeat a request, and a slow one holds up no other. */
+/** Simulates a Service's users during one event. They never retry, and a slow request doesn't hold up the others. */
 export class Users {
-  /** Without a timeout, an agent ignores the server's `Keep-Alive` header, and may use a connection just as the server closes it. */
+  /**
+   * The agent needs a timeout, or it ignores the server's `Keep-Alive` header and may reuse a connection just as the
+   * server closes it.
+   */
   readonly #agent = new Agent({ keepAlive: true, timeout: maxWaitMs })
-  /** Gives each event keys of its own. */
+  /** Keeps each event's keys distinct. */
   readonly #prefix = Date.now().toString(36)
 
   /** @param hasIngress Whether an ingress opens a connection for each request. Otherwise every third one uses a kept connection. */
@@ -61,13 +64,13 @@ export class Users {
     private readonly hasIngress: boolean,
   ) {}
 
-  /** Fills the map with a store, so that an event can also lose entries that are older than itself. */
+  /** Prefills the store-backed map, so that we also notice if an event loses entries written before it. */
   saveFirstKeys(): Promise<Request[]> {
     const requests$ = range(-firstSaveCount, firstSaveCount).pipe(mergeMap((index) => this.#send('save', index), 16))
     return lastValueFrom(requests$.pipe(toArray()))
   }
 
-  /** Sends requests until `end$` emits, and resolves when all have ended. */
+  /** Sends requests until `end$` emits, and resolves once they've all finished. */
   sendUntil(end$: Observable<unknown>): Promise<Request[]> {
     const requests = (Object.keys(intervalsMs) as Request['route'][]).map((route) => {
       const ticks$ = interval(intervalsMs[route]).pipe(takeUntil(end$))
