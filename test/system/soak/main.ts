@@ -5,7 +5,7 @@ import { parseFlags } from './flags.js'
 import { soakProcesses } from './processes.js'
 import { problemsOf, reportOf } from './result.js'
 
-// The pods end in a listener of `exit`, which a signal alone would skip.
+// The pods are stopped by an `exit` listener, which wouldn't run if a signal killed this process.
 process.on('SIGINT', () => process.exit(130))
 process.on('SIGTERM', () => process.exit(143))
 

@@ -1,5 +1,6 @@
-// Loaded into the processes of the soak. For each line on its input, a process prints its heap, handles and traffic.
-// It also holds a lease until it drains, and prints the leases of others that expire.
+// Preloaded into each process in the soak test. For every line on stdin, it prints the process's heap size, handle
+// count and traffic. It also holds a lease until the process drains, and prints a line when another process's lease
+// expires.
 const { readdirSync } = require('node:fs')
 const { createRequire } = require('node:module')
 const { clearInterval, setInterval } = require('node:timers')
@@ -13,7 +14,10 @@ const { createGossip } = createRequire(`${process.cwd()}/`)('grapevine-rx')
 const node = Object.getPrototypeOf(createGossip({ cluster: 'unused' }))
 const { start } = node
 
-/** The expiry is the one that the guides advise for production, because the load and the starts of pods use up the CPU. */
+/**
+ * Holds a lease with the TTL that the guides recommend for production, because the load and pod starts saturate the
+ * CPU.
+ */
 const holdLease = (gossip) => {
   const leases = gossip.namespace('soak')
   leases.updates$.subscribe(({ kind, peer }) => {

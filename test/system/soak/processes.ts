@@ -15,17 +15,17 @@ interface Reading {
 
 const replacementsPerSample = 6
 const sampleMs = replacementsPerSample * replacementMs
-/** Socket.IO keeps two minutes of messages for clients that return. */
+/** How long to run before measuring. Socket.IO buffers two minutes of messages for clients that reconnect. */
 const warmUpMs = 150_000
 const idleMs = 60_000
-/** With ever more flags, the state of the application itself would grow. */
+/** Limits the number of flags, so that the application's own state doesn't keep growing. */
 const maxFlags = 100
-/** The lease of `probe.cjs`, and a second for its last renewal to arrive. */
+/** How soon a killed pod's lease must expire: the TTL in `probe.cjs`, plus a second for the last renewal to arrive. */
 const expiryMs = 11_000
 
 /**
- * Runs the application of the chaos test under its load. One web process and one worker stay for the whole time, because a leak shows only
- * in a process that lives long. The other three are replaced in turn.
+ * Runs the chaos test's application and load. One web process and one worker stay up for the whole run, because leaks
+ * only show in long-lived processes. The other three are replaced in turn.
  */
 export const soakProcesses = async (minutes: number, log: string | undefined): Promise<Result> => {
   const deployment = await DeployedExample.create('test/system/soak/probe.cjs')
@@ -95,7 +95,7 @@ class Soak {
     for (const { received } of this.users.residents) received.clear()
   }
 
-  /** No lease may have expired since the last check, except for that of a killed pod. */
+  /** Records a problem for each lease that has expired since the last check, unless it belongs to the killed pod. */
   #checkLeases(killed?: Pod): void {
     for (const { pod, text } of this.deployment.lines) {
       const holder = expiredHolder(text)
@@ -105,7 +105,10 @@ class Soak {
     this.deployment.flushLines(this.log)
   }
 
-  /** A kill fails the requests of its pod, so it comes after the load. */
+  /**
+   * Kills a pod and checks that its lease expires on all the others. This runs after the load, because a kill fails the
+   * pod's requests.
+   */
   async #killOne(): Promise<void> {
     const { pods, lines } = this.deployment
     const killed = [...pods].at(-1)!
@@ -123,7 +126,10 @@ class Soak {
     return this.#sample(() => delay(idleMs))
   }
 
-  /** Heap and handles are those of the pods that stay. The traffic is that of all pods that have lived through the work. */
+  /**
+   * Runs `work` and measures resource usage. Heap and handles are averaged over the long-lived pods, and traffic over
+   * all pods that ran from start to finish of `work`.
+   */
   async #sample(work: () => Promise<void>): Promise<Sample> {
     const first = await this.#read()
     const startMs = Date.now()

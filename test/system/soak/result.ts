@@ -1,29 +1,29 @@
 import { digits, kilobytes, markdown, mean, megabytes, paragraphs } from '../../../bench/lib/report.js'
 
-/** A pod is replaced at this interval. */
+/** The interval between pod replacements. */
 export const replacementMs = 20_000
 
-/** The use of resources at the end of some time. */
+/** Resource usage at the end of a period. */
 export interface Sample {
-  /** After a garbage collection. */
+  /** The heap size after a garbage collection. */
   readonly heapBytes: number
   /** Open files, sockets and timers. */
   readonly handles: number
-  /** Of one node. */
+  /** The traffic per node. */
   readonly bytesPerSecond: number
 }
 
 export interface Result {
   readonly title: string
-  /** The cluster without load, before the first replacement. */
+  /** The idle cluster, before the first replacement. */
   readonly before: Sample
-  /** At even intervals, under load and with replacements. */
+  /** Samples taken at regular intervals, under load and while pods are being replaced. */
   readonly during: readonly Sample[]
-  /** The cluster without load, from the time at which the next replacement would be due. */
+  /** The idle cluster, measured from when the next replacement would have been due. */
   readonly after: Sample
-  /** What was checked besides, in a sentence. */
+  /** A sentence describing what else was checked. */
   readonly checked: string
-  /** What went wrong of that. */
+  /** The problems that those checks found. */
   readonly damage: readonly string[]
 }
 
@@ -33,9 +33,12 @@ const measures = [
   { key: 'bytesPerSecond', title: 'traffic per second', show: kilobytes },
 ] as const
 
-/** The most that departed pods may cost. Handles have no such limit, because clients gather at the pods that stay. */
+/**
+ * The maximum ratio of idle usage after the run to before it, which limits what departed pods may cost. Handles are
+ * exempt, because clients accumulate on the long-lived pods.
+ */
 const maxCost = 1.2
-/** The most that a measure may grow from the second quarter of the run to the last. */
+/** The maximum factor by which a measurement may grow from the second quarter of the run to the last. */
 const maxGrowth = 1.1
 
 export const describeSample = (sample: Sample): string =>

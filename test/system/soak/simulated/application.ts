@@ -9,24 +9,24 @@ import type { Store } from '../../../../src/features/storage/index.js'
 import type { Gossip } from '../../../../src/gossip/index.js'
 import type { Events } from './events.js'
 
-/** A simulated process. The quiet sender and the visitors use only messages. */
+/** A simulated process. The quiet sender and the visitors use no features other than messages. */
 export interface Member {
   readonly name: string
   readonly gossip: Gossip
   readonly messages: Messages
 }
 
-/** A process with all features. */
+/** A process that uses every feature. */
 export interface Pod extends Member {
   readonly map: SharedMap
   readonly presence: Presence
   readonly jobs: Jobs
   readonly limit: RateLimitStore
-  /** Its entries in the presence list, by id. */
+  /** The pod's presence entries, by id. */
   readonly users: Map<string, Unsubscribable>
 }
 
-/** The node that sees the events which must happen only once in the whole cluster. */
+/** A pseudo-node that sees the events that must happen only once in the whole cluster. */
 export const wholeCluster = 'the cluster'
 
 export const openMessages = (name: string, gossip: Gossip, events: Events): Messages => {
@@ -54,7 +54,10 @@ export const createPod = (member: Member, store: Store | undefined, events: Even
   return { ...member, map, presence: createPresence(gossip), jobs, limit, users: new Map() }
 }
 
-/** Call it when the pod is ready. Until then, its streams tell of the state that it has found. */
+/**
+ * Reports the pod's changes to `events`. Call it once the pod is ready, because until then its streams emit existing
+ * state.
+ */
 export const watchChanges = ({ name, gossip, map, presence }: Pod, events: Events): void => {
   gossip.membership$.subscribe(({ kind, peer }) => events.saw(name, [`peer ${kind}`, peer]))
   gossip.updates$.subscribe(({ kind, peer, key, isInitial }) => {
@@ -65,7 +68,7 @@ export const watchChanges = ({ name, gossip, map, presence }: Pod, events: Event
   presence.changes$('lobby', { skipCurrent: true }).subscribe(({ kind, id }) => events.saw(name, [`user ${kind}`, id]))
 }
 
-/** Keeps about 100 bytes for each key of the map that expires: a string with its header, and its place in an array. */
+/** Leaks about 100 bytes per expired map key: a string, its header and an array slot. */
 export const plantLeak = ({ map }: Pod): void => {
   const leaked: string[] = []
   map.changes$.subscribe(({ kind }) => {

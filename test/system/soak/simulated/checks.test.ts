@@ -5,7 +5,7 @@ import { smallTables, withSmallTables } from './small-tables.js'
 import { growthOf } from './stationary.js'
 import { Time } from './time.js'
 
-describe('an event that is due on one node after 10 to 20 ms', () => {
+describe('Events, expecting an event after 10 to 20 ms,', () => {
   test.each([
     ['comes in time', [15], []],
     ['comes too early', [9], ['gap', 'no gap']],
@@ -28,7 +28,7 @@ describe('an event that is due on one node after 10 to 20 ms', () => {
   })
 })
 
-test('a transfer fails above 1.1 times its early hour, and if it could not be measured', () => {
+test("growthOf reports a transfer that exceeds 1.1 times its baseline hour or couldn't be measured", () => {
   const early: Usage = { traffic: 100, copy: 100, store: 100, feed: 100, heap: 100 }
   const failures = (last: Partial<Usage>) =>
     growthOf([early, early, early, early, { ...early, ...last }]).map(({ title }) => title)
@@ -37,7 +37,7 @@ test('a transfer fails above 1.1 times its early hour, and if it could not be me
   expect(failures({ copy: NaN })).toEqual(['initial sync'])
 })
 
-test('the heap fails from the third hour on if it has grown by more than 250 kB, however large it is', () => {
+test("growthOf reports heap growth over 250 kB from the third hour on, regardless of the heap's size", () => {
   const failures = (...heaps: number[]) =>
     growthOf(heaps.map((heap) => ({ traffic: 1, copy: 1, store: 1, feed: 1, heap }))).map(({ title }) => title)
   expect(failures(20_000_000, 30_000_000)).toEqual([])
@@ -45,6 +45,6 @@ test('the heap fails from the third hour on if it has grown by more than 250 kB,
   expect(failures(20_000_000, 30_000_000, 30_250_001)).toEqual(['heap'])
 })
 
-test.each(smallTables)('the soak can shrink $constant in $path', ({ path, constant, size }) => {
+test.each(smallTables)('withSmallTables shrinks $constant in $path', ({ path, constant, size }) => {
   expect(withSmallTables(path)).toContain(`const ${constant} = ${size}\n`)
 })

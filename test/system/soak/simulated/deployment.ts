@@ -5,39 +5,48 @@ import { anySubject, type Events } from './events.js'
 import type { Meter } from './meter.js'
 import { hourMs, minuteMs, type Time } from './time.js'
 
-/** Longer rounds than the default save CPU. */
+/** The gossip round interval. It's longer than the default to save CPU. */
 export const roundMs = 5000
 export const leaseMs = 60_000
-/** The time that news may take to reach all nodes. */
+/** How long a change may take to reach all nodes. */
 export const spreadMs = 1000
-/** No clock is further off than this. Jobs report a difference of 5 s. */
+/** The largest error of any node's clock. Jobs would report a difference of 5 s. */
 export const maxClockErrorMs = 2000
 
 const startMs = 15_000
 const visitMs = 10_000
 const detectionMs = 6 * roundMs
-/** Nodes gossip the end of a peer for 30 rounds, report a gap 25 rounds after a failure, and forget the peer after 60 rounds or an hour. */
+/**
+ * Nodes gossip about a departed peer for 30 rounds and report a gap 25 rounds after a failure. They forget a peer 60
+ * rounds after it leaves, or an hour after it fails.
+ */
 const goneGossipMs = 30 * roundMs
 const gapAfterMs = 25 * roundMs
 const leftGraceMs = 60 * roundMs
 const failedGraceMs = hourMs
-/** A sender gives up its queue after 45 s, and sums up its losses for 10 s. */
+/**
+ * How long a sender may take to report lost messages. It gives up on its queue after 45 s, then aggregates losses for
+ * 10 s.
+ */
 const givingUpMs = 60_000
-/** The time in which the features notice a crash, and repeat the run of a job. */
+/** How long the features may take to notice a crash and repeat a job's run. */
 export const recoveryMs = 90_000
 
 const addresses = 50
 
-/** Starts and ends the processes, and tells `events` what each start and end causes. */
+/** Starts and stops the processes, and tells `events` what to expect as a result. */
 export class Deployment {
-  /** The ready pods that get load. The first stays for the whole run, because a leak shows only in a process that lives long. */
+  /**
+   * The ready pods that receive load. The first one stays for the whole run, because leaks only show in long-lived
+   * processes.
+   */
   readonly pods: Pod[] = []
-  /** The ready processes that are not about to end, by name. */
+  /** The ready processes that aren't about to stop, by name. */
   readonly members = new Map<string, Member>()
   readonly #freeHosts = Array.from({ length: addresses }, (_, i) => `host-${i}`)
   /** The crashed pods that some node may still remember. */
   readonly #crashed = new Set<string>()
-  /** The last pod that has lost its machine, and the time by which all nodes have reported it. */
+  /** The last pod whose machine was lost, and the time by which all nodes must have reported it as failed. */
   #vanished: { readonly name: string; readonly detectedMs: number } | undefined
   readonly #hosts = new WeakMap<Gossip, string>()
   readonly counts = { processes: 0, visitors: 0, replacements: 0, crashes: 0 }
@@ -69,7 +78,10 @@ export class Deployment {
     this.#run(member, () => onReady(member))
   }
 
-  /** Starts a process that leaves after its work. Its messages may close at any time, so no broadcast has to reach it. */
+  /**
+   * Starts a process that does some work and then leaves. It may close its messages at any time, so broadcasts aren't
+   * required to reach it.
+   */
   visit(work: (visitor: Member) => Promise<void>): void {
     this.counts.visitors += 1
     this.startMember('visitor', (visitor) => {
@@ -79,7 +91,7 @@ export class Deployment {
     })
   }
 
-  /** Replaces all pods but the first, one after the other. */
+  /** Replaces every pod except the first, one at a time. */
   deploy(remaining = 2): void {
     if (remaining === 0) return
     this.startPod(() => {
@@ -91,7 +103,10 @@ export class Deployment {
     })
   }
 
-  /** Kills a pod or switches its machine off, and replaces it. Its last writes spread first, so that all their events are due. */
+  /**
+   * Kills a pod or switches off its machine, then replaces it. Waits for its last writes to spread first, so that we
+   * can expect all their events.
+   */
   crash(): void {
     const pod = this.#takeOut(this.time.between(1, this.pods.length), spreadMs + detectionMs)
     const losesMachine = ++this.counts.crashes % 2 === 1
@@ -107,7 +122,9 @@ export class Deployment {
     })
   }
 
-  /** A crashed pod stays a receiver of broadcasts until the sender forgets it. */
+  /**
+   * Allows a broadcast to be lost on its way to a crashed pod, which remains a recipient until the sender forgets it.
+   */
   allowLostBroadcast(): void {
     for (const name of this.#crashed)
       for (const kind of ['lost message', 'messages-lost']) this.events.allow([kind, name], { withinMs: givingUpMs })
@@ -142,7 +159,7 @@ export class Deployment {
     })
   }
 
-  /** Gives a pod no more load. Its users go offline with it. */
+  /** Stops sending load to a pod. Its users go offline with it. */
   #takeOut(index: number, withinMs: number): Pod {
     const [pod] = this.pods.splice(index, 1) as [Pod]
     this.members.delete(pod.name)
@@ -163,7 +180,10 @@ export class Deployment {
     void gossip.leave()
   }
 
-  /** A node that leaves waits for a silent peer until it reports that peer, and may then emit a gap. Returns the longest wait. */
+  /**
+   * Returns the longest that a leaving node may wait for an unresponsive peer, and allows the gap it may then emit. The
+   * node waits until it declares that peer failed.
+   */
   #allowWaitForSilentPod({ peers }: Gossip): number {
     const vanished = this.#vanished
     if (vanished === undefined || peers.get(vanished.name)?.status !== 'alive') return 0
@@ -182,7 +202,7 @@ export class Deployment {
     events.expect(['gap', name], [...this.members.keys()], {
       afterMs: gapAfterMs,
       withinMs: detectionMs + gapAfterMs,
-      // A process that starts while the failure is still gossiped counts from its start.
+      // A process that starts while the failure is still being gossiped counts from its own start.
       othersWithinMs: detectionMs + goneGossipMs + startMs + gapAfterMs,
     })
     events.expect(['peer forgotten', name], podNames, { afterMs: failedGraceMs, withinMs: forgottenMs })

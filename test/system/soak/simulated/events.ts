@@ -1,13 +1,13 @@
 import { minuteMs, type Time } from './time.js'
 
-/** Something that a stream emits, such as a `gap` about `pod-3`. */
+/** Something that a stream emits, such as a `gap` for `pod-3`. */
 export type Event = readonly [kind: string, subject: string | undefined]
 
-/** When a cause may show, counted from now. */
+/** The time window in which an event may occur, relative to now. */
 interface Window {
   readonly afterMs?: number
   readonly withinMs: number
-  /** A later end for the nodes that do not have to see the event. */
+  /** A later deadline for nodes that aren't required to see the event. */
   readonly othersWithinMs?: number
 }
 
@@ -17,12 +17,12 @@ interface Cause {
   readonly seenBy?: Set<string>
 }
 
-/** The subject of a cause that explains the events of its kind about all subjects. */
+/** A wildcard subject. A cause with this subject explains all events of its kind. */
 export const anySubject = '*'
 
-/** Matches each event with a recent cause. It reports an event without one, and a cause whose event does not come. */
+/** Matches each event to a recent cause. Reports events that have no cause, and expected events that never occur. */
 export class Events {
-  /** How many events had a cause. */
+  /** The number of events that were matched to a cause. */
   explained = 0
   readonly #causes = new Map<string, Set<Cause>>()
   readonly #muted = new Set<string>()
@@ -33,7 +33,10 @@ export class Events {
     private readonly report: (kind: string, problem: string) => void,
   ) {}
 
-  /** These nodes must see the event, unless they end before the window does. Other nodes may see it. No node may see it twice. */
+  /**
+   * Requires these nodes to see the event, unless they stop before the window closes. Other nodes may see it too, but
+   * no node may see it twice.
+   */
   expect(event: Event, nodes: readonly string[], window: Window): void {
     const seenBy = new Set<string>()
     this.#open(event, window, seenBy)
@@ -48,12 +51,12 @@ export class Events {
     })
   }
 
-  /** Each node may see the event any number of times. */
+  /** Allows any node to see the event any number of times within the window. */
   allow(event: Event, window: Window): void {
     this.#open(event, window)
   }
 
-  /** Ignores a killed node. Unlike a real one, it still emits while the simulator stops it. */
+  /** Ignores events from a killed node. Unlike a real process, it keeps emitting while the simulator stops it. */
   mute(node: string): void {
     this.#muted.add(node)
     this.time.after(minuteMs, () => this.#muted.delete(node))

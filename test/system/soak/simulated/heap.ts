@@ -1,13 +1,16 @@
 /**
- * Measures the data on the heap by a snapshot. The figure of `process.memoryUsage()` would hide a small leak, because V8 goes on
- * compiling for days, and keeps more and more data about its code.
+ * Measures the data on the heap using a snapshot. `process.memoryUsage()` would hide a small leak, because V8 keeps
+ * compiling for days and accumulates more and more metadata about the code.
  */
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { writeHeapSnapshot } from 'node:v8'
 
-/** The fields of all objects follow each other in `nodes`, and those of their references in `edges`, in the same order. */
+/**
+ * A V8 heap snapshot. `nodes` is a flat list of every object's fields, and `edges` lists their references' fields in
+ * the same order.
+ */
 interface Snapshot {
   readonly snapshot: { readonly meta: Layout }
   readonly nodes: readonly number[]
@@ -58,21 +61,25 @@ const objectsOf = ({ snapshot: { meta }, nodes, edges, strings }: Snapshot): Hea
   return objects
 }
 
-/** Compiled code, hidden classes and V8's lists of those. */
+/** Returns whether an object is internal to V8: compiled code, a hidden class, or one of V8's lists of them. */
 const belongsToV8 = ({ type, name }: HeapObject): boolean =>
   type === 'code' || type === 'object shape' || (type === 'hidden' && name.startsWith('system / Weak'))
 
-/** An entry of a `Map` takes 28 bytes, and has two references. */
+/** The size of a used table slot. A `Map` entry takes 28 bytes and holds two references. */
 const bytesPerReference = 14
 
 /**
- * The table behind a `Map` or an array can double although it holds no more than before, so only its used part counts. A snapshot
- * shows no reference to a small integer, but V8 keeps a table at least a quarter full.
+ * Returns an object's size, counting only the used part of a `Map` or array's backing table, which can double in size
+ * without holding more. Snapshots don't show references to small integers, but V8 keeps a table at least a quarter
+ * full.
  */
 const usedBytesOf = ({ type, bytes, references }: HeapObject): number =>
   type === 'array' ? Math.min(bytes, Math.max(bytes / 4, bytesPerReference * references.length)) : bytes
 
-/** The bytes of all data that the instances of a class keep alive. Through their functions, that includes the variables of the modules. */
+/**
+ * Returns the size of all the data that instances of a class keep alive. This includes module variables, which their
+ * functions retain.
+ */
 export const bytesKeptBy = (className: string): number => {
   const objects = objectsOf(takeSnapshot())
   const kept = new Set(objects.filter(({ type, name }) => type === 'object' && name === className))

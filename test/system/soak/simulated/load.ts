@@ -13,16 +13,25 @@ import { hourMs, minuteMs, type Time } from './time.js'
 
 const busyKey = 'counter'
 const smallValue = 'x'.repeat(20)
-/** A map keeps an expired value above 4 KiB only for an hour, so these show at once whether it frees its room. */
+/**
+ * A value over 4 KiB. Maps keep these for only an hour after they expire, so they quickly show whether the space is
+ * freed.
+ */
 const largeValue = 'x'.repeat(5000)
-/** About 1,900 keys expire in an hour, so that a small leak for each of them exceeds the noise of the heap. */
+/**
+ * How many expiring keys are written at a time. About 1,900 expire per hour, enough for a small leak per key to exceed
+ * the heap's noise.
+ */
 const expiringKeysAtOnce = 10
 const tasksPerVisitor = 5
-/** The quiet sender is silent for hours, and for more senders than a node remembers. */
+/**
+ * How many visitor tasks run between the quiet sender's broadcasts. It stays silent for hours, while more senders come
+ * and go than a node remembers.
+ */
 const tasksPerQuietBroadcast = 1050
 const requestTimeoutMs = 10_000
 
-/** Uses each feature with keys that never repeat, and tells `events` what each use causes. */
+/** Exercises every feature with keys that never repeat, and tells `events` what to expect as a result. */
 export class Load {
   #ids = 0
   #tasks = 0
@@ -37,8 +46,8 @@ export class Load {
   ) {}
 
   /**
-   * Writes the old tombstones that a map keeps by design. The load takes many hours to fill their room, so the clock of the writer goes
-   * through the past hours. It is right again afterwards.
+   * Prefills a map with the old tombstones that it keeps by design, since the load would take many hours to do so. To
+   * make them old, it sets the writer's clock back and steps it forward until it's correct again.
    */
   fillMap(map: SharedMap, clock: NodeTime): void {
     const total = 2 * keptPerBucket * buckets.length
@@ -59,7 +68,7 @@ export class Load {
     clock.step(minAgeMs)
   }
 
-  /** The load lasts until you unsubscribe. */
+  /** Starts the load, which runs until you unsubscribe. */
   start(quietSender: Member): Subscription {
     const { deployment, time } = this
     const load = new Subscription(() => {
@@ -92,12 +101,12 @@ export class Load {
     return load
   }
 
-  /** All ids have one length, so that they do not add bytes as the run goes on. */
+  /** Returns a unique id. Ids have a fixed length, so that byte counts don't grow as the run goes on. */
   #newId(): string {
     return String(this.#ids++).padStart(9, '0')
   }
 
-  /** The key of the id shares its bucket, and so its row in the store, with the busy key. */
+  /** Returns a unique id whose key is in the same bucket as the busy key, and therefore in the same store row. */
   #newIdBesideBusyKey(keyOf = (id: string) => id): string {
     let id = this.#newId()
     while (bucketOf(keyOf(id)) !== bucketOf(busyKey)) id = this.#newId()
@@ -113,13 +122,13 @@ export class Load {
     this.events.expect(event, nodes, { withinMs: spreadMs })
   }
 
-  /** The value expires, unless its owner deletes it first. */
+  /** Sets a node value that either expires or is deleted by its owner first. */
   #setValue(): void {
     const pod = this.#anyPod()
     const key = this.#newId()
     const ttlMs = this.time.between(20_000, minuteMs)
     const decisionMs = ttlMs / 2
-    // A pod that starts after the owner has left does not get its values.
+    // A pod that starts after the owner has left doesn't receive the owner's values.
     const others = this.deployment.podNames.filter((name) => name !== pod.name)
     this.#expectSoon(['value set', key], pod)
     pod.gossip.set(key, smallValue, { ttlMs })
@@ -142,7 +151,8 @@ export class Load {
   #setEntry(key: string, value: string, end: 'expired' | 'deleted'): void {
     const lifeMs = this.time.between(10_000, 2 * minuteMs)
     this.#expectSoon(['entry set', key])
-    // Each reader has a copy of the value. With one for the writer, too, the heap does not depend on which pod writes.
+    // Every reader has its own copy of the value. Give the writer one too, so the heap size doesn't depend on which pod
+    // writes.
     this.#anyPod().map.set(key, structuredClone(value), end === 'expired' ? { ttlMs: lifeMs } : undefined)
     if (end === 'deleted') {
       this.time.after(lifeMs, () => {
@@ -151,7 +161,7 @@ export class Load {
       })
       return
     }
-    // A store has the time of the expiry by the clock of the pod that has saved the row.
+    // The store records the expiry time using the clock of the pod that saved the row.
     const errorMs = this.flags.store ? 2 * maxClockErrorMs : 1
     const window = { afterMs: lifeMs - errorMs, withinMs: lifeMs + errorMs + spreadMs }
     this.events.expect(['entry expired', key], this.deployment.podNames, window)
@@ -165,7 +175,7 @@ export class Load {
     messages.broadcast('chat', id)
   }
 
-  /** The pod that stays asks, because a request ends with its caller. */
+  /** Sends a request from the long-lived pod, because a request is cancelled when its caller stops. */
   #request(): void {
     const { events } = this
     const { name, messages } = this.deployment.pods[0]!
@@ -193,7 +203,7 @@ export class Load {
     })
   }
 
-  /** A new client hits the limit twice. */
+  /** Hits the rate limit twice as a new client, and checks the count. */
   async #hitLimit(): Promise<void> {
     const client = this.#newId()
     this.events.expect(['end of count', client], [wholeCluster], { withinMs: 3 * spreadMs })
@@ -203,7 +213,10 @@ export class Load {
     if (totalHits !== 2) this.events.saw(wholeCluster, ['wrong count', client], `${totalHits} of 2 hits`)
   }
 
-  /** The record of the job expires. Each bucket keeps some expired records, so all use one bucket, whose room is full at once. */
+  /**
+   * Runs a one-off job whose record expires. Every bucket keeps some expired records, so all these jobs use the same
+   * bucket, which fills up right away.
+   */
   #runOnce(): void {
     const name = this.#newIdBesideBusyKey((id) => `once:${id}`)
     this.events.expect(['run', name], [wholeCluster], { withinMs: recoveryMs })
@@ -215,7 +228,10 @@ export class Load {
     }
   }
 
-  /** Each task opens the messages again. To the peers that is a new sender, at a fraction of the cost of a process. */
+  /**
+   * Runs a visitor's tasks, reopening its messages for each one. Peers see each task as a new sender, at a fraction of
+   * the cost of a new process.
+   */
   async #runTasks(visitor: Member, quietSender: Member): Promise<void> {
     let member = visitor
     for (let task = 0; task < tasksPerVisitor; task++) {

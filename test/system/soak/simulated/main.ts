@@ -34,7 +34,7 @@ const flags = parseFlags(process.argv.slice(2))
 const bundle = await bundleSoak()
 const soak = new bundle.Soak(flags)
 
-// This also follows an error that nobody has caught.
+// This also runs after an uncaught error.
 process.on('exit', (code) => {
   if (code !== 0) console.log(`This run has failed. To repeat it: ${commandOf(flags)}`)
 })

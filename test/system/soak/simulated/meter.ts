@@ -3,29 +3,29 @@ import type { Store } from '../../../../src/features/storage/index.js'
 import type { Gossip } from '../../../../src/gossip/index.js'
 import type { SimulatedCluster } from '../../../../src/tools/testing/index.js'
 
-/** The use of resources in some time, in bytes. */
+/** Resource usage over a period, in bytes. */
 export interface Usage {
-  /** What the nodes have sent each other, without the copies of new pods. */
+  /** Traffic between the nodes, excluding the initial copies made by new pods. */
   readonly traffic: number
-  /** What a new pod has got from its peers and the store until it was ready, on average. */
+  /** The average amount that a new pod received from its peers and the store before it became ready. */
   readonly copy: number
-  /** The rows that the pods have saved and loaded, without the copies of new pods. */
+  /** The rows that the pods saved and loaded, excluding the initial copies made by new pods. */
   readonly store: number
-  /** What browsers have got. */
+  /** The data sent to browsers. */
   readonly feed: number
-  /** The data of the whole simulation at the end of that time. */
+  /** The whole simulation's heap data at the end of the period. */
   readonly heap: number
 }
 
-/** Counts bytes. The network counts those of gossip, and each node those of its features. */
+/** Counts transferred bytes. The network counts gossip traffic, and each node counts its features' traffic. */
 export class Meter {
   feedBytes = 0
   #storeBytes = 0
   #copies: number[] = []
-  /** What has been sent, but does not belong to the next reading. It falls when a node stops, by the bytes of that node. */
+  /** Bytes already sent that don't belong in the next reading. When a node stops, its bytes are subtracted. */
   #excludedBytes = 0
   readonly #nodes = new Set<Gossip>()
-  /** What each pod that is not ready has loaded and saved. */
+  /** The bytes loaded and saved so far by each pod that isn't ready yet. */
   readonly #startingStoreBytes = new Map<Gossip, number>()
 
   constructor(
@@ -42,7 +42,7 @@ export class Meter {
     gossip.status$.subscribe({ complete })
   }
 
-  /** The store, with a count of the rows that this pod transfers. */
+  /** Returns the store, wrapped to count the bytes that this pod loads and saves. */
   storeFor(gossip: Gossip): Store | undefined {
     const { store } = this
     if (store === undefined) return undefined
@@ -56,7 +56,7 @@ export class Meter {
     return {
       ...store,
       load: (...parameters) => {
-        // A store in memory returns its rows at once.
+        // The in-memory store returns its rows synchronously.
         const rows = store.load(...parameters) as Extract<ReturnType<Store['load']>, readonly unknown[]>
         count(rows)
         return rows
@@ -68,7 +68,7 @@ export class Meter {
     }
   }
 
-  /** Call it when a pod has become ready. */
+  /** Records the size of a pod's initial copy. Call it when the pod becomes ready. */
   countCopy(gossip: Gossip): void {
     const { bytes } = gossip.traffic.received
     this.#excludedBytes += bytes
@@ -76,7 +76,7 @@ export class Meter {
     this.#startingStoreBytes.delete(gossip)
   }
 
-  /** The transfers since the last reading. */
+  /** Returns the bytes transferred since the last reading. */
   read(): Omit<Usage, 'heap'> {
     const sentBytes =
       this.cluster.network.traffic.bytes + sum([...this.#nodes].map(({ traffic }) => traffic.sent.bytes))

@@ -1,20 +1,20 @@
 /**
- * Some bounded tables of the library need hours or days to fill under the load of the soak, and until then they look like a leak. So the
- * soak runs a bundle in which they are smaller. It changes no file of the checkout.
+ * Some of the library's bounded tables take hours or days to fill under the soak's load, and look like a leak until
+ * they do. The soak therefore runs a bundle with smaller limits. The source files aren't touched.
  */
 import { readFileSync } from 'node:fs'
 
 interface Table {
   readonly path: string
-  /** The constant that bounds the table. */
+  /** The name of the constant that limits the table's size. */
   readonly constant: string
   readonly size: number
 }
 
-/** Each bucket of a map keeps so many old deletions, and as many expired values. */
+/** How many old deletions each map bucket keeps. It keeps the same number of expired values. */
 export const keptPerBucket = 1
 
-/** Each table is full within two hours. */
+/** The tables to shrink. At these sizes, each one fills within two hours. */
 export const smallTables: readonly Table[] = [
   { path: 'src/features/messages/delivery/directory.ts', constant: 'maxRememberedEndpoints', size: 64 },
   { path: 'src/features/rate-limit/limiter.ts', constant: 'maxCachedKeys', size: 8 },
@@ -24,7 +24,9 @@ export const smallTables: readonly Table[] = [
   { path: 'src/gossip/core/state/peers/forgotten-peers.ts', constant: 'minForgottenPeers', size: 16 },
 ]
 
-/** The source of a file with its smaller tables. Throws if the file no longer declares one of their constants. */
+/**
+ * Returns a file's source with its table limits reduced. Throws if the file no longer declares one of the constants.
+ */
 export const withSmallTables = (path: string): string => {
   let source = readFileSync(path, 'utf8')
   for (const { constant, size } of smallTables.filter((table) => table.path === path)) {

@@ -12,14 +12,14 @@ import { describeUsage, growthOf, tableOf } from './stationary.js'
 import { hourMs, minuteMs, Time } from './time.js'
 
 const idleMs = 6 * minuteMs
-/** The most that departed processes may add to the idle traffic. */
+/** The maximum ratio of idle traffic after the load to before it, which limits what departed processes may cost. */
 const maxIdleCost = 1.2
-/** One fault can cause thousands of events. */
+/** Limits how many problems of each kind are printed, since one fault can cause thousands of events. */
 const printedPerKind = 20
 
-/** One simulated run. */
+/** A single simulated soak run. */
 export class Soak {
-  /** How many problems of each kind the run has had. */
+  /** The number of problems of each kind found so far. */
   readonly problems = new Map<string, number>()
   readonly #cluster: SimulatedCluster
   readonly #time: Time
@@ -39,7 +39,7 @@ export class Soak {
     this.#load = new Load(this.#deployment, this.#time, this.#events, this.#meter, flags)
   }
 
-  /** Returns the report, in Markdown. */
+  /** Runs the soak and returns a Markdown report. */
   async run(): Promise<string> {
     const quietSender = await this.#startCluster()
     const idleBefore = await this.#idleTraffic()
@@ -66,7 +66,7 @@ export class Soak {
     )
   }
 
-  /** Returns the quiet sender, which is also the seed. */
+  /** Starts the cluster and returns the quiet sender, which is also the seed. */
   async #startCluster(): Promise<Member> {
     const time = this.#time
     const deployment = this.#deployment
@@ -83,7 +83,7 @@ export class Soak {
     return seed
   }
 
-  /** The job runs once for each minute. */
+  /** Expects the scheduled job to run once every minute. */
   #expectRuns(): void {
     const dueMs = (Math.floor(this.#cluster.now() / minuteMs) + 1) * minuteMs
     const inMs = dueMs - this.#cluster.now()
@@ -92,7 +92,7 @@ export class Soak {
     this.#time.after(inMs, () => this.#expectRuns())
   }
 
-  /** The bytes of a minute, once the nodes have forgotten the peers that have left. */
+  /** Measures idle traffic in bytes per minute, after waiting for the nodes to forget the peers that left. */
   async #idleTraffic(): Promise<number> {
     await this.#time.advanceBy(idleMs)
     this.#meter.read()

@@ -1,16 +1,19 @@
 import { markdown, megabytes } from '../../../../bench/lib/report.js'
 import type { Usage } from './meter.js'
 
-/** The most that a measure may be after its early hour, given its bytes in that hour. */
+/** Returns the limit for a measurement, given its value in the baseline hour (`earlyHour`). */
 const aTenthMore = (earlyBytes: number): number => 1.1 * earlyBytes
 
 /**
- * The heap varies by up to half of this, with the large values and the connections that exist at the end of an hour. A leak of
- * 100 bytes for each expired key adds 190 kB an hour.
+ * How much the heap may grow. It varies by up to half of this, depending on which large values and connections exist at
+ * the end of an hour. Leaking 100 bytes per expired key adds 190 kB an hour.
  */
 const maxHeapGrowthBytes = 250_000
 
-/** A map keeps each tombstone for an hour, so the measures that contain its entries rise until the second hour. */
+/**
+ * The measurements and their limits. A map keeps each tombstone for an hour, so measurements that include its entries
+ * keep rising until the second hour.
+ */
 const measures = [
   { key: 'traffic', title: 'traffic', earlyHour: 1, limitOf: aTenthMore },
   { key: 'copy', title: 'initial sync', earlyHour: 2, limitOf: aTenthMore },
@@ -29,7 +32,7 @@ export const describeUsage = (usage: Usage): string =>
     .map(({ key, title }) => `${title} ${megabytes(usage[key])}`)
     .join(', ')
 
-/** The measures that are too high in the last of these hours. */
+/** Returns the measurements that exceed their limit in the last of these hours. */
 export const growthOf = (hours: readonly Usage[]): { readonly title: string; readonly problem: string }[] => {
   const last = hours.at(-1)!
   return measuresOf(last).flatMap(({ key, title, earlyHour, limitOf }) => {

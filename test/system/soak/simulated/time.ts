@@ -5,10 +5,13 @@ import type { SimulatedCluster } from '../../../../src/tools/testing/index.js'
 export const minuteMs = 60_000
 export const hourMs = 60 * minuteMs
 
-/** Promises settle at this interval. To let them settle after each timer would make the run much slower. */
+/**
+ * How much virtual time passes between chances for promises to settle. Letting them settle after every timer would be
+ * much slower.
+ */
 const stepMs = 100
 
-/** The virtual time of a run, and the random choice of its moments. */
+/** A run's virtual clock, with helpers for picking random times. */
 export class Time {
   constructor(private readonly cluster: SimulatedCluster) {}
 
@@ -33,8 +36,8 @@ export class Time {
   }
 
   /**
-   * Runs the work once in each interval, at a random time, so that all hours have the same load. The last fifth of an interval stays
-   * free, so no deploy is under way at the end of an hour.
+   * Runs `work` once per interval at a random time, so that every hour has the same load. The last fifth of each
+   * interval is left free, so that no deploy is in progress at the end of an hour.
    */
   every(intervalMs: number, work: () => void): Subscription {
     let timer: Subscription
