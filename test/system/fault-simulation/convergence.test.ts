@@ -27,10 +27,10 @@ test('tiny messages in a large cluster extend the bound for tombstone collection
 })
 
 test.each<[string, (ms: number) => boolean, number | undefined]>([
-  ['counts if it begins at the bound', (ms) => ms >= 60_000, 60_000],
-  ['does not count if it begins after the bound', (ms) => ms > 60_000, undefined],
-  ['counts from the end of its last break', (ms) => ms < 10_000 || ms >= 20_000, 20_000],
-  ['does not count if it breaks again and again', (ms) => ms % 10_000 !== 0, undefined],
+  ['accepts convergence that starts exactly at the bound', (ms) => ms >= 60_000, 60_000],
+  ['rejects convergence that starts after the bound', (ms) => ms > 60_000, undefined],
+  ['measures up to the end of the last interruption', (ms) => ms < 10_000 || ms >= 20_000, 20_000],
+  ['rejects convergence that keeps being interrupted', (ms) => ms % 10_000 !== 0, undefined],
 ])('timeToConverge %s', (_, isConvergedAt, expectedMs) => {
   const cluster = new SimulatedCluster()
   expect(timeToConverge(cluster, () => isConvergedAt(cluster.scheduler.now()), 60_000)).toBe(expectedMs)

@@ -13,11 +13,11 @@ test('missingKeys reports a confirmed save that is missing from one copy, and ig
 })
 
 test.each([
-  ['excuses', 'a later attempt after one of a lost pod', { lost: 1, ada: 2 }],
-  ['refuses', 'the same attempt twice', { lost: 1, ada: 1 }],
-  ['refuses', 'a repeat of the run of a healthy pod', { ada: 1, bob: 2 }],
-  ['refuses', 'two repeats', { lost: 1, ada: 2, bob: 3 }],
-  ['refuses', 'a skipped run', {}],
+  ['excuses', 'a retry of a run that a lost pod started', { lost: 1, ada: 2 }],
+  ['rejects', 'the same attempt starting twice', { lost: 1, ada: 1 }],
+  ['rejects', 'a retry of a run that a healthy pod started', { ada: 1, bob: 2 }],
+  ['rejects', 'two retries', { lost: 1, ada: 2, bob: 3 }],
+  ['rejects', 'a skipped run', {}],
 ])('isRepeatOfLostRun %s %s', (result, _title, attempts) => {
   const starts = Object.entries<number>(attempts).map(([pod, attempt]) => ({ pod, attempt }))
   expect(isRepeatOfLostRun({ second: 0, starts }, ['lost'])).toBe(result === 'excuses')
@@ -31,10 +31,10 @@ const passedHits = (count: number, startMs: number): Request[] =>
   )
 
 test.each([
-  ['refuses', 'more than a second before a warning', 58_949],
+  ['rejects', 'more than a second before a warning', 58_949],
   ['excuses', 'a second before a warning', 58_950],
   ['excuses', '10 s after a warning', 70_000],
-  ['refuses', 'more than 10 s after a warning', 70_001],
+  ['rejects', 'more than 10 s after a warning', 70_001],
   ['excuses', 'near a later warning', 90_000],
 ])('the rate limit check %s an excess hit %s', (result, _title, startMs) => {
   const hits = [...passedHits(10, 50_000), ...passedHits(1, startMs)]

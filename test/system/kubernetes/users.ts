@@ -58,7 +58,10 @@ export class Users {
   /** Keeps each event's keys distinct. */
   readonly #prefix = Date.now().toString(36)
 
-  /** @param hasIngress Whether an ingress opens a connection for each request. Otherwise every third one uses a kept connection. */
+  /**
+   * @param hasIngress Whether to act like an ingress and open a connection per request. Otherwise, every third request
+   * uses a keep-alive connection.
+   */
   constructor(
     private readonly serviceIp: string,
     private readonly hasIngress: boolean,

@@ -5,11 +5,11 @@ import { emptyLog, logFault, newProcess } from './log.js'
 const cut: Action = { atMs: 0, kind: 'cut', from: 'peer', to: 'leaver' }
 
 test.each<[string, number, Action[], number]>([
-  ['may take 60 ms', 1060, [], 0],
-  ['must not take longer', 1061, [], 1],
-  ['may be lost during a cut', Infinity, [cut], 0],
-  ['must not be lost just after a cut', Infinity, [cut, { atMs: 999, kind: 'heal' }], 1],
-  ['may wait for a paused peer', 1500, [{ atMs: 0, kind: 'pause', node: 'peer' }], 0],
+  ['accepts a goodbye that takes 60 ms', 1060, [], 0],
+  ['reports a goodbye that takes over 60 ms', 1061, [], 1],
+  ['excuses a goodbye that is lost during a cut', Infinity, [cut], 0],
+  ['reports a goodbye that is lost just after a cut heals', Infinity, [cut, { atMs: 999, kind: 'heal' }], 1],
+  ['excuses a late goodbye if the peer is paused', 1500, [{ atMs: 0, kind: 'pause', node: 'peer' }], 0],
 ])('checkGoodbyes %s', (_, atMs, faults, violations) => {
   const log = emptyLog()
   log.processes.push(

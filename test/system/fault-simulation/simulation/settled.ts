@@ -12,14 +12,13 @@ type Caps = Pick<Settings, 'failedGraceMs' | 'maxPeers' | 'maxKeysPerPeer' | 'ma
 export type Scope = 'values' | 'values and tombstones'
 
 /**
- * Describes why a cluster has not converged; empty if it has.
+ * Returns the reasons why a cluster hasn't converged, or an empty array if it has. In a converged cluster:
  *
- * Each name has one process, and no write waits.
- *
- * Each node sees the running peers as alive, in their current generation, and as many as `maxPeers` allows. A node that no
- * peer has capacity for must know at least one. Stopped peers have failed or left; with a short grace time they are forgotten.
- *
- * Each replica equals its owner's map, unless it would exceed `maxStateBytes` or `maxKeysPerPeer`.
+ * - Each name belongs to one process, and no writes are queued.
+ * - Each node knows as many running peers as `maxPeers` allows, and sees them as alive and in their current generation.
+ *   A node that no peer has room for must still know at least one peer.
+ * - Stopped peers are marked as failed or left. If the grace period is short, they must have been forgotten.
+ * - Each replica equals its owner's map, unless that would exceed `maxStateBytes` or `maxKeysPerPeer`.
  *
  * @param scope With `values`, a replica may still hold tombstones that its owner has collected.
  */

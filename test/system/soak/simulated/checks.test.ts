@@ -7,11 +7,11 @@ import { Time } from './time.js'
 
 describe('Events, expecting an event after 10 to 20 ms,', () => {
   test.each([
-    ['comes in time', [15], []],
-    ['comes too early', [9], ['gap', 'no gap']],
-    ['comes too late', [21], ['no gap', 'gap']],
-    ['comes twice', [15, 16], ['gap']],
-    ['never comes', [], ['no gap']],
+    ['accepts one that arrives on time', [15], []],
+    ['reports one that arrives too early', [9], ['gap', 'no gap']],
+    ['reports one that arrives too late', [21], ['no gap', 'gap']],
+    ['reports one that arrives twice', [15, 16], ['gap']],
+    ['reports one that never arrives', [], ['no gap']],
   ])('%s', (_, timesMs: number[], expected: string[]) => {
     const cluster = new SimulatedCluster()
     const time = new Time(cluster)
