@@ -84,9 +84,9 @@ describe('docs/internals/protocol.md', () => {
     ['src/gossip/core/state/digests/digest.ts', 'recentRounds', /changed in the last (\d+) rounds/],
     ['src/gossip/core/replication/rumors.ts', 'maxDirectPeers', /with at most (\d+) peers, these are all/],
     ['src/gossip/core/state/peers/ring.ts', 'treeRadix', /Written in base (\d+),/],
-    ['src/gossip/core/replication/broadcast.ts', 'forwardPauses', /further news for (\d+) pauses/],
+    ['src/gossip/core/replication/broadcast.ts', 'forwardPauses', /further changes for (\d+) push intervals/],
     ['src/gossip/core/state/peers/ring.ts', 'repairSuccessors', /to the next (\d+) nodes on the ring/],
-    ['src/gossip/core/replication/broadcast.ts', 'repairDelayPauses', /sends each batch (\d+) pauses later/],
+    ['src/gossip/core/replication/broadcast.ts', 'repairDelayPauses', /sends them (\d+) push intervals later/],
     ['src/gossip/core/state/tuning.ts', 'maxLagRounds', /After (\d+) rounds the node reports `replication-lag`/],
     ['src/lib/pure/pacing.ts', 'maxRemembered', /remembered as reported\s*\| (\d+);/],
   ]
