@@ -7,9 +7,9 @@ import { type RunningProcess, startNode } from '../support/processes.js'
 import { root } from './support.js'
 
 /**
- * Runs the code of a page in a process of its own, which `closeAll` ends.
+ * Runs code from the docs in its own process, which `closeAll` kills.
  *
- * @param modules The other files of the program, by name.
+ * @param modules The program's other files, keyed by file name.
  */
 export const start = (
   code: string,

@@ -24,7 +24,7 @@ export class RunningProcess {
   readonly exited: Promise<Exit>
   readonly #output = new BehaviorSubject('')
 
-  /** @param options Those of execa. With `buffer: false`, `output` stays empty. */
+  /** @param options Options for execa. With `buffer: false`, `output` stays empty. */
   constructor(program: string, args: readonly string[], options: Options = {}) {
     // By default, execa would kill a process that takes more than 5 s to shut down.
     const allOptions: Options = { ...options, buffer: false, reject: false, forceKillAfterDelay: false }

@@ -115,10 +115,10 @@ export class SimulatedDeployment<App, Config = never> {
   }
 
   /**
-   * Runs a rolling deploy: each process leaves 500 ms after the start of its replacement.
+   * Runs a rolling deploy: each process leaves 500 ms after its replacement starts.
    *
-   * @param prefix The new hosts have this prefix and a number from 0.
-   * @param during Runs before each leave, while the old and the new process both run.
+   * @param prefix The prefix for the new host names, which are numbered from 0.
+   * @param during Called before each leave, while both the old and new processes are running.
    */
   async deploy(prefix: string, config?: Config, during?: () => unknown): Promise<void> {
     for (const [i, old] of this.cluster.names.entries()) {

@@ -13,9 +13,10 @@ import { blockWith } from '../support.js'
 export const recipe = (file: string): string => blockWith('docs/guides/recipes.md', `// ${file}\n`)
 
 /**
- * Starts the replicas `a`, `b` and `c`. Each process loads the code, whose timers and dates then follow the time of that process.
+ * Starts the replicas `a`, `b` and `c`. Each loads its own copy of `code`, with timers and dates on that
+ * process's virtual clock.
  *
- * @param createApp Gets the exports of the code before the node starts.
+ * @param createApp Called with the code's exports before the node starts.
  */
 export const startReplicas = async <App>(
   code: string,

@@ -53,7 +53,7 @@ describe.each(Object.entries(factories))('%s', (_, create) => {
     expect(gossip.status).toBe('ready')
   })
 
-  it.each(['is closed', 'loses its node'])('rejects a pending ready() if the instance %s', async (how) => {
+  it.each(['is closed', 'has its node stopped'])('rejects a pending ready() if the instance %s', async (how) => {
     const { cluster, gossip } = prepare()
     const part = create(gossip)
     const ready = part.ready().catch((error: unknown) => error)

@@ -29,7 +29,7 @@ describe.each<[string, unknown]>([
   ['an Error', broken],
   ['null', null],
   ['an object without toString', Object.create(null)],
-  ['an Error whose message is not text', Object.assign(new Error(), { message: Symbol() })],
+  ['an Error with a non-string message', Object.assign(new Error(), { message: Symbol() })],
 ])('when the thrown value is %s,', (_, thrown) => {
   const fail = (): never => {
     throw thrown

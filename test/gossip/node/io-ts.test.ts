@@ -50,7 +50,7 @@ describe('an io-ts record', () => {
   const lags = { 0: 12 }
 
   test.each<[string, t.Mixed, unknown]>([
-    ['as the value', byNumber, lags],
+    ['at the top level', byNumber, lags],
     ['with literal keys', t.record(t.union([t.literal(0), t.literal(1)]), t.number), lags],
     ['in a strict object', t.strict({ lags: t.readonly(byNumber) }), { lags }],
     ['in arrays', t.array(t.readonlyArray(byNumber)), [[{}, lags]]],

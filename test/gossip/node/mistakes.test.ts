@@ -25,10 +25,10 @@ class Money {
 describe('set', () => {
   test.each<[string, unknown, RegExp]>([
     ['NaN', NaN, /the value is NaN, which JSON cannot represent/],
-    ['an infinity', { x: [1, -Infinity] }, /the value\.x\[1\] is -Infinity/],
+    ['a nested Infinity', { x: [1, -Infinity] }, /the value\.x\[1\] is -Infinity/],
     ['undefined', undefined, /is of type undefined/],
-    ['undefined in a list', { x: [undefined] }, /the value\.x\[0\] is of type undefined/],
-    ['a hole', [1, , 2], /the value\[1\] is of type undefined/], // eslint-disable-line no-sparse-arrays
+    ['undefined in an array', { x: [undefined] }, /the value\.x\[0\] is of type undefined/],
+    ['a sparse array', [1, , 2], /the value\[1\] is of type undefined/], // eslint-disable-line no-sparse-arrays
     ['a function', () => 1, /is of type function/],
     ['a symbol', Symbol('x'), /is of type symbol/],
     ['a BigInt', 10n, /is of type bigint/],
@@ -36,10 +36,10 @@ describe('set', () => {
     ['a Map', { x: new Map() }, /the value\.x is a built-in object/],
     ['an instance with an accessor', new Money(), /is a built-in object/],
     ['an object with toJSON', { toJSON: () => 1 }, /has a toJSON method/],
-    ['a cycle', cycle, /nests deeper than 32 levels \(or refers to itself\)/],
-    ['one too deep', deep(33), /nests deeper than 32 levels/],
+    ['a circular reference', cycle, /nests deeper than 32 levels \(or refers to itself\)/],
+    ['a value nested too deeply', deep(33), /nests deeper than 32 levels/],
     [
-      'one too large',
+      'an oversized value',
       'x'.repeat(9000),
       /the entry is \d+ bytes, more than maxEntryBytes = 8192; store the value elsewhere and publish a reference/,
     ],
@@ -125,8 +125,8 @@ describe('a key', () => {
 describe('set with an expiry', () => {
   test.each([
     ['NaN', NaN],
-    ['endless', Infinity],
-    ['beyond all numbers', 1e300],
+    ['infinite', Infinity],
+    ['out of range', 1e300],
   ])('that is %s throws a ValueError listing the valid forms', async (_, inMs) => {
     const a = await cluster.start('a')
     const act = () => a.set('lease', 'me', cluster.nowMs + inMs)
@@ -137,11 +137,11 @@ describe('set with an expiry', () => {
 
   test.each<[string, (nowMs: number) => unknown]>([
     ['a BigInt', (nowMs) => BigInt(nowMs + 10_000)],
-    ['a text', (nowMs) => String(nowMs + 10_000)],
+    ['a string', (nowMs) => String(nowMs + 10_000)],
     ['a symbol', () => Symbol('later')],
-    ['nothing', () => null],
-    ['a Date that is none', () => new Date(NaN)],
-    ['a time to live without its unit', () => ({ ttl: 10 })],
+    ['null', () => null],
+    ['an invalid Date', () => new Date(NaN)],
+    ['{ ttl } instead of { ttlMs }', () => ({ ttl: 10 })],
   ])('given as %s throws a ValueError', async (_, at) => {
     const a = await cluster.start('a')
     const act = () => a.set('lease', 'me', at(cluster.nowMs) as number)
@@ -155,12 +155,17 @@ describe('set with a schema', () => {
   const schema = { load: t.number, role: t.union([t.literal('api'), t.literal('worker')], 'Role') }
 
   test.each<[string, string, unknown, string]>([
-    ['another type', 'load', '0.5', 'cannot publish "load": the schema expects number, not "0.5"'],
-    ['none of the literals', 'role', 'db', 'cannot publish "role": the schema expects Role, not "db"'],
-    ['a BigInt inside', 'load', { x: 1n }, 'the schema expects number, not an unprintable object'],
-    ['something that JSON drops', 'load', { toJSON: () => undefined }, 'the schema expects number, not '],
+    ['the wrong type', 'load', '0.5', 'cannot publish "load": the schema expects number, not "0.5"'],
+    ['a string outside the union', 'role', 'db', 'cannot publish "role": the schema expects Role, not "db"'],
+    ['an object containing a BigInt', 'load', { x: 1n }, 'the schema expects number, not an unprintable object'],
+    [
+      'an object whose toJSON returns undefined',
+      'load',
+      { toJSON: () => undefined },
+      'the schema expects number, not ',
+    ],
     ['undefined', 'load', undefined, 'the schema expects number, not undefined'],
-    ['NaN, which io-ts takes for a number', 'load', NaN, 'the value is NaN'],
+    ['NaN, which io-ts accepts as a number', 'load', NaN, 'the value is NaN'],
   ])('throws a ValueError describing the value when given %s', async (_, key, value, message) => {
     const a = (await cluster.start('a', { schema })) as unknown as Untyped
     expect(() => a.set(key, value)).toThrow(ValueError)

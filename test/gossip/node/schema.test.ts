@@ -180,9 +180,9 @@ describe("a peer's value that fails validation", () => {
 })
 
 describe.each<[string, t.Mixed, (...parts: string[]) => unknown]>([
-  ['Set', setOfText, (...parts) => new Set(parts)],
-  ['object without prototype', bareRecord, (...parts) => bare(parts)],
-  ['object that refuses to be converted', opaque, (...parts) => new Opaque(parts)],
+  ['a Set', setOfText, (...parts) => new Set(parts)],
+  ['an object without a prototype', bareRecord, (...parts) => bare(parts)],
+  ['an object whose valueOf throws', opaque, (...parts) => new Opaque(parts)],
 ])('with a codec that decodes to %s,', (_, codec, make) => {
   test('values$ emits only when the value changes', async () => {
     const { a, b } = await cluster.pair({ schema: { tags: codec, other: t.number } })

@@ -218,7 +218,7 @@ describe('reading values:', () => {
     ['without a schema', {}],
     ['with a schema', { schema: { doc: t.type({ list: t.array(t.number), at: t.type({ n: t.number }) }) } }],
     [
-      'with a schema that copies',
+      'with a schema that copies its input',
       { schema: { doc: z.object({ list: z.array(z.number()), at: z.object({ n: z.number() }) }) } },
     ],
   ])('%s, the returned values are deeply frozen', async (_, options) => {
