@@ -69,15 +69,11 @@ describe('the messages format', () => {
 
 describe.each([
   [
-    'a later version',
+    'a newer messages format',
     { format: 2, endpointId: 'later', isClosed: false },
     /version 2 of the "messages" format.* version 1/,
   ],
-  [
-    'a registration that does not match its version',
-    { format: 1, endpoint: 7 },
-    /version 1 .* does not match this release's definition/,
-  ],
+  ['a malformed registration', { format: 1, endpoint: 7 }, /version 1 .* does not match this release's definition/],
 ])('a peer with %s', (_, registration, explanation) => {
   const startPeer = () => {
     const three = startThree()

@@ -11,7 +11,7 @@ interface BreakingChange {
 
 export const breakingChanges: readonly BreakingChange[] = [
   {
-    change: 'other messages and maps under the same version',
+    change: 'messages and maps that change format without a version bump',
     edits: [
       {
         file: 'features/messages/delivery/registration.ts',
@@ -24,13 +24,13 @@ export const breakingChanges: readonly BreakingChange[] = [
     feature: 'shared map',
   },
   {
-    change: 'the next version of the row of a map',
+    change: 'a new version of the map row format',
     edits: [{ file: 'features/shared-map/format.ts', before: "'map-row', 1", after: "'map-row', 2" }],
     stage: 'upgrade of a',
     feature: 'start',
   },
   {
-    change: 'one more state of the record of a job',
+    change: 'a new state in job records',
     edits: [
       { file: 'features/jobs/record.ts', before: 'completed: 4 }', after: 'completed: 4, archived: 5 }' },
       { file: 'features/jobs/attempt.ts', before: "state: 'completed'", after: "state: 'archived'" },
@@ -40,7 +40,7 @@ export const breakingChanges: readonly BreakingChange[] = [
     feature: 'jobs',
   },
   {
-    change: 'the next version of the file of a map',
+    change: 'a new version of the map file format',
     edits: [
       { file: 'features/shared-map/format.ts', before: "'map-file', 1", after: "'map-file', 2" },
       // Let the modified build read version 1 as well, so that only the rollback encounters an unreadable file.

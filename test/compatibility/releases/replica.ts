@@ -17,7 +17,7 @@ export class Replica {
   readonly #waiting = new Map<number, Waiting>()
   #lastId = 0
 
-  /** @param bundle A result of `buildApplication`. */
+  /** @param bundle The path of a bundle built by `buildApplication`. */
   constructor(
     bundle: string,
     readonly setting: Setting,

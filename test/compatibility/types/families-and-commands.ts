@@ -17,7 +17,7 @@ declare const job: string
 export const anyNode: Gossip = gossip
 
 gossip.set(`lease:${job}`, 'mine', { ttlMs: 5000 })
-// @ts-expect-error -- a lease is a string
+// @ts-expect-error -- a lease must be a string
 gossip.set(`lease:${job}`, 1)
 // @ts-expect-error -- no such family
 gossip.set(`leese:${job}`, 'mine')
@@ -47,9 +47,9 @@ gossip.values$('leese:*')
 const jobs$ = of('j1')
 jobs$.pipe(map((id) => ({ key: `lease:${id}`, value: 'mine', ttlMs: 5000 }) as const)).subscribe(gossip.sink())
 jobs$.pipe(map((id) => ({ key: `lease:${id}`, value: undefined }) as const)).subscribe(gossip.sink())
-// @ts-expect-error -- a lease is a string
+// @ts-expect-error -- a lease must be a string
 jobs$.pipe(map((id) => ({ key: `lease:${id}`, value: 1 }) as const)).subscribe(gossip.sink())
-// @ts-expect-error -- without `as const` the key is any string
+// @ts-expect-error -- without `as const`, the key widens to string
 jobs$.pipe(map((id) => ({ key: `lease:${id}`, value: 'mine' }))).subscribe(gossip.sink())
 gossip.updates$.subscribe(gossip.sink())
 jobs$.subscribe(gossip.sink('lease:main', { ttlMs: 5000 }))

@@ -16,7 +16,7 @@ const cluster = new SimulatedCluster({ options: { schema } })
 export const simulated: GossipService<Values> = cluster.start('a')
 export const replayed: GossipService<Values> = replay(cluster, '')
 provideGossip({ feed$: clusterFeed(replayed, { keys: ['load', 'lease:*'] }) })
-// @ts-expect-error -- the schema wants a number
+// @ts-expect-error -- the schema requires a number
 simulated.set('load', 'high')
 
 export const { updates$ } = injectCluster<Values>()
@@ -26,7 +26,7 @@ export const bothSides: ClusterStreams<Values>[] = [simulated, injectCluster(sch
 export const untyped: ClusterStreams[] = [simulated, injectCluster(schema), injectCluster()]
 export type SharedPeers = [
   Expect<Equal<ObservedValueOf<ClusterStreams['peers$']>, ReadonlyMap<string, ClusterPeer>>>,
-  // @ts-expect-error -- an address is an object on a node, and a string in a page
+  // @ts-expect-error -- `address` is an object on a node, but a string in a browser client
   ClusterPeer['address'],
 ]
 

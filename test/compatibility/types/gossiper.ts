@@ -11,7 +11,7 @@ gossiper.on('update', (peer, key, value, expiresAt) => {
 })
 gossiper.on('new_peer', (peer: PeerState) => peer.port)
 gossiper.start((error, self) => [error?.message, self?.peer_name])
-// @ts-expect-error -- a port is needed
+// @ts-expect-error -- `port` is required
 export const nowhere = new Gossiper({ seeds: [] })
 
 export type Members = [

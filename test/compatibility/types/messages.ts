@@ -33,13 +33,13 @@ export type Checks = [
   Expect<Equal<typeof time$, Observable<number>>>,
 ]
 
-// @ts-expect-error the topic of a message takes no requests
+// @ts-expect-error a message topic doesn't accept requests
 typed.request('b', 'chat', 'hello')
-// @ts-expect-error the topic of a request takes no messages
+// @ts-expect-error a request topic doesn't accept messages
 checked.broadcast('price', 'tea')
 // @ts-expect-error the request needs a value
 typed.request('b', 'price')
-// @ts-expect-error the response is a number
+// @ts-expect-error the response must be a number
 typed.answer('price', (sku) => sku)
 // @ts-expect-error there is no such topic
 typed.of$('rumor')
@@ -51,7 +51,7 @@ counted.broadcast('chat', 'hello')
 counted.answer('echo', (count) => count.toFixed())
 export const count$ = counted.requestAny('echo', 'hello')
 export type Transformed = Expect<Equal<typeof count$, Observable<number>>>
-// @ts-expect-error that is the output
+// @ts-expect-error senders must pass the input type, not the output type
 counted.broadcast('chat', 5)
 
 // The NestJS service takes the same type argument as `createMessages`.

@@ -38,7 +38,7 @@ interface Values {
 const typed = createGossip<Values>({ cluster: 'orders' })
 typed.set('state', state)
 export type Typed = Expect<Equal<ReturnType<typeof typed.value<'state'>>, State | undefined>>
-// @ts-expect-error -- a load is a number
+// @ts-expect-error -- `load` must be a number
 typed.set('load', 'high')
 // @ts-expect-error -- no such key
 typed.set('laod', 1)
@@ -49,7 +49,7 @@ publish(untyped)
 publish(typed)
 publish(gossip)
 export const generic = <V extends object>(gossip: Gossip<V>): Gossip => gossip
-// @ts-expect-error -- a node with other types is still no substitute
+// @ts-expect-error -- a node with different value types isn't assignable
 export const other: Gossip<{ load: string }> = gossip
 
 export const json$ = untyped.updates$.pipe(
@@ -62,7 +62,7 @@ export type Untyped = Expect<Equal<typeof json$, Observable<Json | undefined>>>
 const dated = createGossip({ cluster: 'orders', schema: { at: z.string().transform((text) => new Date(text)) } })
 dated.set('at', '2027-01-05')
 export type Output = Expect<Equal<ReturnType<typeof dated.get<'at'>>, Date | undefined>>
-// @ts-expect-error -- that is the output
+// @ts-expect-error -- writers must pass the input type, not the output type
 dated.set('at', new Date())
 publish(dated)
 

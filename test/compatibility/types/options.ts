@@ -21,13 +21,13 @@ createGossip({
   advertise: process.env['POD_IP'],
   seeds: ['gossip.orders.svc.cluster.local:9000'],
 })
-// @ts-expect-error -- but for the cluster's name
+// @ts-expect-error -- the cluster name can't be undefined
 createGossip({ cluster: process.env['CLUSTER'] })
 
 const schema = { load: t.number }
 createGossip({ cluster: 'orders', schema })
 const atTimes = createGossip({ cluster: 'orders', schema: process.env['STRICT'] === undefined ? undefined : schema })
-// @ts-expect-error -- the same, at times: then values are any JSON
+// @ts-expect-error -- if the schema may be undefined, values can be any JSON
 atTimes.value('a', 'load') satisfies number | undefined
 declare const untyped: GossipOptions
 createGossip(untyped)
@@ -36,7 +36,7 @@ createGossip(typed).set('load', 0.5)
 export const wrapped = <S extends Record<string, t.Mixed>>(options: GossipOptions<S>): Gossip<ValuesOf<S>> =>
   createGossip(options)
 wrapped({ cluster: 'orders', schema }).set('load', 0.5)
-// @ts-expect-error -- a load is a number
+// @ts-expect-error -- `load` must be a number
 wrapped({ cluster: 'orders', schema }).set('load', 'a lot')
 
 type Absent<T> = { readonly [K in keyof T]: undefined }
@@ -57,7 +57,7 @@ nssocketTransport({ lookup })
 
 createGossip({ cluster: 'orders', port: process.env.PORT, seeds: process.env.SEEDS })
 createGossip({ cluster: 'orders', seeds: of(['a:9000']), limits: { maxPeers: undefined }, tuning: { fanout: 2 } })
-// @ts-expect-error -- it belongs in `limits`
+// @ts-expect-error -- `maxPeers` belongs in `limits`
 createGossip({ cluster: 'orders', maxPeers: 5 })
-// @ts-expect-error -- an internal setting has no option
+// @ts-expect-error -- internal settings aren't exposed as options
 createGossip({ cluster: 'orders', tuning: { probePhi: 1 } })

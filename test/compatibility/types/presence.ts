@@ -20,7 +20,7 @@ export type Checks = [
   Expect<Equal<typeof untyped, Presence>>,
 ]
 
-// @ts-expect-error the metadata fails validation
+// @ts-expect-error the metadata doesn't match the schema
 withZod.track('room', 'ada', { typing: 'yes' })
-// @ts-expect-error the same for an update
+// @ts-expect-error an update must match the schema too
 withZod.track('room', 'ada', { typing: true }).update({})

@@ -19,15 +19,15 @@ const schema = validator.shape
 export const gossip = createGossip({ cluster, schema })
 // @ts-expect-error -- a node needs a validator for each key
 createGossip({ cluster, schema: codec })
-// @ts-expect-error -- the same for Zod
+// @ts-expect-error -- a Zod object is rejected too
 createGossip({ cluster, schema: validator })
-// @ts-expect-error -- the same in NestJS
+// @ts-expect-error -- the NestJS module needs a validator for each key
 GossipModule.forRoot({ cluster, schema: codec })
-// @ts-expect-error -- the same in a simulation
+// @ts-expect-error -- a simulated cluster needs a validator for each key
 export const simulated = new SimulatedCluster({ options: { schema: codec } })
-// @ts-expect-error -- the same for a page
+// @ts-expect-error -- a browser client needs a validator for each key
 provideGossip({ url: '/feed', schema: codec })
-// @ts-expect-error -- the same for its signals
+// @ts-expect-error -- `injectCluster` needs a validator for each key
 injectCluster(codec)
 // @ts-expect-error -- messages need a validator for each topic
 createMessages(gossip, { schema: codec })
@@ -48,7 +48,7 @@ export type Checks = [
 
 declare const gossipBySchema: GossipService<Schema>
 declare const messagesBySchema: MessagesService<Schema>
-// @ts-expect-error -- the type of a schema does not stand for its values
+// @ts-expect-error -- the type argument must describe the values, not the schema
 gossipBySchema.set('size', 'large')
-// @ts-expect-error -- the same for messages
+// @ts-expect-error -- the type argument must describe the topics, not the schema
 messagesBySchema.broadcast('size', 'large')

@@ -32,7 +32,7 @@ flags.changes$.subscribe((change): string | undefined =>
   change.key === 'banner' && change.kind === 'set' ? change.value.trim() : undefined,
 )
 
-// @ts-expect-error the value fails validation
+// @ts-expect-error the value doesn't match the schema
 flags.set('beta', 'yes')
 // @ts-expect-error the key is not in the schema
 flags.get('gamma')
@@ -45,7 +45,7 @@ settings.set('size', 'large')
 export const isBeta = settings.get('beta')
 export const size = settings.get('size')
 export type Defaults = [Expect<Equal<typeof isBeta, boolean>>, Expect<Equal<typeof size, number | undefined>>]
-// @ts-expect-error that is the output
+// @ts-expect-error writers must pass the input type, not the output type
 settings.set('size', 5)
 
 export const beta$ = settings.changes$.pipe(ofKey('beta'))

@@ -29,21 +29,21 @@ export type AsCreateGossip = [
 ]
 
 differences(new SimulatedCluster<Values>({ options: { schema } }))
-// @ts-expect-error -- a column has no default duration
+// @ts-expect-error -- `columnMs` is required
 withCluster({}, () => undefined)
 
 withCluster<Values>({ columnMs: 1000 }, ({ cluster }) => {
   cluster.gossip('a').set('load', 1)
-  // @ts-expect-error -- a load is a number
+  // @ts-expect-error -- `load` must be a number
   cluster.gossip('a').set('load', 'high')
 })
 
 const typed = new SimulatedCluster({ options: { schema } })
-// @ts-expect-error -- a prepared cluster keeps its links
+// @ts-expect-error -- `link` can't be combined with an existing cluster
 withCluster({ cluster: typed, columnMs: 1000, link: { loss: 1 } }, () => undefined)
-// @ts-expect-error -- the schema of a prepared cluster gives the types
+// @ts-expect-error -- an existing cluster's schema determines the value types
 withCluster({ cluster: typed, columnMs: 1000 }, ({ cluster }) => cluster.gossip('a').set('load', 'high'))
-// @ts-expect-error -- and so does the schema of a new one
+// @ts-expect-error -- a new cluster's schema determines the value types
 withCluster({ options: { schema }, columnMs: 1000 }, ({ cluster }) => cluster.gossip('a').set('load', 'high'))
 
 const next = { options: { schema: { load: t.string } } }
@@ -53,5 +53,5 @@ export type OwnSchema = [
   Expect<Equal<typeof canaries, Gossip<{ readonly load: string }>[]>>,
   Expect<Equal<typeof worker, typeof bySchema>>,
 ]
-// @ts-expect-error -- without a schema of its own, a node has that of the cluster
+// @ts-expect-error -- a node without its own schema uses the cluster's
 export const mistyped: Gossip<{ readonly load: string }> = typed.start('e')

@@ -76,15 +76,15 @@ gossip.delete('load')
 gossip.set('laod', 0.3)
 // @ts-expect-error -- not a number
 gossip.set('load', '0.3')
-// @ts-expect-error -- none of the literals
+// @ts-expect-error -- not one of the allowed literals
 gossip.set('role', 'db')
-// @ts-expect-error -- the type that is written, not the one that travels
+// @ts-expect-error -- `set` takes the decoded type, not the encoded one
 gossip.set('since', '2000-01-01')
-// @ts-expect-error -- nothing is not a value; there is `delete`
+// @ts-expect-error -- `undefined` isn't a value; use `delete` instead
 gossip.set('load', undefined)
 gossip.set('load', 0.3, new Date())
 gossip.set('load', 0.3, { ttlMs: 10_000 })
-// @ts-expect-error -- the unit is part of the name
+// @ts-expect-error -- the option is called `ttlMs`
 gossip.set('load', 0.3, { ttl: 10 })
 // @ts-expect-error -- no such key
 gossip.delete('laod')
@@ -104,14 +104,14 @@ export type Read = [
 gossip.values$('laod')
 // @ts-expect-error -- no such key
 gossip.value('b', 'laod')
-// @ts-expect-error -- a snapshot is not for writing
+// @ts-expect-error -- the snapshot is read-only
 export const writable: Map<string, Peer> = gossip.peers
 
 // Writing from a stream.
 const sink = gossip.sink('load')
 export type Sink = Expect<Equal<typeof sink, Observer<number>>>
 of(0.1, 0.2).subscribe(sink)
-// @ts-expect-error -- a stream of texts cannot write a number
+// @ts-expect-error -- a stream of strings can't write to a number key
 of('high').subscribe(gossip.sink('load'))
 // @ts-expect-error -- no such key
 gossip.sink('laod')

@@ -40,7 +40,7 @@ gossip.set('anything', new Date())
 gossip.set('anything', () => 1)
 // @ts-expect-error -- not JSON
 gossip.set('anything', 10n)
-// @ts-expect-error -- a key is a string
+// @ts-expect-error -- keys must be strings
 gossip.set(5, 1)
 
 // Streams and snapshots.
@@ -54,13 +54,13 @@ export type Streams = [
 ]
 
 // Options.
-// @ts-expect-error -- the cluster's name is missing
+// @ts-expect-error -- the cluster name is required
 createGossip({})
 // @ts-expect-error -- no such option
 createGossip({ cluster: 'orders', prot: 9000 })
-// @ts-expect-error -- seeds are texts
+// @ts-expect-error -- seeds must be strings
 createGossip({ cluster: 'orders', seeds: [9000] })
-// @ts-expect-error -- a schema has codecs
+// @ts-expect-error -- a schema's values must be validators
 createGossip({ cluster: 'orders', schema: { load: 'number' } })
 createGossip({ cluster: 'orders', schema: { load: t.number }, tuning: { phiDistribution: 'exponential' } })
 
