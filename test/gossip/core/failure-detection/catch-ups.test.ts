@@ -7,8 +7,8 @@ import { lagTwice, measureRoundTrip } from '../support/round-trips.js'
 const silence = { merged$: NEVER, outcomes$: NEVER, probeMessages$: NEVER }
 
 test.each([
-  ['with each heartbeat', 1, '                    p-p-p-p-p-', '--n-n-n-n-'],
-  ['every 8 round trips if those are long', 250, 'p---p---p-', '----n---n-'],
+  ['on every heartbeat', 1, '                     p-p-p-p-p-', '--n-n-n-n-'],
+  ['every 8 round trips on a slow network', 250, 'p---p---p-', '----n---n-'],
 ])('catchUpWithPeers retries an unresponsive peer and its helpers %s', (_, roundTripMs, probes, helpRequests) =>
   inFramesOf(500, ({ state, scheduler, peers, network, hot, act, counts, see }) => {
     const { p } = peers('p', 'a', 'b', 'c')

@@ -18,15 +18,15 @@ const doubtsOf = ({ state, act, network }: Scene, p: Replica, exchanges: string,
 }
 
 test.each([
-  ['a reply in time as no failed probe', '                -r----', '------'],
-  ['a missing reply as unanswered', '                     ------', '--s---'],
-  ['a refusal as unanswered', '                           -x----', '-s----'],
-  ['an overdue refusal only once', '                      ----x-', '--s---'],
-  ['a failed connection as unreachable', '                -u----', '-u----'],
-  ['a connection that fails late as both', '              ----u-', '--s-b-'],
-  ['the reply of another process as unreachable', '       -o----', '-u----'],
-  ['its own digest as unreachable', '                     -e----', '-u----'],
-  ['a digest that it could not send as no failed probe', '-n----', '------'],
+  ['no failed probe for a timely reply', '                          -r----', '------'],
+  ['a missing reply as unanswered', '                               ------', '--s---'],
+  ['a refusal as unanswered', '                                     -x----', '-s----'],
+  ['a late refusal only once', '                                    ----x-', '--s---'],
+  ['a failed connection as unreachable', '                          -u----', '-u----'],
+  ['a late connection failure as both unanswered and unreachable', '----u-', '--s-b-'],
+  ['a reply from a different process as unreachable', '             -o----', '-u----'],
+  ['an echo of our own digest as unreachable', '                    -e----', '-u----'],
+  ["no failed probe for a digest that couldn't be sent", '          -n----', '------'],
 ])('recordProbeResults counts %s', (_, answer, expected) =>
   inFramesOf(125, (scene) => {
     const { p } = scene.peers('p')
@@ -133,10 +133,15 @@ describe('a reply with no new heartbeat', () => {
   }
 
   it.each([
-    ['to a probe ends the silence, and is no sample of the loss rate', 'probe', 'alive', ['alive', 100, false]],
-    ['to a probe revives a failed peer', 'probe', 'failed', ['alive', 100, false]],
-    ['to a probe does not revive a peer that left', 'probe', 'left', ['left', 400, false]],
-    ['to a round lowers the loss rate, and does not end the silence', 'peer', 'alive', ['alive', 400, true]],
-    ['to a round changes nothing if the peer has failed', 'peer', 'failed', ['failed', 400, false]],
+    [
+      "resets the silence if it acks a probe, and doesn't affect the loss rate",
+      'probe',
+      'alive',
+      ['alive', 100, false],
+    ],
+    ['revives a failed peer if it answers a probe', 'probe', 'failed', ['alive', 100, false]],
+    ["doesn't revive a peer that left, even if it answers a probe", 'probe', 'left', ['left', 400, false]],
+    ["only lowers the loss rate if it's part of a gossip round", 'peer', 'alive', ['alive', 400, true]],
+    ['from a failed peer changes nothing in a gossip round', 'peer', 'failed', ['failed', 400, false]],
   ] as const)('%s', (_, purpose, status, expected) => expect(repliedTo(purpose, status)).toEqual(expected))
 })

@@ -31,34 +31,34 @@ const failuresAfter = ({ state, scheduler, peers, receive }: Scene, marbles: str
 
 // prettier-ignore
 test.each([
-  ['fails 0.6 s after two nodes cannot connect to it',           'U----',
-                                                                 '---p-'],
-  ['fails 0.6 s after the second of them, however late that is', 'u-------U----',
-                                                                 '-----------p-'],
-  ['fails after 3 s if three nodes get no answer',               '3----------------',
-                                                                 '---------------p-'],
-  ['fails sooner when a confirmation arrives',                   '1-------3--------',
-                                                                 '---------------p-'],
-  ['fails at once if a confirmation arrives after those 3 s',    '1-----------------3-',
-                                                                 '------------------p-'],
-  ['gets the whole time again for a higher heartbeat',           '3---H----------------',
-                                                                 '-------------------p-'],
-  ['fails in spite of a heartbeat that does not refute',         '3-------o--------',
-                                                                 '---------------p-'],
-  ['does not fail if it refutes the suspicion in time',          '3-------------r--------------------',
-                                                                 '-----------------------------------'],
-  ['keeps its time although others have declared it failed',     '3ab-----------r--',
-                                                                 '-----------------'],
-  ['keeps its time although others have declared its crash',     'Uab--',
-                                                                 '---p-'],
-  ['does not fail if it leaves',                                 'U-l--',
-                                                                 '-----'],
+  ["is declared failed 0.6 s after two nodes can't connect to it",            'U----',
+                                                                              '---p-'],
+  ['is declared failed 0.6 s after a late second connection failure',         'u-------U----',
+                                                                              '-----------p-'],
+  ['is declared failed after 3 s if three nodes get no answer',               '3----------------',
+                                                                              '---------------p-'],
+  ['is declared failed sooner when a confirmation arrives',                   '1-------3--------',
+                                                                              '---------------p-'],
+  ["is declared failed immediately if it's confirmed after more than 3 s",    '1-----------------3-',
+                                                                              '------------------p-'],
+  ["gets a fresh timeout when it's suspected at a higher heartbeat",          '3---H----------------',
+                                                                              '-------------------p-'],
+  ['is declared failed if its heartbeat is too old to refute the suspicion',  '3-------o--------',
+                                                                              '---------------p-'],
+  ["isn't declared failed if it refutes the suspicion in time",               '3-------------r--------------------',
+                                                                              '-----------------------------------'],
+  ['gets the full timeout even if other nodes have declared it failed',       '3ab-----------r--',
+                                                                              '-----------------'],
+  ['gets the full crash timeout even if other nodes have declared it failed', 'Uab--',
+                                                                              '---p-'],
+  ["isn't declared failed if it leaves",                                      'U-l--',
+                                                                              '-----'],
 ])("a suspect %s", (_, reports, expected) => inFramesOf(200, (scene) => scene.see(failuresAfter(scene, reports), expected)))
 
 test.each([
-  ['two declarations end a suspicion', '3---aab-', '------p-'],
-  ['two declarations end a suspected crash', 'U-ab----', '---p----'],
-  ['declarations count only after a confirmation', '2ab---3-', '------p-'],
+  ['a suspect is declared failed once two peers have done so', '3---aab-', '------p-'],
+  ['an unreachable suspect is declared failed once two peers have done so', 'U-ab----', '---p----'],
+  ["peers' failure declarations only count once the suspicion is confirmed", '2ab---3-', '------p-'],
 ])('when round trips are long, %s', (_, reports, expected) =>
   inFramesOf(1000, (scene) => {
     measureRoundTrip(scene.state.roundTrips, 2000)
@@ -67,8 +67,8 @@ test.each([
 )
 
 test.each([
-  ['6 s with one reporter', '1', 6000],
-  ['4.1 s with two reporters', '2', 4108],
+  ['6 s if one node suspects it', '1', 6000],
+  ['4.1 s if two nodes suspect it', '2', 4108],
 ])('a peer that has already been silent for 10 s is declared failed after %s', (_, reporters, afterMs) =>
   inFramesOf(10_000, (scene) => {
     const waitedMs$ = failuresAfter(scene, `-${reporters}`).pipe(map(() => Math.round(scene.scheduler.now() - 10_000)))
@@ -77,8 +77,8 @@ test.each([
 )
 
 test.each([
-  ['does not fail by one report', '1', '-------------------------'],
-  ['fails by three reports', '     3', '---p---------------------'],
+  ["isn't declared failed on a single report", '1', '-------------------------'],
+  ['is declared failed on three reports', '     3', '---p---------------------'],
 ])('a suspect whose heartbeats keep arriving %s', (_, reports, expected) =>
   inFramesOf(1000, (scene) => {
     scene.see(failuresAfter(scene, reports), expected)

@@ -70,11 +70,11 @@ describe('after a failed probe, probeIndirectly', () => {
 
   // Columns: the helpers' results, p's answer over our own new connection, and when we give up.
   test.each([
-    ['gives up after 1 s, even if phi falls meanwhile', '           ----------', '----', '--------n-'],
-    ['is content with the ack of a helper', '                       ---k------', '----', '----------'],
-    ['is content with an ack over its own new connection', '        ----------', '---r', '----------'],
-    ['ignores acks of outsiders, and about other generations', '    --s-g-----', '----', '--------n-'],
-    ['waits although no helper can connect, as long as it can', '   -abc------', '----', '--------a-'],
+    ['gives up after 1 s, even if phi drops in the meantime', '     ----------', '----', '--------n-'],
+    ['succeeds if a helper gets an ack', '                          ---k------', '----', '----------'],
+    ['succeeds if it gets an ack over its own new connection', '    ----------', '---r', '----------'],
+    ['ignores acks from outsiders or about other generations', '    --s-g-----', '----', '--------n-'],
+    ['keeps waiting if only the helpers fail to connect', '         -abc------', '----', '--------a-'],
     ['gives up as soon as neither it nor the helpers can connect', '-ab-c-----', '--u-', '----a-----'],
   ])('%s', (_, results, own, expected) =>
     inFramesOf(125, (scene) => {
@@ -97,8 +97,8 @@ describe('after a failed probe, probeIndirectly', () => {
     }))
 
   test.each([
-    ['1 s after a few slow replies', 4, '  --n------'],
-    ['8 round trips if most are slow', 6, '--------n'],
+    ['1 s if only a few replies were slow', 4, '    --n------'],
+    ['8 round trips if most replies were slow', 6, '--------n'],
   ])('waits for unresponsive helpers for %s', (_, slowReplies, expected) =>
     inFramesOf(500, (scene) => {
       for (let i = 0; i < 10; i++) measureRoundTrip(scene.state.roundTrips, i < slowReplies ? 500 : 1)
@@ -117,10 +117,10 @@ describe('a helper for an indirect probe', () => {
   // Columns: the incoming requests, p's answer, and what the helper sends. In the last column, p is a probe, and k
   // (ack) and u (unreachable) are results sent to a requester.
   test.each([
-    ['tells the ack', '                                        a-----------', '--r', '        p-k---------'],
-    ['shares one probe, and probes again after its result', '  ab-----a----', '--u', '        p-(uu)-p-u--'],
-    ['says nothing if the peer is silent for 1 s', '           a-----------', '-----------r', 'p-----------'],
-    ['probes again for a request after its probe is overdue', 'a--------b--', '-----------r', 'p--------p-k'],
+    ['relays the ack to the requester', '                         a-----------', '--r', '        p-k---------'],
+    ['shares one probe among requests until it has a result', '   ab-----a----', '--u', '        p-(uu)-p-u--'],
+    ['reports nothing if the peer is silent for 1 s', '           a-----------', '-----------r', 'p-----------'],
+    ['probes again for a new request once its probe is overdue', 'a--------b--', '-----------r', 'p--------p-k'],
   ])('%s', (_, requests, answer, expected) =>
     inFramesOf(100, ({ state, scheduler, peers, receive, network, see }) => {
       peers('p')

@@ -53,7 +53,7 @@ describe('silent peers', () => {
   test.each([
     ['32 of 100', 100, 0, 32],
     ['all 4 of 4', 4, 0, 4],
-    ['2 of 20 beside 79 others, which share the work', 20, 79, 2],
+    ['2 of 20 when 79 other peers share the work', 20, 79, 2],
   ])('are sampled for probing on each heartbeat: %s', (_, silent, others, count) =>
     inFramesOf(5000, ({ state, peers, act, hot, counts, see }) => {
       peers(...names(silent))

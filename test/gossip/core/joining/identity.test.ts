@@ -29,14 +29,14 @@ const deltas = (...all: readonly Partial<Delta>[]) =>
 
 describe("gossip about a node's own name", () => {
   test.each<[string, Partial<Delta>, string]>([
-    ['is ignored if it is an equal echo', {}, '--'],
-    ['is ignored if it is an older echo', { heartbeat: 3, senderMaxVersion: 1 }, '--'],
-    ['is ignored if it calls this node failed', { status: 'failed' }, '--'],
-    ['is ignored if it shows a resync, with its goal as the gc version', { senderMaxVersion: 1, gcVersion: 5 }, '--'],
+    ['is ignored if it echoes the current state', {}, '--'],
+    ['is ignored if it echoes an older state', { heartbeat: 3, senderMaxVersion: 1 }, '--'],
+    ['is ignored if it reports this node as failed', { status: 'failed' }, '--'],
+    ["is ignored if its GC version is just a resync's goal", { senderMaxVersion: 1, gcVersion: 5 }, '--'],
     ['is ignored if it is about an earlier process', { generation: 1, heartbeat: 99, senderMaxVersion: 99 }, '--'],
     ['raises the generation if it has a higher heartbeat', { heartbeat: 11 }, 'r-'],
     ['raises the generation if it has a higher max version', { senderMaxVersion: 6 }, 'r-'],
-    ['raises the generation if it has a higher gc version', { gcVersion: 6 }, 'r-'],
+    ['raises the generation if it has a higher GC version', { gcVersion: 6 }, 'r-'],
   ])('%s', (_, parts, expected) => {
     for (const form of ['delta', 'row']) {
       inFramesOf(1, (scene) => {
@@ -52,11 +52,11 @@ describe("gossip about a node's own name", () => {
   // h: a heartbeat that this node never reached, g: a later generation at its address, 2: two later generations in one
   // message, l: the node leaves.
   test.each([
-    ['raises the generation at most three times a minute', '        hhhhh---hh-', 'rrr-----rr-'],
-    ['stops the node at the fourth later generation in a minute', ' gggg', '       rrrc'],
-    ['never stops the node at three later generations a minute', '  g--g--g--g-', 'r--r--r--r-'],
-    ['raises the generation once for one message', '                2', '          r'],
-    ['changes nothing after the node has left', '                   lhg--------', '-----------'],
+    ['raises the generation at most three times a minute', '         hhhhh---hh-', 'rrr-----rr-'],
+    ['stops the node on the fourth later generation in a minute', '  gggg', '       rrrc'],
+    ["doesn't stop the node at three later generations per minute", 'g--g--g--g-', 'r--r--r--r-'],
+    ['raises the generation only once per message', '                2', '          r'],
+    ['changes nothing after the node has left', '                    lhg--------', '-----------'],
   ])('%s', (_, gossip, expected) =>
     inFramesOf(7500, (scene) => {
       const { own } = scene.state
@@ -91,11 +91,11 @@ describe("a later process using this node's name at another address", () => {
   }
 
   test.each([
-    ['is replaced after 12 s if its heartbeat does not rise', '   ssssss----------------', '----r-----------------'],
-    ['is replaced if its heartbeat rises only at first', '        shhsss----------------', '----r-----------------'],
-    ['is replaced if peers report it as failed', '                sfffff----------------', '----r-----------------'],
-    ['is watched longer while its heartbeat rises', '             shhhh-----------------', '--------r-------------'],
-    ['keeps the name if its heartbeat rises for a minute', '      shhhhhhhhhhhhhhhhhhhh-', '--------------------c-'],
+    ['is replaced after 12 s if its heartbeat stalls', '       ssssss----------------', '----r-----------------'],
+    ['is replaced if its heartbeat only advances briefly', '   shhsss----------------', '----r-----------------'],
+    ['is replaced if peers report it as failed', '             sfffff----------------', '----r-----------------'],
+    ['is watched for longer while its heartbeat advances', '   shhhh-----------------', '--------r-------------'],
+    ['keeps the name if its heartbeat advances for a minute', 'shhhhhhhhhhhhhhhhhhhh-', '--------------------c-'],
   ])('%s', (_, gossip, expected) =>
     inFramesOf(3000, (scene) => scene.see(watching(scene, gossip).reports$, expected, reports)),
   )

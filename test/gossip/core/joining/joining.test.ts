@@ -11,13 +11,13 @@ const own = { ...addressOf('me'), isOwn: true }
 
 // Columns: the seeds, how the seed `s` answers, and when the node joins.
 test.each<[string, SeedAddress[], string, string]>([
-  ['at once if it is its only seed', [own], '                                    -', '(j|)'],
-  ['after 3 s if DNS may show more seeds', [{ ...own, name: 'dns' }], '          -', '---(j|)'],
-  ['after 3 s if the other seed is joining too', [own, addressOf('s')], '        j', '---(j|)'],
-  ['at a closed port of its machine', [own, { ...addressOf('s'), isLocal: true }], 'u', '-(j|)'],
-  ['after 10 s of failed attempts at another machine', [own, addressOf('s')], '  u', '-----------(j|)'],
-  ['never if a seed refuses it', [own, addressOf('s')], '                        x', '--------------------'],
-  ['never if it is none of its seeds', [addressOf('s')], '                       u', '--------------------'],
+  ['bootstraps immediately if the only seed is itself', [own], '-', '(j|)'],
+  ['bootstraps after 3 s if DNS may list more seeds', [{ ...own, name: 'dns' }], '-', '---(j|)'],
+  ['bootstraps after 3 s if the other seed is also joining', [own, addressOf('s')], 'j', '---(j|)'],
+  ["bootstraps once a local seed's port is closed", [own, { ...addressOf('s'), isLocal: true }], 'u', '-(j|)'],
+  ['bootstraps after a remote seed is unreachable for 10 s', [own, addressOf('s')], 'u', '-----------(j|)'],
+  ["doesn't bootstrap if a seed refuses it", [own, addressOf('s')], 'x', '--------------------'],
+  ["doesn't bootstrap if it isn't one of its own seeds", [addressOf('s')], 'u', '--------------------'],
 ])('a node %s', (_, seeds, answer, expected) =>
   inFramesOf(1000, ({ state, scheduler, hot, network, see }) => {
     state.seeds.replace(seeds, 0)
@@ -35,8 +35,8 @@ test.each<[string, SeedAddress[], string, string]>([
 // Columns: when a certificate is rejected, and when the node joins. The next attempt always starts before the failed
 // dial is reported.
 test.each([
-  ['never while each of its dials fails at a certificate', 'xxxxxxxxxxxxxxxxxxxx', '--------------------'],
-  ['10 s after the last refusal of an unreachable seed', '  xxxxx', '               ---------------(j|)'],
+  ["doesn't bootstrap while its dials fail on certificate errors", 'xxxxxxxxxxxxxxxxxxxx', '--------------------'],
+  ['bootstraps 10 s after an unreachable seed last refused it', 'xxxxx', '---------------(j|)'],
 ])('a busy node %s', (_, refusals, expected) =>
   inFramesOf(1000, ({ state, scheduler, hot, act, network, see }) => {
     state.seeds.replace([own, addressOf('s')], 0)
@@ -65,9 +65,9 @@ describe('a node that finds a running cluster', () => {
   }
 
   test.each([
-    ['with the reply of a member', '              -n-r-', '---(j|)', '---|'],
-    ['when it has asked again for further peers', '-m-r-', '---(j|)', '-p-|'],
-    ['when it has the values that existed then', ' -c-r-v-r', '-------(j|)', '-------|'],
+    ['once a joined member replies', '                      -n-r-', '---(j|)', '---|'],
+    ['only after asking again if there may be more peers', '-m-r-', '---(j|)', '-p-|'],
+    ['only after copying the values that already existed', '-c-r-v-r', '-------(j|)', '-------|'],
   ])('joins %s', (_, arrivals, expected, requests) =>
     inFramesOf(10, ({ state, scheduler, receive, see }) => {
       const merged$ = receive(arrivals, messages).pipe(tap((merged) => recordJoinProgress(state, merged)))

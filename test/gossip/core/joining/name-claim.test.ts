@@ -7,9 +7,9 @@ import { inFramesOf, like, refusal, rumor } from '../support/scene.js'
 // Messages: e is gossip about an earlier process at h, and m is a message from a different node at h.
 // Actions: h is a probe of that host, and t is the node taking over the name.
 test.each([
-  ['after 4.25 s without an answer', '     e-e-----', '---', 'hhhhhhhhhhhhhhhhht--'],
-  ['as soon as nobody listens there', '    e-------', '--u', 'hht-----------------'],
-  ['as soon as another node lives there', 'e--m--e-', '---', 'hhht----------------'],
+  ['after 4.25 s without an answer', '          e-e-----', '---', 'hhhhhhhhhhhhhhhhht--'],
+  ['as soon as that address is unreachable', '  e-------', '--u', 'hht-----------------'],
+  ['as soon as another node has that address', 'e--m--e-', '---', 'hhht----------------'],
 ])('a node takes over its name from an earlier process %s', (_, messages, answer, expected) =>
   inFramesOf(250, ({ state, scheduler, receive, network, see }) => {
     const { ask, asked$ } = network({ h: answer })
@@ -20,9 +20,9 @@ test.each([
 )
 
 test.each([
-  ['that nobody knows yields to an earlier process', false, -1, '-y-'],
-  ['that others know yields to a later process', true, 1, '      -y-'],
-  ['that others know keeps it from an earlier one', true, -1, '  ---'],
+  ['a new node yields to an earlier process', false, -1, '-y-'],
+  ['an established node yields to a later process', true, 1, '-y-'],
+  ["an established node doesn't yield to an earlier process", true, -1, '---'],
 ])('when its name is refused, %s', (_, isEstablished, later, expected) =>
   inFramesOf(100, ({ state, act, network, see }) => {
     state.claim.isEstablished = isEstablished

@@ -11,8 +11,8 @@ const searching = ({ state, scheduler, hot, network }: Scene, seeds: string, ans
 }
 
 test.each([
-  ['every 100 ms while they are silent', '--', 's---s---s-'],
-  ['at once while their ports are closed', '-u', 'sss-------'],
+  ["every 100 ms while the seeds don't answer", '--', 's---s---s-'],
+  ["immediately if a seed's port is closed", '-u', 'sss-------'],
 ])('a node that knows no members tries the next seed %s', (_, answer, expected) =>
   inFramesOf(25, (scene) => scene.see(searching(scene, 'abc', answer), expected)),
 )

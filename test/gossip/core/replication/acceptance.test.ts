@@ -28,7 +28,7 @@ describe('gossip about a peer', () => {
     ['that is alive is accepted', {}, false],
     ['that failed less than `failedGraceMs` ago is accepted', failedFor(graceMs - 1), false],
     ['that failed `failedGraceMs` ago is ignored', failedFor(graceMs), true],
-    ['that left long ago is accepted, if this node knows the peer', { status: 'left', ageMs: graceMs }, false],
+    ['that left long ago is accepted if this node knows the peer', { status: 'left', ageMs: graceMs }, false],
   ])('%s', (_, life, isPassedOver) => {
     const { state } = node()
     expect(isLongGone(state, row(life), 'p')).toBe(isPassedOver)
@@ -98,9 +98,9 @@ describe('an unknown peer', () => {
 
 describe("a known peer's generation", () => {
   it.each<[string, number, boolean]>([
-    ['is accepted if it is the known one', knownGeneration, true],
-    ['is accepted if it is later', laterGeneration, true],
-    ['is ignored if it is earlier', knownGeneration - 1, false],
+    ["is accepted if it's the current one", knownGeneration, true],
+    ["is accepted if it's newer", laterGeneration, true],
+    ["is ignored if it's older", knownGeneration - 1, false],
     ['is ignored if it is more than 100 years ahead', farAhead, false],
   ])('%s', (_, generation, isTaken) => {
     const { state } = node()

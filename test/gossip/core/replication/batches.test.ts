@@ -38,22 +38,22 @@ const sentBy$ = ({ hot, scheduler }: VirtualTime, role: 'collector' | 'relay', h
 
 // prettier-ignore
 test.each([
-  ['collector', 'sends the first hand-over at once, and the next ones together',
+  ['collector', 'sends the first hand-over immediately, and batches the following ones',
     '-ab-o---',
     '-a----x-'],
-  ['collector', 'sends nothing of an unknown writer',
+  ['collector', "doesn't send writes from an unknown writer",
     '-w------',
     '--------'],
-  ['relay', 'does not wait',
+  ['relay', 'forwards batches without waiting',
     '-ab-o---',
     '-ab-o---'],
-  ['relay', 'forwards a write that an exchange has brought before the batch',
+  ['relay', 'forwards a batched write even if an exchange delivered it first',
     '-e-b----',
     '---b----'],
-  ['relay', 'forwards a write after a gap as soon as the gap is closed',
+  ['relay', 'holds a write that follows a gap, and forwards it once the gap is filled',
     '-b--e---',
     '----b---'],
-  ['relay', 'forwards nothing of an unknown collector',
+  ['relay', "doesn't forward batches from an unknown collector",
     '-u------',
     '--------'],
 ] as const)('a %s %s', (role, _, heard, sent) =>

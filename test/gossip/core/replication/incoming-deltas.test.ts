@@ -45,30 +45,42 @@ const entries = [set(1, 'k')]
 const write = (name: string, parts = {}) => ({ deltas: [delta({ name, entries, ...parts })] })
 
 test.each<[string, Arrival, string]>([
-  ['a sender introduces itself', rumor('new', write('new')), 'new introduced, new written'],
-  ['a reply introduces any peer', { ...reply('b', write('new')), request }, 'new introduced, new written'],
+  ['an unknown sender can introduce itself', rumor('new', write('new')), 'new introduced, new written'],
+  ['a reply can introduce any peer', { ...reply('b', write('new')), request }, 'new introduced, new written'],
   [
-    'a later generation replaces a peer',
+    'a later generation replaces the known one',
     rumor('b', write('p', { generation: generationAt(1) })),
     'p introduced, p written',
   ],
   ['an earlier generation is ignored', rumor('b', write('p', { generation: generationAt(-1) })), ''],
-  ['a peer recovers before its writes', rumor('b', write('f', { heartbeat: 2 })), 'f recovered, f written'],
-  ['a peer leaves after its writes', rumor('b', write('p', { status: 'left' })), 'p written, p left'],
-  ['a row introduces no peer', digest('b', { rows: [row({ name: 'new' })] }), ''],
-  ['a row only reports a failure', digest('b', { rows: [row({ status: 'failed' })] }), 'p reported-failed'],
+  [
+    "a peer's recovery is emitted before its writes",
+    rumor('b', write('f', { heartbeat: 2 })),
+    'f recovered, f written',
+  ],
+  ["a peer's departure is emitted after its writes", rumor('b', write('p', { status: 'left' })), 'p written, p left'],
+  ["a digest row doesn't introduce a peer", digest('b', { rows: [row({ name: 'new' })] }), ''],
+  [
+    'a digest row that says a peer has failed only counts as a report',
+    digest('b', { rows: [row({ status: 'failed' })] }),
+    'p reported-failed',
+  ],
 ])('%s', (_, arrival, changes) => expectMerged(arrival, (merged) => inWords(merged.changes), changes))
 
 test.each<[string, Arrival, string]>([
-  ['in a rumor are news', rumor('b', write('p')), 'p written'],
-  ['from their writer are news', deltas('p', write('p')), 'p written'],
+  ['in a rumor count as news to pass on', rumor('b', write('p')), 'p written'],
+  ['received directly from their writer count as news to pass on', deltas('p', write('p')), 'p written'],
   [
-    'in the reply that checks a rumor are news',
+    'in a reply that verifies a rumor count as news to pass on',
     { ...reply('b', write('p')), request: { ...request, isForRumor: true } },
     'p written',
   ],
-  ['from another node are no news', deltas('b', write('p')), ''],
-  ['in a cut delta of their writer are no news', deltas('p', write('p', { toVersion: 1, senderMaxVersion: 9 })), ''],
+  ["in a delta from a third node aren't passed on", deltas('b', write('p')), ''],
+  [
+    "in a truncated delta from their writer aren't passed on",
+    deltas('p', write('p', { toVersion: 1, senderMaxVersion: 9 })),
+    '',
+  ],
 ])('writes %s', (_, arrival, news) => expectMerged(arrival, (merged) => inWords(merged.news), news))
 
 test("a delta about this node's own name is passed on in aboutOwnName instead of being merged", () =>
@@ -78,9 +90,9 @@ test("a delta about this node's own name is passed on in aboutOwnName instead of
   ]))
 
 test.each<[string, Request, number, boolean]>([
-  ['a round that introduces 3 peers shows', request, 3, true],
-  ['a round that introduces 4 peers does not show', request, 4, false],
-  ['a probe does not show', { ...request, purpose: 'probe' }, 0, false],
+  ["true for a round's reply that introduces 3 peers", request, 3, true],
+  ["false for a round's reply that introduces 4 peers", request, 4, false],
+  ['false for the reply to a probe', { ...request, purpose: 'probe' }, 0, false],
 ])('hasAllPeers is %s', (_, answered, length, expected) => {
   const introductions = Array.from({ length }, (_, i) => delta({ name: `new${i}` }))
   expectMerged(

@@ -146,25 +146,25 @@ describe('an unanswered pull', () => {
 
   // prettier-ignore
   it.each([
-    ['times out, is repeated at the address of the source, and is then given up',
+    ["times out, is retried once at the source's address, and is then abandoned",
       'a-------------------------|',
       'a---------A---------------|'],
-    ['goes to another source as soon as it is late',
+    ["switches to another source as soon as it's overdue",
       'a-b---2-------------------|',
       'a---b---------------------|'],
-    ['goes to a source that announces the writes later, and stays there although the silent one announces them again',
+    ['switches to a source that appears later, even if the silent one announces the writes again',
       'a-----ba-----2------------|',
       'a-----b-------------------|'],
-    ['is not repeated if its answer arrives late',
+    ["isn't retried if its answer arrives late but before the timeout",
       'a--------1----------------|',
       'a-------------------------|'],
-    ['is not repeated a second time if its answer arrives after the timeout',
+    ["isn't retried a second time if its answer arrives after the timeout",
       'a-----------1-------------|',
       'a---------A---------------|'],
-    ['is not ended by the answer of another node',
+    ["isn't completed by an answer from a different node",
       'a-o-----------------------|',
       'a---------A---------------|'],
-    ['of any use is given up at once, until the next announcement',
+    ['is abandoned until the next announcement if the source responds with nothing new',
       'a-e-----------b-2---------|',
       'a-------------b-----------|'],
   ])('%s', (_, arriving, expected) =>
@@ -181,10 +181,10 @@ describe('an unanswered pull', () => {
 
   // prettier-ignore
   it.each([
-    ['times out after eight round trips of a slow network',
+    ['times out after eight round trips on a slow network',
       '-----------------------------------------|',
       'a---------------------------------------A-'],
-    ['times out sooner if that network recovers meanwhile',
+    ['times out sooner if a slow network recovers in the meantime',
       '---------------f-------------------------|',
       'a-------------------A---------------------'],
   ])('%s', (_, recovery, expected) =>

@@ -55,16 +55,23 @@ const contentOf = (sent: Outgoing): string => {
   return sent.kind === 'reply' ? `answer ${content}` : content
 }
 
+// Legend for the marble diagrams below, in which each frame lasts 1 ms:
+// - `writes`: each letter writes that key. Uppercase keys have large values, and a target's first credit covers two.
+// - `pulls`: each digit is a pull for the writes after that version.
+// - `pushed`: each character is one message. Unless the test maps it to something else, a letter is a push of that key,
+//   and a digit announces that version without its writes.
+
 describe('pushLocalWrites', () => {
+  // Each row gives the number of peers, the writes, and the pushes to the first peer. x carries both b and c.
   // prettier-ignore
   it.each([
-    ['each write at once and only once', 1,
+    ['sends each write immediately, and only once', 1,
       '-abc--d-------e',
       '-abc--d-------e'],
-    ['less often to more peers, and collects the writes in between', 3,
+    ['pushes less often when there are more peers, buffering the writes in between', 3,
       '-abc--d-------e',
       '-a--x--d------e'],
-    ['at least once in `rumorDelayMs`', 30,
+    ['buffers writes for at most `rumorDelayMs`', 30,
       '-abc--d-------e',
       '-a---x---d----e'],
   ])('%s', (_, peers, writes, pushed) =>
@@ -148,10 +155,11 @@ describe('a push target that has run out of credit', () => {
 })
 
 describe('the answer to a pull', () => {
+  // Each row gives the window, the answer's messages, and the keys in c. a and b have `hasMore` set, and c and y don't.
   // prettier-ignore
   it.each([
-    ['takes several messages if the window allows it, one in each turn', 60_000, '-abc', 'EF'],
-    ['ends with the window, so that the peer pulls the rest', 32_000, '-ay-', ''],
+    ['spans several messages if the window allows, one per event loop turn', 60_000, '-abc', 'EF'],
+    ['stops when the window is full, leaving the peer to pull the rest', 32_000, '-ay-', ''],
   ])('%s', (_, windowBytes, answered, last) =>
     inVirtualTime((time) => {
       const { sent$ } = writer(time, { writes: '(ABCDEF)', pulls: '-0', windowBytes, settings: { maxMessageBytes: 16_384 } })
@@ -182,19 +190,19 @@ test('after congestion, a node publishes 1,000 queued writes per event loop turn
 describe('throttleWrites', () => {
   // prettier-ignore
   it.each([
-    ['wait after a round of cut answers, and go out when the target stops pulling', 1,
+    ['queues writes after a round of truncated answers, and releases them when the target stops pulling', 1,
       '(ABCDEFGH)--x-y---------',
       '-0-1-2-3-4--------------',
       '0-----------1-2----0----'],
-    ['go out one window ahead of the pulls, until the target has caught up', 1,
+    ['releases writes one window ahead of the pulls until the target catches up', 1,
       '(ABCDEFG)-XY------------',
       '-0-1-2-3-4---5-6-7-8----',
       '0---------12---1-0------'],
-    ['do not wait for a target that pulls for less than a round', 1,
+    ["doesn't queue writes for a target that pulls for less than a round", 1,
       '(ABCDEFGH)--x-y---------',
       '---0-1-2-3--------------',
       '0-----------------------'],
-    ['do not wait for one slow target of two', 2,
+    ["doesn't queue writes when only one of two targets is slow", 2,
       '(ABCDEFGH)--x-y---------',
       '-0-1-2-3-4--------------',
       '0-----------------------'],

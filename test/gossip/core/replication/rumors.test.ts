@@ -47,19 +47,19 @@ const suspect = (peer: Replica): void => {
 describe('a rumor', () => {
   // prettier-ignore
   it.each<[string, Rumor['topic'], string, string]>([
-    ['that is urgent goes out at once, and three times in all', 'urgent',
+    ['that is urgent is pushed immediately, and three times in total', 'urgent',
       '-a---------',
       '-a-a-a-----'],
-    ['waits for the next push of the others, and shares their message', 'urgent',
+    ['waits for the next scheduled push, and shares its message with other rumors', 'urgent',
       '-ab--------',
       '-a-x-x-b---'],
     ['that is heard again gets three more pushes', 'urgent',
       '-a--a------',
       '-a-a-a-a-a-'],
-    ['about a status waits, and is repeated four times as slowly', 'status',
+    ['about a status is buffered first, and repeated at four times the usual interval', 'status',
       '-a------------------',
       '---a-------a-------a'],
-    ['about a status is repeated more slowly the more of them wait', 'status',
+    ['about a status is repeated less often when more status rumors are queued', 'status',
       'ab---------------------------------',
       '--x---------------x---------------x'],
   ])('%s', (_, topic, heard, pushed) =>
@@ -152,8 +152,8 @@ describe('suspicions in rumors', () => {
 })
 
 test.each([
-  ['a large cluster starts an additional round after twelve delays', 40, '24ms j'],
-  ['a small cluster starts no additional round', 0, ''],
+  ['a large cluster starts an extra round after 12 times `rumorDelayMs`', 40, '24ms j'],
+  ["a small cluster doesn't start an extra round", 0, ''],
 ])('a node that joins %s', (_, others, rounds) =>
   inVirtualTime((time) => {
     time.expectObservable(roundAfterJoin(time.hot('j'), node(time, {}, others).state, time.scheduler)).toBe(rounds)
@@ -163,16 +163,22 @@ test.each([
 const written = { name: 'a', entries: [set(1, 'k')] }
 
 test.each<[string, object, number, Partial<Settings>, string[]]>([
-  ['a join as urgent', { name: 'new' }, 0, {}, ['urgent']],
-  ['a departure as urgent', { name: 'a', status: 'left' }, 0, {}, ['urgent']],
-  ['no write in a small cluster without a broken link', written, 0, {}, []],
-  ['no write in a large cluster', written, 40, {}, []],
-  ['the write of a new peer in a large cluster as a join', written, 40, { rumorDelayMs: 20 }, ['join']],
-  ['a join in a large cluster as a join', { name: 'new' }, 40, {}, ['join']],
-  ['a departure in a large cluster as urgent', { name: 'a', status: 'left' }, 40, {}, ['urgent']],
-  ['no write if `rumorFanout` is 0', written, 0, { rumorFanout: 0 }, []],
-  ['a refutation even if `rumorFanout` is 0', { name: 'suspect', heartbeat: 51 }, 0, { rumorFanout: 0 }, ['status']],
-  ['no failure', { name: 'a', status: 'failed' }, 0, {}, []],
+  ['spreads a join in a small cluster as urgent', { name: 'new' }, 0, {}, ['urgent']],
+  ['spreads a departure in a small cluster as urgent', { name: 'a', status: 'left' }, 0, {}, ['urgent']],
+  ['ignores a write in a small cluster with no broken links', written, 0, {}, []],
+  ['ignores a write in a large cluster', written, 40, {}, []],
+  ["spreads a new peer's write in a large cluster as a join", written, 40, { rumorDelayMs: 20 }, ['join']],
+  ['spreads a join in a large cluster with the join topic', { name: 'new' }, 40, {}, ['join']],
+  ['spreads a departure in a large cluster as urgent', { name: 'a', status: 'left' }, 40, {}, ['urgent']],
+  ['ignores a write if `rumorFanout` is 0', written, 0, { rumorFanout: 0 }, []],
+  [
+    'spreads a refutation even if `rumorFanout` is 0',
+    { name: 'suspect', heartbeat: 51 },
+    0,
+    { rumorFanout: 0 },
+    ['status'],
+  ],
+  ["doesn't spread a failure that another node declared", { name: 'a', status: 'failed' }, 0, {}, []],
 ])('rumorsOfNews %s', (_, parts, others, settings, topics) =>
   inVirtualTime((time) => {
     const { state } = node(time, settings, others)

@@ -79,8 +79,8 @@ test('an idle node skips a round if its peer has just started an exchange, but n
   }))
 
 test.each([
-  ['keeps its few contacts while they reply', 'replied', 4, 7],
-  ['replaces each contact that is late', 'late', 18, 24],
+  ['sticks to a few partners as long as they reply', 'replied', 4, 7],
+  ['replaces every partner that is late to reply', 'late', 18, 24],
 ])('over 24 rounds with 100 peers, a node %s', (_, kind, least, most) => {
   const contacted = new Set<string>()
   inVirtualTime(({ scheduler }) => {

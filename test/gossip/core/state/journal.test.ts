@@ -39,31 +39,27 @@ test('the journal emits one `peers` effect per step, after all the other effects
 describe('an ongoing problem is reported once a minute', () => {
   it.each<[string, readonly CoreDiagnostic[], readonly boolean[]]>([
     [
-      'for a sender that repeats an error over new connections',
+      'even if the sender repeats the error over new connections',
       [refused('10.0.0.1:41000', 'not JSON'), refused('10.0.0.1:41001', 'not JSON')],
       [true, false],
     ],
     [
-      'for a sender of invalid data of different sizes',
+      'even if the size of the invalid data varies',
       [
         refused('10.0.0.1:41000', '5 characters that are not JSON'),
         refused('10.0.0.1:41000', '81 characters that are not JSON'),
       ],
       [true, false],
     ],
+    ['per kind of error', [refused('10.0.0.1:41000', 'not JSON'), refused('10.0.0.1:41000', 'too deep')], [true, true]],
+    ['per sender', [refused('10.0.0.1:41000', 'not JSON'), refused('10.0.0.2:41000', 'not JSON')], [true, true]],
     [
-      'for each kind of error',
-      [refused('10.0.0.1:41000', 'not JSON'), refused('10.0.0.1:41000', 'too deep')],
-      [true, true],
-    ],
-    ['for each sender', [refused('10.0.0.1:41000', 'not JSON'), refused('10.0.0.2:41000', 'not JSON')], [true, true]],
-    [
-      'for each address to which sending fails',
+      'per address and error when sending fails',
       [unsent('a:1', 'EMFILE'), unsent('a:1', 'EMFILE'), unsent('a:2', 'EMFILE'), unsent('a:1', 'ENOBUFS')],
       [true, false, true, true],
     ],
     [
-      'for a slow reader, however many bytes wait',
+      'for a slow reader, even if the number of queued bytes varies',
       [dropped('a:1', 'slow-reader: 70001 bytes wait'), dropped('a:1', 'slow-reader: 80002 bytes wait')],
       [true, false],
     ],

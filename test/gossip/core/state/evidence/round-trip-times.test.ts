@@ -98,11 +98,11 @@ describe("when the node's own timers run late,", () => {
   }
 
   it.each([
-    ['a single pause changes nothing', [0, 60_000, 0], 250, 1000],
-    ['short delays change nothing', many(10, 30), 250, 1000],
-    ['delays in two rounds lengthen the timeouts before any slow reply', [300, 300], 2400, 2400],
+    ["a single pause doesn't affect the timeouts", [0, 60_000, 0], 250, 1000],
+    ["short delays don't affect the timeouts", many(10, 30), 250, 1000],
+    ['delays in two rounds extend the timeouts, even before any reply is slow', [300, 300], 2400, 2400],
     ['the timeouts stay within twice the exchange timeout', many(10, 60_000), 4000, 4000],
-    ['three punctual rounds end that', [...many(10, 300), 0, 0, 0], 250, 1000],
+    ['the timeouts return to normal after three rounds without delays', [...many(10, 300), 0, 0, 0], 250, 1000],
   ])('%s', (_, lagsMs, ackMs, indirectMs) => {
     const roundTrips = afterLags(...lagsMs)
     expect([roundTrips.timeoutMsAt('other:1'), roundTrips.indirectTimeoutMs]).toEqual([ackMs, indirectMs])

@@ -41,9 +41,12 @@ describe('a resync', () => {
   })
 
   it.each([
-    ['a sender below the goal', { fromVersion: 3, gcVersion: 6, entries: [set(9, 'x')], senderMaxVersion: 9 }],
+    ['a max version below the goal', { fromVersion: 3, gcVersion: 6, entries: [set(9, 'x')], senderMaxVersion: 9 }],
     ['a gap', { fromVersion: 4, gcVersion: 6, entries: [set(10, 'x')] }],
-    ['a gc version above the goal, not from 0', { fromVersion: 3, gcVersion: 11, entries: [set(12, 'x')] }],
+    [
+      'a GC version above the goal, unless it starts from version 0',
+      { fromVersion: 3, gcVersion: 11, entries: [set(12, 'x')] },
+    ],
   ])('ignores a delta with %s', (_, parts) => {
     const replica = behind()
     replica.apply(delta({ gcVersion: 6, entries: [set(3, 'c')], toVersion: 3, senderMaxVersion: 10 }), 100, 0)
@@ -52,13 +55,13 @@ describe('a resync', () => {
   })
 
   it.each([
-    ['the next part from a sender at the goal', { fromVersion: 3, senderMaxVersion: 10 }, true],
-    ['an overlapping part', { fromVersion: 0, senderMaxVersion: 10 }, true],
-    ['a gc version equal to the goal', { fromVersion: 3, gcVersion: 10, senderMaxVersion: 12 }, true],
-    ['a sender that is behind its goal', { fromVersion: 3, senderMaxVersion: 9 }, false],
-    ['a gc version above the goal', { fromVersion: 3, gcVersion: 11, senderMaxVersion: 12 }, false],
-    ['a gap', { fromVersion: 4, senderMaxVersion: 10 }, false],
-  ])('only applies a delta that continues the new copy: %s', (_, parts, isContinued) => {
+    ['applies the next part from a sender that has reached the goal', { fromVersion: 3, senderMaxVersion: 10 }, true],
+    ['applies an overlapping part', { fromVersion: 0, senderMaxVersion: 10 }, true],
+    ['applies one whose GC version equals the goal', { fromVersion: 3, gcVersion: 10, senderMaxVersion: 12 }, true],
+    ['ignores one from a sender that is behind the goal', { fromVersion: 3, senderMaxVersion: 9 }, false],
+    ['ignores one whose GC version is above the goal', { fromVersion: 3, gcVersion: 11, senderMaxVersion: 12 }, false],
+    ['ignores one that leaves a gap', { fromVersion: 4, senderMaxVersion: 10 }, false],
+  ])('checks whether a delta continues the new copy: %s', (_, parts, isContinued) => {
     const replica = behind()
     replica.apply(delta({ gcVersion: 6, entries: [set(3, 'c')], toVersion: 3, senderMaxVersion: 10 }), 100, 0)
     const piece = delta({ gcVersion: 6, toVersion: 9, entries: [set(8, 'x')], ...parts })

@@ -19,13 +19,13 @@ describe('a replica', () => {
   })
 
   it.each<[string, Parameters<typeof delta>[0]]>([
-    ['twice', { entries: [set(1, 'a'), set(3, 'b')] }],
+    ['a duplicate', { entries: [set(1, 'a'), set(3, 'b')] }],
     ['an older one', { entries: [set(1, 'a')], senderMaxVersion: 1 }],
     ['one after a gap', { fromVersion: 4, entries: [set(5, 'c')] }],
     ['an empty one', { fromVersion: 3 }],
     ['an overlapping one without new entries', { fromVersion: 1, entries: [set(3, 'b')] }],
     [
-      'one with a gc version above the local max that does not start at 0',
+      'a partial one whose GC version exceeds the local max version',
       { fromVersion: 3, gcVersion: 5, entries: [set(6, 'c')] },
     ],
   ])('ignores an old or out-of-order delta: %s', (_, parts) => {

@@ -66,7 +66,7 @@ export class Story {
   readonly #inTransit: { readonly to: number; readonly delta: Delta }[] = []
   #nowMs = 0
 
-  /** @param maxEntries The limit of keys of each replica. */
+  /** @param maxEntries The maximum number of keys per replica. */
   constructor(private readonly maxEntries = Infinity) {}
 
   take(step: Step): void {
