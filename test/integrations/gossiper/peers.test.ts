@@ -126,7 +126,7 @@ test('only the last 16,384 forgotten peers get peer_alive when they return, and 
   const membership$ = new Subject<{ kind: string; peer: string }>()
   const gateway = Object.defineProperty(new SimulatedCluster().start('gateway'), 'membership$', { value: membership$ })
   let lastEvent: string | undefined
-  new Peers([], (event) => (lastEvent = event)).follow(gateway)
+  new Peers([], (event) => void (lastEvent = event)).follow(gateway)
   const eventAfter = (kind: string, port: number) => {
     membership$.next({ kind, peer: `worker:${port}` })
     return lastEvent
