@@ -15,7 +15,7 @@ interface OrderIdBrand {
 }
 const OrderId = t.brand(t.string, (id): id is t.Branded<string, OrderIdBrand> => /^order-\d+$/.test(id), 'OrderId')
 
-/** A `Date` in the application, and Unix ms on the network. */
+/** Encodes a `Date` as Unix milliseconds on the wire. */
 const DateFromMs = new t.Type<Date, number>(
   'DateFromMs',
   (value) => value instanceof Date,

@@ -22,7 +22,7 @@ export interface Observation {
   readonly report: Report
 }
 
-/** Something that a process should see; `what` completes the sentence "bob did not ...". */
+/** Something that a process should report. `what` completes the sentence "bob did not ...". */
 export interface Expectation {
   readonly by: Name
   readonly what: string

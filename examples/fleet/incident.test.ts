@@ -6,7 +6,7 @@ import { replay, SimulatedCluster, withCluster } from 'grapevine-rx/testing'
 import { lostJobs$ } from './server/src/leases.js'
 import { schema } from './server/src/schema.js'
 
-test('the gateway requeues the jobs of a killed worker when it restarts, and no finished job', () => {
+test("the gateway requeues only a killed worker's unfinished jobs when that worker restarts", () => {
   const cluster = new SimulatedCluster({ options: { schema } })
   const gateway = replay(cluster, readFileSync(join(__dirname, 'incident.jsonl'), 'utf8'))
 

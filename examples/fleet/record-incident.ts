@@ -1,4 +1,4 @@
-// Runs a bare gateway and two workers, then kills and restarts one of them. Pass a file name to record the incident.
+// Runs a minimal gateway and two workers, then kills and restarts one worker. Pass a filename to record the incident.
 import { fork } from 'node:child_process'
 import { createWriteStream } from 'node:fs'
 import { createGossip, ofKey, record } from 'grapevine-rx'
@@ -8,7 +8,7 @@ import { offers$ } from './server/src/offers.js'
 import { jobOf, schema } from './server/src/schema.js'
 import { jobsWithoutLease$ } from './server/src/startup.js'
 
-/** The open jobs, which a real gateway reads from its database. */
+/** The unfinished jobs. A real gateway would read these from its database. */
 const jobs = ['invoice', 'report', 'backup', 'video']
 const [recordingPath] = process.argv.slice(2)
 const encryptionKeys = process.env.GOSSIP_KEY?.split(' ')
@@ -29,7 +29,7 @@ const startWorker = (name: string) => fork(new URL('server/src/worker.ts', impor
 
 const first = (events$: Observable<unknown>) => events$.pipe(take(1)).forEach(() => {})
 
-/** Prints one update of this kind for the lease of each job, and then resolves. */
+/** Logs the first `wanted` update for each job's lease, and resolves once every job has had one. */
 const allLeases = (wanted: 'set' | 'deleted', verb: string) =>
   gateway.updates$
     .pipe(

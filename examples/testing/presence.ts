@@ -5,7 +5,7 @@ import { filter, map, merge, mergeMap, type Observable, scan, takeUntil, timer }
 /** The values that each colleague's node publishes. */
 export const officeSchema = { status: t.union([t.literal('free'), t.literal('busy')]), room: t.string }
 
-/** The values of one node. */
+/** The decoded type of `officeSchema`. */
 export type OfficeValues = { readonly [K in keyof typeof officeSchema]: t.TypeOf<(typeof officeSchema)[K]> }
 
 /** Each colleague's status, by name. */

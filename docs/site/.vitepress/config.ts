@@ -5,7 +5,7 @@ import { bundleLibrary } from './library.js'
 import { markdown } from './markdown.js'
 import { attachments, otherFiles, root, sidebar, withIndex } from './pages.js'
 
-// The workflow that publishes the site sets these.
+// These are set by the workflow that publishes the site.
 const { SITE_BASE: base = '/', SITE_REPOSITORY_URL: repositoryUrl } = process.env
 
 const layouts: Record<string, object> = {
@@ -26,7 +26,7 @@ export default defineConfig({
   ignoreDeadLinks: 'localhostLinks',
   markdown,
   head: [['link', { rel: 'icon', href: `${base}logo.svg` }]],
-  // The largest chunk is the index of the search, which loads when the search opens.
+  // The largest chunk is the search index, which isn't loaded until the search dialog opens.
   vite: { publicDir: join(root, 'docs/site/public'), build: { chunkSizeWarningLimit: 2000 } },
 
   themeConfig: {
@@ -48,9 +48,9 @@ export default defineConfig({
         miniSearch: {
           searchOptions: {
             combineWith: 'AND',
-            // With one letter changed, a short word is another word.
+            // Don't fuzzy-match short words, because changing one letter often makes a different word.
             fuzzy: (term: string) => (term.length > 4 ? 0.2 : 0),
-            // The reference repeats most words, and would push the guides down.
+            // Rank the API reference lower. It contains most search terms, so it would otherwise crowd out the guides.
             boostDocument: (id: string) => (id.includes('/api/') ? 0.4 : 1),
           },
         },

@@ -1,4 +1,4 @@
-// Bundles the worker of the playground from src, so the playground always runs the code of this commit.
+// Bundles the playground's worker from src, so the playground runs the library code from the same commit.
 import { build } from 'esbuild'
 import { join } from 'node:path'
 import { cacheDir, root } from './pages.js'

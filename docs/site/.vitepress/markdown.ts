@@ -1,20 +1,20 @@
-// Lets the Markdown that GitHub shows work unchanged on the site.
+// Markdown plugins that let the same files render on both GitHub and the site.
 import { posix } from 'node:path'
 import type { MarkdownOptions, MarkdownRenderer } from 'vitepress'
 import { attachments, withIndex } from './pages.js'
 
-/** The anchor that GitHub gives to a heading. */
+/** Returns the anchor that GitHub generates for a heading. */
 const slugify = (heading: string): string =>
   heading
     .toLowerCase()
     .replace(/[^\p{L}\p{N} _-]/gu, '')
     .replaceAll(' ', '-')
 
-/** The parts of the README from its beginning to its row of links. */
+/** Matches the README's opening sections, up to and including the row of links. */
 const firstParts =
   /^(?<summary>[^]*?)(?<program>```js[^]*?)(?<pictureAndDemo><!-- playground -->[^]*?)<!-- links -->(?<links>[^]*?)<!-- end -->/
 
-/** The summary and the links stand beside the first program, so that the playground fits on the first screen, too. */
+/** Puts the README's summary and links next to its first program, so the playground also fits above the fold. */
 const arrangeFirstScreen = (md: MarkdownRenderer): void =>
   md.core.ruler.before('block', 'first-screen', (state) => {
     const columns = '<div class="first-screen"><div>\n\n$<summary>$<links></div><div>\n\n$<program></div></div>'
@@ -26,7 +26,10 @@ const replacePictureWithPlayground = (md: MarkdownRenderer): void =>
     state.src = state.src.replace(/<!-- playground -->[^]*?<!-- end -->/, '<ClusterPlayground />')
   })
 
-/** A clone lacks the generated pages, so docs/reference/api.md only names them. The site has them, and links to them. */
+/**
+ * Turns `docs/api/...` paths into links. The source (docs/reference/api.md) can't link to these pages, because they're
+ * generated and don't exist in a fresh clone.
+ */
 const linkGeneratedPages = (md: MarkdownRenderer): void =>
   md.core.ruler.before('block', 'generated', (state) => {
     state.src = state.src.replace(/`(docs\/api\/[\w.#-]+)`/g, '[$&](/$1)')
@@ -42,10 +45,10 @@ const adjustLinks = (md: MarkdownRenderer): void =>
     }
   })
 
-/** A table without a longer cell keeps its columns on a phone. */
+/** A table keeps its column layout on phones if none of its cells is longer than this. */
 const maxShortCellLength = 30
 
-/** Gives each cell of a wide table the name of its column, which the style sheet shows on a phone. */
+/** Labels each cell of a wide table with its column heading, which the stylesheet displays on phones. */
 const labelCells = (md: MarkdownRenderer): void =>
   md.core.ruler.push('cells', ({ tokens }) => {
     tokens.forEach(({ type }, start) => {
@@ -60,7 +63,7 @@ const labelCells = (md: MarkdownRenderer): void =>
     })
   })
 
-/** Code in a sentence may contain `{{`, which Vue would evaluate. */
+/** Stops Vue from treating `{{` in inline code as an interpolation. */
 const protectInlineCode = (md: MarkdownRenderer): void => {
   md.renderer.rules.code_inline = (tokens, index) =>
     `<code v-pre>${md.utils.escapeHtml(tokens[index]?.content ?? '')}</code>`

@@ -1,4 +1,4 @@
-// The site has the pages of the package, at the same paths. docs/README.md decides their order.
+// The site serves the package's Markdown pages at the same paths. Their order comes from docs/README.md.
 import { readFileSync } from 'node:fs'
 import { join, posix } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -7,10 +7,10 @@ import type { DefaultTheme } from 'vitepress'
 export const root = fileURLToPath(new URL('../../..', import.meta.url))
 export const cacheDir = join(root, 'docs/site/.vitepress/cache')
 
-/** The Markdown files of the repository that are not for users. */
+/** Markdown files that aren't meant for users, and are left out of the site. */
 export const otherFiles = ['CONTRIBUTING.md', 'THIRD-PARTY-NOTICES.md', 'docs/{internals,site}/**', '!(docs)/**/*.md']
 
-/** Pages link to these files. The site has them as text, so that a browser shows them. */
+/** Non-Markdown files that the docs link to. They're served as .txt so that browsers display them. */
 export const attachments = [
   'LICENSE',
   'docs/operations/alerts.yml',
@@ -20,7 +20,7 @@ export const attachments = [
   'src/gossip/core/protocol.ts',
 ]
 
-/** GitHub opens a folder with its README, and a web server with its index. */
+/** Renames README.md to index.md in a path. GitHub shows a folder's README, but a web server looks for its index. */
 export const withIndex = (path: string): string => path.replace(/(^|\/)README\.md/, '$1index.md')
 
 const linksIn = (page: string, text: string): DefaultTheme.SidebarItem[] =>
@@ -31,7 +31,7 @@ const linksIn = (page: string, text: string): DefaultTheme.SidebarItem[] =>
 
 const read = (page: string): string => readFileSync(join(root, page), 'utf8')
 
-/** Each heading of the index is a group, and the first link of each of its lines is a page. */
+/** The sidebar groups: one per heading in docs/README.md, with an entry for the first link in each list item. */
 const groups = read('docs/README.md')
   .split(/^## /m)
   .slice(1)

@@ -5,7 +5,7 @@ import { phone, useSite } from './visitor.js'
 
 const visit = useSite()
 
-test('each link and each picture leads to a file of the site, and to an anchor in it', () => {
+test('every internal link and image points to an existing file and anchor', () => {
   const folder = 'docs/site/.vitepress/dist'
   const files = readdirSync(folder, { recursive: true, encoding: 'utf8' }).map((file) => `/${file}`)
   const pages = new Map(
@@ -30,7 +30,7 @@ test('each link and each picture leads to a file of the site, and to an anchor i
 test.each([
   ['nightly report', 'guides/scheduled-jobs'],
   ['createPresence', 'presence'],
-])('the search for "%s" leads to %s, with the keyboard alone', async (words, path) => {
+])('searching for "%s" using only the keyboard opens %s', async (words, path) => {
   const page = await visit('/docs/')
   await page.keyboard.press('Control+k')
   await page.getByRole('searchbox').fill(words)
@@ -40,7 +40,7 @@ test.each([
   expect(page.url()).toContain(path)
 })
 
-test('the search shows excerpts, also if it finds the playground', async () => {
+test('search results show an excerpt, even for the playground page', async () => {
   const page = await visit('/docs/')
   await page.keyboard.press('Control+k')
   await page.getByRole('searchbox').fill('updates$ pipe')
@@ -48,7 +48,7 @@ test('the search shows excerpts, also if it finds the playground', async () => {
   expect(await excerpt.textContent()).toContain('Enter a single JavaScript expression')
 })
 
-test('the first screen of a laptop shows the first program and the nodes of the playground', async () => {
+test('the home page shows the first program and the top of the playground above the fold on a laptop', async () => {
   const page = await visit('/', { viewport: { width: 1440, height: 800 } })
   const program = (await page.locator('.language-js').first().boundingBox())!
   const stage = (await page.locator('.playground .stage').boundingBox())!
@@ -56,7 +56,7 @@ test('the first screen of a laptop shows the first program and the nodes of the 
   expect(stage.y).toBeLessThan(700)
 })
 
-test('the sidebar has room for its text on the screens of laptops', async () => {
+test('the sidebar is at least 200 px wide at common laptop screen sizes', async () => {
   const page = await visit('/docs/')
   for (const width of [1280, 1440, 1470, 1512, 1728]) {
     await page.setViewportSize({ width, height: 900 })
@@ -65,7 +65,7 @@ test('the sidebar has room for its text on the screens of laptops', async () => 
   }
 })
 
-test('the reference begins with the main types, and createGossip links to its options', async () => {
+test('the API reference lists the main types first, and links createGossip to GossipOptions', async () => {
   const page = await visit('/docs/api/grapevine-rx.html')
   const ids = await page.locator('main h3').evaluateAll((headings) => headings.map(({ id }) => id))
   expect(ids.slice(0, 3)).toEqual(['creategossip', 'gossipoptions', 'gossip'])
@@ -74,7 +74,7 @@ test('the reference begins with the main types, and createGossip links to its op
   expect(await link.getAttribute('href')).toMatch(/#gossipoptions$/)
 })
 
-test('the reference gives each error code an item of a list', async () => {
+test('the API reference renders each error code as a separate list item', async () => {
   const page = await visit('/docs/api/grapevine-rx.messages.html')
   expect(await page.locator('main li > code:first-child').allTextContents()).toEqual(
     expect.arrayContaining(['INVALID_INPUT', 'HANDLER_FAILED', 'TIMEOUT']),
@@ -91,7 +91,7 @@ describe.each([
     '/docs/guides/getting-started.html',
     '/docs/concepts/gossip-and-phi.html',
     '/docs/api/grapevine-rx.jobs.html',
-  ])('%s fits and meets WCAG 2.1 AA', async (path) => {
+  ])('%s meets WCAG 2.1 AA and has no horizontal overflow', async (path) => {
     const page = await visit(path, { ...options, reducedMotion: 'reduce' })
     await page.addScriptTag({ path: 'node_modules/axe-core/axe.min.js' })
     const { violations } = await page.evaluate(() =>

@@ -14,7 +14,7 @@ const shows = (page: Page, stream: string, text: string) =>
   page.locator(`[data-stream="${stream}"] .marble[title*="${text}"]`).first().waitFor()
 const events = (page: Page) => page.locator('.diagrams li').allTextContents()
 
-/** Opens a cluster of ten nodes, lets bob write and crash, and waits until ada has noticed. */
+/** Starts a ten-node cluster, makes bob write a value and crash, then waits for ada to report the failure. */
 const crashBob = async (press: (name: string | RegExp) => Promise<void>, page: Page): Promise<void> => {
   await page.getByLabel('Size of the new cluster').selectOption('10')
   await press('New cluster')
@@ -27,19 +27,19 @@ const crashBob = async (press: (name: string | RegExp) => Promise<void>, page: P
   await shows(page, 'failures$', 'bob has failed')
 }
 
-test('the first page has its picture before any script has run', async () => {
+test("the home page renders the playground's opening frame without JavaScript", async () => {
   const page = await visit('/', { javaScriptEnabled: false })
   expect(await page.locator('.ring .node').count()).toBe(5)
   expect(await page.locator('[data-stream="updates$"] .marble').allTextContents()).toEqual(['1', '2'])
 })
 
-test('a visitor crashes a node with a finger', async () => {
+test('a visitor can crash a node on a touchscreen', async () => {
   const page = await visit('/', phone)
   await crashBob((name) => button(page, name).tap(), page)
   expect(await page.getByRole('button', { name: /^bob/ }).textContent()).toMatch(/crashed.*failed/)
 })
 
-test('a run that is made with the keyboard repeats from its link, and passes as a test under jest', async () => {
+test('a run created with the keyboard replays from its link, and exports as a passing Jest test', async () => {
   const page = await visit(playground)
   await page.getByRole('textbox', { name: 'Your pipe' }).fill('updates$.pipe(map(() => "my own code"))')
   await crashBob((name) => button(page, name).press('Enter'), page)
@@ -70,7 +70,7 @@ test('a run that is made with the keyboard repeats from its link, and passes as 
   }
 })
 
-test('the buttons act on the selected node, which the first scene does not crash', async () => {
+test("the action buttons reflect the selected node's state, and the opening scene leaves that node running", async () => {
   const page = await visit('/')
   const enabled = page.getByRole('group', { name: 'Act on the selected node' }).getByRole('button', { disabled: false })
   await shows(page, 'failures$', 'bob has failed')
@@ -79,18 +79,19 @@ test('the buttons act on the selected node, which the first scene does not crash
   expect(await enabled.allInnerTexts()).toEqual(['restart'])
 })
 
-test('a job survives a crash', async () => {
+test('the job scene retries the job after its node crashes', async () => {
   const page = await visit(`${playground}#a-job-survives-a-crash`)
   await shows(page, 'job', 'attempt 1 aborted on eve')
   await shows(page, 'job', 'attempt 2 completed')
 })
 
-test('ten nodes keep up with real time', async () => {
+test('a ten-node simulation keeps up with real time', async () => {
   const page = await visit(`${playground}#seed=1&nodes=10&end=60000&do=0-loss-10,0-write-bob&watch=ada`)
-  // Until the worker answers, the page shows the opening scene, which has the same write and a later time.
+  // Wait for the tenth node. Until the worker answers, the page shows the opening scene, which contains the same write
+  // and has a later clock time.
   await page.getByRole('button', { name: /^jon/ }).waitFor()
   await shows(page, 'updates$', 'bob set counter to 1')
-  // The page times itself, because the polls of Playwright would slow it down.
+  // Measure inside the page, because polling from Playwright would slow it down.
   const speed = await page.getByRole('timer').evaluate(async (timer) => {
     const clockMs = () => 1000 * parseFloat(timer.textContent)
     const began = { clockMs: clockMs(), realMs: performance.now() }
@@ -100,7 +101,7 @@ test('ten nodes keep up with real time', async () => {
   expect(speed).toBeGreaterThan(0.8)
 })
 
-test('a pipe runs on the clock of the cluster, and the playground outlives one that is invalid or hangs', async () => {
+test("the playground recovers from an invalid or hanging pipe, and runs the next one on the cluster's clock", async () => {
   const page = await visit(`${playground}#a-write-spreads`)
   const editor = page.getByRole('textbox', { name: 'Your pipe' })
   await editor.fill('updates$.pipe(')
@@ -112,7 +113,7 @@ test('a pipe runs on the clock of the cluster, and the playground outlives one t
   expect(await page.locator('#pipe-problem').textContent()).toBe('')
 })
 
-test('the pipe that the page gives as an example counts the live peers', async () => {
+test('the example pipe in playground.md counts the live peers', async () => {
   const page = await visit(`${playground}#seed=1&nodes=4&end=9000&do=4000-crash-bob&watch=ada`)
   await page.getByRole('textbox', { name: 'Your pipe' }).fill(blockWith('docs/playground.md', 'debounceTime'))
   await button(page, 'Play').waitFor()
@@ -123,7 +124,7 @@ test('the pipe that the page gives as an example counts the live peers', async (
 test.each([
   ['hangs in a promise', 'from(Promise.resolve()).pipe(map(() => { for (;;); }))', 'Does it have an endless loop?'],
   ['throws where nothing catches it', '(updates$.subscribe(() => { throw Error("oops") }), NEVER)', 'Error: oops'],
-])('the run goes on after a pipe that %s', async (_title, code, problem) => {
+])('the run continues after a pipe %s', async (_title, code, problem) => {
   const page = await visit(`${playground}#a-write-spreads`)
   await page.getByRole('textbox', { name: 'Your pipe' }).fill(code)
   await page.locator('#pipe-problem').getByText(problem).waitFor()
@@ -131,7 +132,7 @@ test.each([
   expect(await page.getByRole('alert').count()).toBe(0)
 })
 
-test('a pipe that replaces a hanging one is not blamed for it', async () => {
+test("a pipe that replaces a hanging pipe isn't stopped in its place", async () => {
   const page = await visit(`${playground}#a-write-spreads`)
   const editor = page.getByRole('textbox', { name: 'Your pipe' })
   const hangs = page.waitForEvent('console', (message) => message.text() === 'hangs')
@@ -141,14 +142,14 @@ test('a pipe that replaces a hanging one is not blamed for it', async () => {
   await shows(page, 'your pipe', 'corrected')
 })
 
-test('a replay that is started again early keeps the rest of the run', async () => {
+test('clicking Replay partway through a run keeps its remaining actions', async () => {
   const page = await visit(`${playground}#seed=1&nodes=3&end=6000&do=5000-write-bob&watch=ada`)
   await button(page, 'Replay').click()
   await button(page, 'Play').waitFor()
   await shows(page, 'updates$', 'bob set counter to 1')
 })
 
-test('a click on the picture of the cluster before does not damage the run of a smaller one', async () => {
+test('clicks on a node from the previous cluster are ignored after switching to a smaller one', async () => {
   const page = await visit(playground)
   await page.getByLabel('Size of the new cluster').selectOption('3')
   await page.getByLabel('Other end of the link').selectOption('eve')
@@ -162,9 +163,9 @@ test('a click on the picture of the cluster before does not damage the run of a 
   )
 })
 
-test('a slider loses no step of an arrow key', async () => {
+test('a slider registers every arrow key press while the simulation is busy', async () => {
   const page = await visit(`${playground}#seed=1&nodes=10&end=60000&do=&watch=ada`)
-  // Until the worker answers, the page shows the opening scene, which has the same write and a later time.
+  // Wait for the tenth node, because the page shows the opening scene until the worker answers.
   await page.getByRole('button', { name: /^jon/ }).waitFor()
   await page.getByRole('slider', { name: 'Speed' }).fill('3')
   const latency = page.getByRole('slider', { name: 'Latency' })
@@ -173,7 +174,7 @@ test('a slider loses no step of an arrow key', async () => {
   expect(await latency.inputValue()).toBe('410')
 })
 
-test('a damaged link is explained, and the scenes still play', async () => {
+test('a truncated link shows an error, and the scenes still play afterwards', async () => {
   const page = await visit(`${playground}#seed=1&nodes=5&end=9000&do=1000-wri`)
   expect(await page.getByRole('alert').textContent()).toContain('This link is damaged: the part "watch" is missing')
   await button(page, 'Play').click()
@@ -183,7 +184,7 @@ test('a damaged link is explained, and the scenes still play', async () => {
   expect(page.url()).toMatch(/#a-deploy-loses-nothing$/)
 })
 
-test('the link of a guide opens its scene', async () => {
+test('a playground link in the docs opens the matching scene', async () => {
   const page = await visit('/docs/concepts/gossip-and-phi.html')
   await page.getByRole('link', { name: 'a partition heal' }).click()
   await page.getByRole('button', { name: 'A partition heals', pressed: true }).waitFor()

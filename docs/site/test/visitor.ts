@@ -9,7 +9,10 @@ export const phone: BrowserContextOptions = { viewport: { width: 360, height: 74
 
 const isMounted = (): boolean => '__vue_app__' in document.querySelector('#app')!
 
-/** Serves the built site to the tests of a file. A test fails if a page throws, misses a file or asks another host. */
+/**
+ * Serves the built site for the calling test file, and returns a function that opens a page. A test fails if a page
+ * throws, logs an error (such as a missing file) or makes a request to another host.
+ */
 export const useSite = (): Visit => {
   let server: RunningProcess
   let browser: Browser
@@ -39,7 +42,7 @@ export const useSite = (): Visit => {
   return async (path, options = {}) => {
     const page = await browser.newPage({ viewport: { width: 1360, height: 900 }, baseURL: origin, ...options })
     page.setDefaultTimeout(60_000)
-    // The server would compress each file again for each visit, with Brotli at its slowest level.
+    // Disable compression, or the server would recompress every file on every visit at Brotli's slowest level.
     await page.setExtraHTTPHeaders({ 'Accept-Encoding': 'identity' })
     page.on('pageerror', ({ message }) => complaints.push(message))
     page.on('console', (message) => {
@@ -49,7 +52,7 @@ export const useSite = (): Visit => {
       if (!request.url().startsWith(origin) && !request.url().startsWith('data:')) complaints.push(request.url())
     })
     await page.goto(path, { waitUntil: 'networkidle' })
-    // A page ignores keys and clicks until Vue has mounted it.
+    // The page ignores key presses and clicks until Vue has mounted.
     if (options.javaScriptEnabled !== false) await page.waitForFunction(isMounted)
     return page
   }

@@ -1,4 +1,4 @@
-// What the demo's server and its control panel agree on.
+// Definitions shared by the demo's server and its control panel.
 
 /** The actions available in each state of a worker's process, ordered so that Resume replaces Freeze. */
 export const actions = {

@@ -5,10 +5,10 @@ import type { Action, ProcessState } from './actions.js'
 
 const children = new Set<ChildProcess>()
 
-// A frozen process can't handle a gentler signal.
+// Use SIGKILL, because a frozen process can't handle SIGTERM.
 process.on('exit', () => children.forEach((child) => child.kill('SIGKILL')))
 
-/** Runs one of the app's programs until this process exits. */
+/** Spawns one of the app's programs as a child process, which is killed when this process exits. */
 export const run = (program: 'main' | 'worker', args: string[], env: NodeJS.ProcessEnv) => {
   const script = join(import.meta.dirname, `../server/src/${program}.js`)
   const child = spawn(process.execPath, [script, ...args], { env, stdio: ['ignore', 'pipe', 'inherit'] })
@@ -17,7 +17,7 @@ export const run = (program: 'main' | 'worker', args: string[], env: NodeJS.Proc
   return child
 }
 
-/** Controls a worker with signals, so the worker itself needs no code for faults. */
+/** Injects faults into a worker by sending it signals, so the worker needs no demo-specific code. */
 export class WorkerProcess implements Record<Action, () => unknown> {
   state: ProcessState = 'stopped'
   private child!: ChildProcess
@@ -56,7 +56,7 @@ export class WorkerProcess implements Record<Action, () => unknown> {
   restart() {
     this.child.kill('SIGTERM')
     this.state = 'restarting'
-    // Pause between the two processes, so that visitors can see the `left` status.
+    // Wait before starting the replacement, so that visitors can see the `left` status.
     this.child.once('exit', () => setTimeout(() => this.start(), 1500))
   }
 }

@@ -25,7 +25,7 @@ export const controls = (workers: WorkerProcess[]) =>
       return response.sendStatus(204)
     })
 
-/** Stands in for the proxy of `ng serve`, or for a load balancer. */
+/** Forwards requests to `url`, standing in for the `ng serve` proxy or a load balancer. */
 export const proxyTo =
   (url: string): RequestHandler =>
   (request, response) => {

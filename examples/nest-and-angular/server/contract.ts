@@ -1,4 +1,4 @@
-// The types that the web processes, the workers and the page share.
+// Types shared by the web servers, the workers and the browser client.
 
 export interface ChatMessage {
   readonly user: string

@@ -6,7 +6,7 @@ import './style.css'
 export default {
   extends: DefaultTheme,
   enhanceApp: ({ app }) => {
-    // In playground.md, Vue would take a component named `Playground` for the page itself.
+    // Don't name this `Playground`: inside playground.md, Vue would resolve that name to the page itself.
     app.component('ClusterPlayground', ClusterPlayground)
   },
 } satisfies Theme

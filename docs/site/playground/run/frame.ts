@@ -1,35 +1,38 @@
 import type { Situation } from './situation.js'
 
-/** The diagrams show this much of the run. */
+/** The time span shown in the diagrams. */
 export const windowMs = 20_000
 
-/** One value of a stream, or one action of the visitor. */
+/** A marker in a marble diagram, representing a stream emission or a visitor's action. */
 export interface Marble {
   readonly atMs: number
-  /** One or two characters. */
+  /** The one or two characters shown inside the marble. */
   readonly label: string
-  /** The whole content, in words. */
+  /** The full description, used for the tooltip and caption. */
   readonly text: string
   readonly tone: 'value' | 'good' | 'bad' | 'plain'
 }
 
-/** A gossip message on its way. */
+/** A gossip message in flight. */
 export interface Packet {
   readonly from: string
   readonly to: string
   readonly sentMs: number
-  /** How long its dot travels. */
+  /** How long the packet's dot takes to reach its destination on screen. */
   readonly travelMs: number
   readonly hasValues: boolean
-  /** Whether a cut or a split stops it. */
+  /** Whether a cut link or a partition blocks the packet. */
   readonly isStopped: boolean
 }
 
 export interface NodePicture {
   readonly name: string
-  /** The highest value that the node holds; 0 before the first one. */
+  /** The highest counter value that the node has, or 0 if it has none. */
   readonly newest: number
-  /** Its status on the `peers$` of the watched node. Absent for that node itself, and while that node is down. */
+  /**
+   * This node's status in the watched node's `peers$`. Undefined for the watched node itself, and whenever the watched
+   * node is down.
+   */
   readonly seenAs: string | undefined
 }
 
@@ -38,10 +41,10 @@ export interface PhiLine {
   readonly samples: readonly { readonly atMs: number; readonly phi: number }[]
 }
 
-/** All that the page draws at one moment. */
+/** Everything the page needs to draw one moment of a run. */
 export interface Frame {
   readonly nowMs: number
-  /** The left end of the diagrams. */
+  /** The time at the left edge of the diagrams. */
   readonly fromMs: number
   readonly watched: string
   readonly situation: Situation
@@ -51,17 +54,17 @@ export interface Frame {
   readonly updates: readonly Marble[]
   readonly peers: readonly Marble[]
   readonly failures: readonly Marble[]
-  /** The events of the job on all nodes. Absent in a run without the job. */
+  /** Job events from all nodes, or undefined if the run has no job. */
   readonly job: readonly Marble[] | undefined
   readonly phi: readonly PhiLine[]
-  /** The phi at which a node suspects a peer. */
+  /** The phi threshold at which a node suspects a peer. */
   readonly suspectPhi: number
 }
 
-/** What the pipe of the visitor has emitted. */
+/** The output of the visitor's pipe. */
 export interface PipeOutput {
   readonly marbles: readonly Marble[]
-  /** Why the pipe does not run, or has stopped. */
+  /** The error message, if the pipe couldn't start or has stopped. */
   readonly problem?: string | undefined
 }
 

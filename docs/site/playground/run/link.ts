@@ -1,9 +1,9 @@
-// A link carries a run as plain data: `seed=7&nodes=5&end=9000&do=1000-write-ada,4000-cut-ada-bob&watch=bob`.
-// `watch` comes last, so a link that has lost its end is refused instead of showing another run.
+// A link encodes a run as plain data: `seed=7&nodes=5&end=9000&do=1000-write-ada,4000-cut-ada-bob&watch=bob`. The
+// required `watch` field comes last, so a truncated link is rejected instead of playing a different run.
 import { type Action, type Command, describe, inSeconds, limits, namesOf, nodeCommands, type Run } from './run.js'
 import { after, firstSituation, isPossible } from './situation.js'
 
-/** Says why a link does not describe a run. */
+/** Thrown when a link doesn't describe a valid run. */
 export class DamagedLinkError extends Error {}
 
 export const formatRun = ({ seed, nodeCount, hasJob, endMs, actions, watched }: Run): string =>
@@ -28,7 +28,7 @@ const argumentsOf = (command: Command): readonly (string | number)[] => {
   }
 }
 
-/** @throws `DamagedLinkError` unless the text describes a run that can happen. */
+/** Parses a link's fragment. Throws a `DamagedLinkError` if it's malformed or describes an impossible run. */
 export const parseRun = (text: string): Run => {
   const fields = new URLSearchParams(text)
   const field = (name: string): string => fields.get(name) ?? refuse(`the part "${name}" is missing`)
@@ -80,7 +80,7 @@ const wholeNumber = (subject: string, text: string, min: number, max: number): n
 const nameAmong = (names: readonly string[], name: string): string =>
   names.includes(name) ? name : refuse(`it names a node that is none of ${names.join(', ')}`)
 
-// A reason never quotes the link, so the author of a link cannot put words on the page.
+// Reasons must not quote arbitrary text from the link, or its author could inject their own message into the page.
 const refuse = (reason: string): never => {
   throw new DamagedLinkError(`This link is damaged: ${reason}. Check that you have copied all of it.`)
 }

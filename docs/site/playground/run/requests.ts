@@ -1,15 +1,21 @@
 import type { Frame, PipeOutput } from './frame.js'
 import type { Run } from './run.js'
 
-/** The page asks the worker for the picture at the end of a run. Each request is complete, so a new worker can answer any. */
+/**
+ * Asks the worker for the frame at the end of a run. Requests are self-contained, so a freshly started worker can
+ * answer any of them.
+ */
 export interface Request {
   readonly run: Run
-  /** The pipe of the visitor; absent after it has been stopped. */
+  /** The source of the visitor's pipe, or undefined if the pipe has been stopped. */
   readonly code: string | undefined
   readonly wantsTest: boolean
 }
 
-/** The worker answers each request twice. If the second answer does not come, the pipe of the visitor hangs. */
+/**
+ * The worker answers each request twice: first with the frame, then with the pipe's output. If the second answer never
+ * arrives, the visitor's pipe has hung.
+ */
 export type Answer =
   | { readonly kind: 'frame'; readonly frame: Frame; readonly test: string | undefined }
   | { readonly kind: 'pipe'; readonly output: PipeOutput }

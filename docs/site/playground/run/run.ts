@@ -10,17 +10,17 @@ export const limits = {
   maxLatencyMs: 500,
 }
 
-/** The nodes find each other in this time, before the time of the run begins. */
+/** How long the nodes get to discover each other before the run's clock starts. */
 export const warmUpMs = 5000
 
-/** The latency of each link until an action changes it. */
+/** The initial latency of every link. */
 export const firstLatencyMs = 10
 
 export const nodeCommands = ['write', 'crash', 'pause', 'resume', 'drain', 'leave', 'restart'] as const
 
 export type NodeCommand = (typeof nodeCommands)[number]
 
-/** Something that a visitor does to the cluster. A split separates the first `size` nodes from the others. */
+/** Something a visitor can do to the cluster. A `split` partitions the first `size` nodes from the rest. */
 export type Command =
   | { readonly kind: NodeCommand; readonly node: string }
   | { readonly kind: 'cut'; readonly node: string; readonly other: string }
@@ -31,7 +31,7 @@ export type Command =
 
 export type Action = Command & { readonly atMs: number }
 
-/** The label of each action's marble. */
+/** The marble label for each kind of action. */
 export const symbols: Record<Action['kind'], string> = {
   write: '+',
   crash: '×',
@@ -47,13 +47,13 @@ export const symbols: Record<Action['kind'], string> = {
   latency: '~',
 }
 
-/** All that is needed to repeat a run exactly. */
+/** Everything needed to replay a run exactly. */
 export interface Run {
   readonly seed: number
   readonly nodeCount: number
-  /** Whether the nodes run a job. */
+  /** Whether the nodes run a scheduled job. */
   readonly hasJob: boolean
-  /** In the order of their times. */
+  /** Sorted by time. */
   readonly actions: readonly Action[]
   readonly endMs: number
   /** The selected node. The page shows its streams, and the buttons act on it. */
@@ -62,7 +62,7 @@ export interface Run {
 
 export const namesOf = ({ nodeCount }: Pick<Run, 'nodeCount'>): readonly string[] => allNames.slice(0, nodeCount)
 
-/** The run as far as it has happened. */
+/** Returns the run truncated at `endMs`. */
 export const until = (run: Run, endMs: number): Run => ({
   ...run,
   actions: run.actions.filter(({ atMs }) => atMs <= endMs),
@@ -71,7 +71,7 @@ export const until = (run: Run, endMs: number): Run => ({
 
 export const inSeconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`
 
-/** Says in a sentence what a command does. */
+/** Describes a command in plain words, such as "ada crashes". */
 export const describe = (command: Command): string => {
   switch (command.kind) {
     case 'write':

@@ -4,7 +4,7 @@ import type { Run } from './run.js'
 const scene = (endMs: number, watched: string, actions: string, cluster = 'nodes=5'): Run =>
   parseRun(`seed=1&${cluster}&end=${endMs}&do=${actions.trim().split(/\s+/).join(',')}&watch=${watched}`)
 
-/** The runs of the scenes, by the anchors of their headings in docs/playground.md, which has their texts. */
+/** The preset runs, keyed by the anchor of the heading that describes each one in docs/playground.md. */
 export const scenes = {
   'a-write-spreads': scene(
     14_000,
@@ -32,7 +32,7 @@ export type SceneId = keyof typeof scenes
 
 export const isSceneId = (text: string): text is SceneId => Object.hasOwn(scenes, text)
 
-/** The page opens in this scene at this time. The build computes that frame, so it needs no script. */
+/** The scene and time that the page opens at. This frame is rendered at build time, so it shows without JavaScript. */
 export const opening: { readonly sceneId: SceneId; readonly atMs: number } = {
   sceneId: 'a-crash-a-pause-and-a-leave',
   atMs: 2200,

@@ -2,19 +2,21 @@ import { type Command, firstLatencyMs, namesOf, type NodeCommand, type Run } fro
 
 export type NodeState = 'running' | 'draining' | 'paused' | 'crashed' | 'left'
 
-/** What the commands have done to the cluster. The nodes must find this out by themselves. */
+/**
+ * The cluster's true state after the commands so far. The nodes can't read it, and have to detect faults themselves.
+ */
 export interface Situation {
   readonly states: Readonly<Record<string, NodeState>>
   readonly cuts: readonly { readonly node: string; readonly other: string }[]
-  /** How many nodes are on the first side of the split; 0 without a split. */
+  /** The number of nodes on the first side of the partition, or 0 if there is no partition. */
   readonly splitSize: number
   readonly lossPercent: number
   readonly latencyMs: number
-  /** Each write sets its own number, so this is also the newest value. */
+  /** The number of writes so far. The nth write sets the counter to n, so this is also the latest value. */
   readonly writeCount: number
 }
 
-/** The commands that a node takes in each state, and the states to which they lead. */
+/** The commands allowed in each node state, and the state that each command leads to. */
 const transitions: Record<NodeState, Partial<Record<NodeCommand, NodeState>>> = {
   running: { write: 'running', crash: 'crashed', pause: 'paused', drain: 'draining', leave: 'left' },
   draining: { write: 'draining', crash: 'crashed', leave: 'left' },
@@ -32,7 +34,7 @@ export const firstSituation = (run: Pick<Run, 'nodeCount'>): Situation => ({
   writeCount: 0,
 })
 
-/** Whether the process of a node has ended. */
+/** Returns whether the node has crashed or left. */
 export const isDown = ({ states }: Situation, node: string): boolean =>
   states[node] === 'crashed' || states[node] === 'left'
 
@@ -58,7 +60,7 @@ export const isPossible = (situation: Situation, command: Command): boolean => {
   }
 }
 
-/** The situation after a command that is possible. */
+/** Returns the situation after applying a command. Assumes that the command passes `isPossible`. */
 export const after = (situation: Situation, command: Command): Situation => {
   switch (command.kind) {
     case 'loss':

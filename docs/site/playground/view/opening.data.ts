@@ -1,4 +1,5 @@
-// VitePress runs this file during the build, and puts `data` into the page. So the first picture needs neither the library nor a script.
+// VitePress runs this loader at build time and inlines `data` into the page, so the opening frame renders without the
+// library or any JavaScript.
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'

@@ -7,13 +7,16 @@ import { isSceneId, opening, type SceneId, scenes } from '../run/scenes.js'
 import { after, firstSituation, isPossible, type Situation } from '../run/situation.js'
 import { WorkerClient } from './worker-client.js'
 
-/** A slow device keeps up by drawing fewer frames. The limit stops the run from jumping ahead when a hidden tab returns. */
+/**
+ * Caps the real time that one frame can cover, so the run doesn't jump ahead when a background tab becomes visible
+ * again. Below this cap, a slow device keeps up by drawing fewer frames.
+ */
 const maxStepMs = 1000
 
 export interface PlayerState {
-  /** The run with its future. The player stops at its end. */
+  /** The whole run, including actions that haven't been played yet. Playback stops at its `endMs`. */
   run: Run
-  /** Absent when the run is the visitor's own. */
+  /** The preset scene being played, or undefined for a custom run. */
   sceneId: SceneId | undefined
   nowMs: number
   isPlaying: boolean
@@ -21,12 +24,12 @@ export interface PlayerState {
   code: string
   frame: Frame
   output: PipeOutput
-  /** The source of the test that the visitor has asked for. */
+  /** The source of the generated test, once the visitor has requested it. */
   test: string | undefined
   problem: string | undefined
 }
 
-/** Moves through a run in real time, and keeps the picture in step with it. The components draw `state`. */
+/** Plays a run in real time, and keeps `state` up to date for the components to render. */
 export class Player {
   readonly state: PlayerState
   readonly #worker: WorkerClient
@@ -58,12 +61,12 @@ export class Player {
     })
   }
 
-  /** The run up to now. */
+  /** The part of the run that has been played so far. */
   get played(): Run {
     return until(this.state.run, this.state.nowMs)
   }
 
-  /** What the actions have done up to now. The frame shows it a moment later. */
+  /** The situation after the actions played so far. `state.frame` lags slightly behind it. */
   get situation(): Situation {
     return this.played.actions.reduce(after, firstSituation(this.state.run))
   }
@@ -86,7 +89,7 @@ export class Player {
     this.#worker.stop()
   }
 
-  /** Plays the scene or the run that the fragment of a URL names. Ignores the anchors of other headings. */
+  /** Plays the scene or run specified by a URL fragment. Ignores ordinary heading anchors. */
   open(fragment: string): void {
     if (isSceneId(fragment)) return this.#load(scenes[fragment], fragment)
     if (!fragment.includes('=')) return
@@ -103,20 +106,23 @@ export class Player {
     this.#load({ seed, nodeCount, hasJob: false, actions: [], endMs: limits.maxEndMs, watched }, undefined)
   }
 
-  /** A run that has no end yet gets one, which is now, unless an action is still to come. */
+  /**
+   * Replays the run from the start. An open-ended run is cut off at the current time, or at its last action if that's
+   * later.
+   */
   replay(): void {
     const { run, nowMs, sceneId } = this.state
     const endMs = run.endMs < limits.maxEndMs ? run.endMs : Math.max(nowMs, run.actions.at(-1)?.atMs ?? 0)
     this.#load({ ...run, endMs }, sceneId)
   }
 
-  /** At the end of a scene or a link, the cluster goes on running. */
+  /** Plays or pauses the run. Playing past the end of a scene or linked run keeps the cluster running. */
   setPlaying(isPlaying: boolean): void {
     const { run, nowMs } = this.state
     this.#change({ isPlaying, problem: undefined, run: nowMs < run.endMs ? run : { ...run, endMs: limits.maxEndMs } })
   }
 
-  /** Does something now. The actions that a scene or a link had for later are dropped. */
+  /** Performs a command at the current time, discarding any later actions from the scene or link. */
   perform(command: Command): void {
     const { played } = this
     if (!isPossible(this.situation, command)) return
@@ -128,7 +134,10 @@ export class Player {
     this.#change({ run, sceneId: undefined, isPlaying: true, problem: undefined })
   }
 
-  /** Ignores a node of the cluster before, which stays in the picture until the worker has answered. */
+  /**
+   * Selects a node. Ignores nodes that aren't in the current run, because the previous cluster stays on screen until
+   * the worker answers.
+   */
   watch(watched: string): void {
     const { run } = this.state
     if (namesOf(run).includes(watched)) this.#change({ run: { ...run, watched } })
@@ -148,7 +157,10 @@ export class Player {
     this.#change({ isPlaying: false, test: undefined })
   }
 
-  /** The streams of a node end with its process, so the selection moves to a peer, whose streams show the effect. */
+  /**
+   * Returns the node to select after a command. A node's streams end when it crashes or leaves, so in those cases we
+   * select a running node, whose streams show the effect.
+   */
   #watchedAfter(command: Command): string {
     const { run } = this.state
     if (command.kind !== 'crash' && command.kind !== 'leave') return run.watched
@@ -184,7 +196,7 @@ export class Player {
     }
   }
 
-  /** The visitor may have replaced that code in the meantime. */
+  /** Disables a pipe that hung or threw, unless the visitor has replaced its code in the meantime. */
   #goOnWithout(code: string, problem: string): void {
     this.#isPipeStopped = code === this.state.code
     this.#change({ output: { marbles: [], problem: this.#isPipeStopped ? problem : undefined } })

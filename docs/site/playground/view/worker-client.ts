@@ -9,13 +9,17 @@ export interface WorkerEvents {
 }
 
 /**
- * Asks the worker one request at a time. If the worker hangs or throws after it has run a pipe, the pipe gets the blame, and a new
- * worker goes on without it. A fault of the library occurs again in that worker, because a run repeats exactly.
+ * Sends requests to the worker, one at a time. If the worker hangs or throws after running a pipe, we blame the pipe
+ * and continue in a new worker without it. This doesn't hide library bugs: runs are deterministic, so they recur in the
+ * new worker.
  */
 export class WorkerClient {
   #worker: Worker | undefined
   #request: Request | undefined
-  /** The pipe that runs in the worker. A promise or a timer can run its code between two requests. */
+  /**
+   * The source of the pipe running in the worker. We keep it between requests, because promises and timers can still
+   * run its code.
+   */
   #runningCode: string | undefined
   #watchdog: ReturnType<typeof setTimeout> | undefined
 
@@ -35,7 +39,7 @@ export class WorkerClient {
     this.#resetWatchdog()
   }
 
-  /** Ends the worker. The next request starts a new one. */
+  /** Terminates the worker. The next request starts a new one. */
   stop(): void {
     clearTimeout(this.#watchdog)
     this.#worker?.terminate()

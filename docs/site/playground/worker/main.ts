@@ -1,4 +1,5 @@
-// The library runs in this worker, so that neither a long replay nor an endless loop of the visitor stops the page.
+// The library runs in this Web Worker so that a long replay, or an infinite loop in the visitor's pipe, can't freeze
+// the page.
 import { asyncScheduler } from 'rxjs'
 import { formatRun } from '../run/link.js'
 import type { Answer, Request } from '../run/requests.js'
@@ -13,7 +14,8 @@ let pipe: Pipe | undefined
 
 const answer = (message: Answer): void => postMessage(message)
 
-// The page sends the next request only after both answers. It learns of an uncaught error, but not of a rejected promise.
+// Requests don't overlap, because the page waits for both answers before sending another. Rejections go through
+// `reportError`, since the page is only notified of uncaught errors.
 addEventListener('message', ({ data }: MessageEvent<Request>) => void serve(data).catch(reportError))
 
 const serve = async ({ run, code, wantsTest }: Request): Promise<void> => {
@@ -30,7 +32,7 @@ const serve = async ({ run, code, wantsTest }: Request): Promise<void> => {
   answer({ kind: 'pipe', output: code === undefined ? { marbles: [] } : pipeFor(code, recording).outputAt(run.endMs) })
 }
 
-/** Whether a run begins with all that has been played. It may watch another node. */
+/** Returns whether `run` extends the run played so far, regardless of which node is watched. */
 const continues = (run: Run, played: Run): boolean => {
   const playedCount = played.actions.length
   const beginning = { ...run, actions: run.actions.slice(0, playedCount), endMs: played.endMs, watched: played.watched }
@@ -42,7 +44,8 @@ const pipeFor = (code: string, recording: Recording): Pipe => {
   if (pipe?.code === code && pipe.recording === recording) return pipe
   pipe?.stop()
   pipe = new Pipe(code, recording)
-  // Operators such as `debounceTime` wait on this scheduler. The library itself never uses it.
+  // Time-based operators such as `debounceTime` use `asyncScheduler`, so point it at the pipe's virtual clock. The
+  // library itself never uses it.
   const { scheduler } = pipe
   Object.assign(asyncScheduler, { now: scheduler.now.bind(scheduler), schedule: scheduler.schedule.bind(scheduler) })
   return pipe

@@ -1,4 +1,4 @@
-// The globals of Node that the library reads.
+// Shims for the Node globals that the library uses.
 export { Buffer } from 'buffer'
 
 export const process = { env: {}, platform: 'browser' }

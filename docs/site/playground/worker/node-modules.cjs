@@ -1,4 +1,5 @@
-// Stands in for the modules of Node that the library imports. A simulated cluster opens no socket and no file, so it calls only these.
+// Shims for the Node modules that the library imports. A simulated cluster doesn't open sockets or files, so it only
+// needs these functions.
 /* global Buffer, crypto, MessageChannel */
 const isObject = (value) => typeof value === 'object' && value !== null
 
@@ -19,7 +20,10 @@ class AsyncResource {
   }
 }
 
-/** Resolves in a new task, after all pending promise callbacks. A browser would delay each `setTimeout` by 4 ms. */
+/**
+ * Resolves in a new task, after all pending promise callbacks. Uses a message channel because browsers delay nested
+ * `setTimeout` calls by 4 ms.
+ */
 const nextTask = () =>
   new Promise((resolve) => {
     tasks.port1.addEventListener('message', resolve, { once: true })
@@ -32,11 +36,11 @@ tasks.port1.start()
 module.exports = {
   AsyncResource,
   Duplex: class {},
-  // In the playground, only the handshake computes a hash. Nodes without encryption keys never use it.
+  // In the playground, only the handshake computes a hash, and nodes without encryption keys never use the result.
   hash: () => '',
   inspect: String,
   isDeepStrictEqual,
-  // The hosts of the playground are names.
+  // The playground uses hostnames, never IP addresses.
   isIP: () => 0,
   isIPv4: () => false,
   isIPv6: () => false,

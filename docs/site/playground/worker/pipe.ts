@@ -7,8 +7,8 @@ const maxMarbles = 200
 const maxTextLength = 200
 
 /**
- * Runs the code of the visitor over the recording of a node, on a clock of its own. So the code cannot change the run, and a new
- * pipe shows what it would have emitted from the start.
+ * Runs the visitor's code against a node's recorded emissions, on a separate virtual clock. This keeps the code from
+ * affecting the run, and lets an edited pipe show what it would have emitted from the start.
  */
 export class Pipe {
   readonly scheduler = new VirtualScheduler()
@@ -72,7 +72,10 @@ export class Pipe {
   }
 }
 
-/** The diagrams and the nodes hold the same values, so a slip such as `=` for `===` must not change them. */
+/**
+ * Copies a value for the visitor's code. The diagrams and nodes share the original, so a typo such as `=` for `===`
+ * must not be able to mutate it.
+ */
 const copyOf = (value: Emission['value']): unknown =>
   value instanceof Map
     ? new Map([...(value as Map<string, unknown>)].map(([name, entry]) => [name, Object.freeze(entry)]))
@@ -86,7 +89,7 @@ const evaluate = (code: string, scope: Record<string, unknown>): unknown => {
   return compiled(...names.map((name) => scope[name]))
 }
 
-/** A marble has room for two digits, or for the first letter of a word. */
+/** Returns a label that fits in a marble: a number of up to two digits, a word's first letter, or a dot. */
 const labelOf = (text: string): string => /^\d{1,2}$|^\p{L}/u.exec(text)?.[0] ?? '•'
 
 const textOf = (value: unknown): string => {

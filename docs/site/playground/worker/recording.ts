@@ -6,14 +6,14 @@ export type Values = { readonly counter: number }
 
 type Peers = ReadonlyMap<string, Peer>
 
-/** A value that a stream of a node has emitted. */
+/** A value emitted by one of a node's streams. */
 export type Emission =
   | { readonly stream: 'updates$'; readonly value: Update<Values> }
   | { readonly stream: 'peers$'; readonly value: Peers }
   | { readonly stream: 'failures$'; readonly value: Failure }
   | { readonly stream: 'phi$'; readonly value: PhiSample }
 
-/** The emissions of one node in their order, over all of its restarts. */
+/** A node's emissions in order, across all its restarts. */
 export type Recording = readonly (Emission & { readonly atMs: number })[]
 
 export const emissionsOf$ = (gossip: Gossip<Values>): Observable<Emission> =>
@@ -46,7 +46,9 @@ export const failureMarbles = (recording: Recording): Marble[] =>
       tone: 'bad',
     }))
 
-/** Each marble shows the number of live peers, and says what has changed. */
+/**
+ * Returns a marble for each `peers$` emission, labeled with the number of live peers and captioned with what changed.
+ */
 export const peerMarbles = (recording: Recording): Marble[] =>
   recording
     .filter((emission) => emission.stream === 'peers$')

@@ -4,7 +4,9 @@ import { timer } from 'rxjs'
 import type { Marble } from '../run/frame.js'
 import type { Values } from './recording.js'
 
-/** With this name, the job runs on the node that its scene crashes. */
+/**
+ * The job's settings. Its name determines where it runs, and this one puts it on the node that the job scene crashes.
+ */
 export const report = { name: 'report', schedule: '*/10 * * * * *', durationMs: 3000 }
 
 const jobStyles: Record<JobEvent['kind'], Pick<Marble, 'label' | 'tone'>> = {
@@ -14,9 +16,9 @@ const jobStyles: Record<JobEvent['kind'], Pick<Marble, 'label' | 'tone'>> = {
   aborted: { label: '×', tone: 'bad' },
 }
 
-/** A job that all nodes schedule. test-source.ts has it as text. */
+/** A job that every node schedules. Keep it in sync with the generated code in test-source.ts. */
 export class ReportJob {
-  /** The events of the job on all nodes. */
+  /** The job's events from all nodes. */
   readonly events: Marble[] = []
 
   constructor(

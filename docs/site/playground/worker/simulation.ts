@@ -15,7 +15,7 @@ import {
 } from './recording.js'
 import { ReportJob } from './report-job.js'
 
-/** The eye cannot follow a faster dot. */
+/** The minimum time that a packet's dot takes to cross the screen. Faster dots are too hard to follow. */
 const minTravelMs = 300
 
 /** Plays a run on a simulated cluster of real nodes, and records what their streams emit. */
@@ -28,7 +28,7 @@ export class Simulation {
   #situation: Situation
   #packets: Packet[] = []
 
-  /** Starts the nodes of a run, and lets them find each other. */
+  /** Starts the run's nodes and waits for them to discover each other. */
   static async start(run: Run): Promise<Simulation> {
     const simulation = new Simulation(run)
     await simulation.#warmUp()
@@ -64,7 +64,7 @@ export class Simulation {
     return this.#recordings.get(name) ?? []
   }
 
-  /** Plays on to the end of `run`, which must begin with the actions that this simulation has played. */
+  /** Advances to the end of the given run, which must start with the actions already played. */
   async play({ actions, endMs }: Run): Promise<void> {
     for (const action of actions.slice(this.#done.length)) {
       await this.#advanceTo(action.atMs)
@@ -103,15 +103,18 @@ export class Simulation {
     }
   }
 
-  /** Even a step of 0 ms runs the work that is due, so it makes no difference whether a frame ends between two actions. */
+  /**
+   * Advances the simulation to `ms`. Even a 0 ms step runs any work that's due, so the result doesn't depend on whether
+   * a frame falls between two actions.
+   */
   async #advanceTo(ms: number): Promise<void> {
-    // Only the job uses promises. Letting them settle costs a task of the browser for each timer.
+    // Advancing asynchronously costs a browser task per timer, so only do it for the job, which uses promises.
     if (this.job === undefined) this.#cluster.advanceBy(ms - this.nowMs)
     else await this.#cluster.advanceByAsync(ms - this.nowMs)
     this.#packets = this.#packets.filter(({ sentMs, travelMs }) => sentMs + travelMs > ms)
   }
 
-  /** test-source.ts writes the same calls as text. */
+  /** Applies an action to the cluster. Keep this in sync with `statementOf` in test-source.ts. */
   #perform(action: Action): void {
     const cluster = this.#cluster
     switch (action.kind) {

@@ -4,8 +4,8 @@ import { report } from './report-job.js'
 import type { Simulation } from './simulation.js'
 
 /**
- * Writes a run as a test for jest. It expects the updates and the failures that the watched node has emitted, and their times. With a
- * job, it also expects the events of that job.
+ * Generates a Jest test that replays a run. The test asserts the updates and failures that the watched node emitted,
+ * with their times, plus the job's events if the run has a job.
  */
 export const testSource = (run: Run, simulation: Simulation): string => {
   const { job } = simulation

@@ -12,7 +12,7 @@ export class Census {
     @InjectSharedMap('statistics') private readonly statistics: SharedMap<Statistics>,
   ) {}
 
-  /** Each run happens on one of the workers. */
+  /** Counts the online users. Each scheduled run is assigned to one worker. */
   @ScheduledJob('census', process.env.CENSUS_CRON ?? '*/10 * * * * *', { role: 'worker' })
   async count({ scheduledAt, attempt }: JobRun) {
     const at = scheduledAt.toISOString()
