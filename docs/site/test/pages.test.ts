@@ -82,9 +82,9 @@ test('the API reference renders each error code as a separate list item', async 
 })
 
 describe.each([
-  ['a wide, light screen', { colorScheme: 'light' }],
-  ['a dark phone', { ...phone, colorScheme: 'dark' }],
-] as const)('on %s', (_screen, options) => {
+  ['a desktop in light mode', { colorScheme: 'light' }],
+  ['a phone in dark mode', { ...phone, colorScheme: 'dark' }],
+] as const)('on %s,', (_screen, options) => {
   test.each([
     '/',
     '/docs/playground.html',

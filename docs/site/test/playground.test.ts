@@ -122,8 +122,12 @@ test('the example pipe in playground.md counts the live peers', async () => {
 })
 
 test.each([
-  ['hangs in a promise', 'from(Promise.resolve()).pipe(map(() => { for (;;); }))', 'Does it have an endless loop?'],
-  ['throws where nothing catches it', '(updates$.subscribe(() => { throw Error("oops") }), NEVER)', 'Error: oops'],
+  [
+    'hangs in a promise callback',
+    'from(Promise.resolve()).pipe(map(() => { for (;;); }))',
+    'Does it have an endless loop?',
+  ],
+  ['throws an uncaught error', '(updates$.subscribe(() => { throw Error("oops") }), NEVER)', 'Error: oops'],
 ])('the run continues after a pipe %s', async (_title, code, problem) => {
   const page = await visit(`${playground}#a-write-spreads`)
   await page.getByRole('textbox', { name: 'Your pipe' }).fill(code)

@@ -17,7 +17,7 @@ const scene = computed(() => data.scenes.find(({ id }) => id === state.sceneId))
 
 const openFragment = () => player.open(location.hash.slice(1))
 
-/** The address follows the scene, so that a reload keeps it. A link to the fragment would scroll the page. */
+/** Opens a scene and records it in the URL so that it survives a reload. A plain link would scroll the page. */
 const openScene = (id: string) => {
   history.replaceState(history.state, '', `#${id}`)
   openFragment()

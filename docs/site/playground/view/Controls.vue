@@ -19,7 +19,7 @@ const nodeCommands = computed(() => {
   return kinds.map((kind) => ({ kind, node }))
 })
 
-/** A button that is `disabled` loses the focus of the keyboard, so these are only marked. */
+/** Returns a command button's attributes. Uses `aria-disabled` because a `disabled` button loses keyboard focus. */
 const buttonFor = (command: Command) => ({
   'aria-disabled': !isPossible(situation, command),
   onClick: () => emit('command', command),

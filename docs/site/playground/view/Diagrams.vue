@@ -24,13 +24,16 @@ const events = computed(() =>
 
 const leftOf = (atMs: number) => `${(100 * (atMs - frame.fromMs)) / windowMs}%`
 
-/** Marbles of almost the same time fan out, as far as the track has room. */
+/** Positions a marble, fanning out nearly simultaneous ones as far as the track allows. */
 const styleOf = ({ atMs }: Marble, index: number, marbles: readonly Marble[]) => {
   const coveredCount = marbles.slice(0, index).filter((earlier) => atMs - earlier.atMs < 300).length
   return { left: `min(${leftOf(atMs)} + ${Math.min(coveredCount, 3) * 9}px, 100%)` }
 }
 
-/** A caption moves by the same share of its own width as of the track. So it stands below its marble, and never leaves the track. */
+/**
+ * Positions a caption below its marble. Shifting it left by the same percentage of its own width keeps it inside the
+ * track.
+ */
 const captionStyleOf = ({ atMs }: Marble) => ({ left: leftOf(atMs), translate: `-${leftOf(atMs)}` })
 </script>
 

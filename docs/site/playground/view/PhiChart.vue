@@ -4,7 +4,7 @@ import { type Frame, type PhiLine, windowMs } from '../run/frame.js'
 
 const { frame } = defineProps<{ frame: Frame }>()
 
-/** A peer that is not alive has no samples, and its line has a gap. */
+/** Samples at least this far apart aren't joined, so a peer's line has a gap while the peer isn't alive. */
 const maxGapMs = 600
 const sharedLabelMs = 2000
 
@@ -19,7 +19,7 @@ const pathOf = ({ samples }: PhiLine) =>
     })
     .join('')
 
-/** The peers that have crossed the threshold, in the order in which they first did so. */
+/** The peers whose phi has crossed the threshold, ordered by when it first did. */
 const suspects = computed(() =>
   frame.phi
     .flatMap(({ peer, samples }) => {
@@ -29,7 +29,7 @@ const suspects = computed(() =>
     .sort((one, other) => one.atMs - other.atMs),
 )
 
-/** Peers that cross the threshold at about the same time, as in a partition, share a label. */
+/** The chart's labels. Peers that cross the threshold at about the same time, as in a partition, share one. */
 const labels = computed(() => {
   const groups: { atMs: number; peers: string[] }[] = []
   for (const { peer, atMs } of suspects.value) {

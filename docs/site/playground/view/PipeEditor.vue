@@ -4,7 +4,7 @@ import { ref, watch } from 'vue'
 const { code } = defineProps<{ code: string; problem: string | undefined }>()
 const emit = defineEmits<{ change: [code: string] }>()
 
-/** Code that is half typed is invalid, so the pipe runs only after this much rest. */
+/** How long to wait after the last keystroke before running the pipe, since half-typed code is usually invalid. */
 const restMs = 400
 
 const typed = ref(code)

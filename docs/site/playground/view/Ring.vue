@@ -8,7 +8,7 @@ defineEmits<{ choose: [name: string] }>()
 
 const names = computed(() => frame.nodes.map(({ name }) => name))
 
-/** In percent of the picture. */
+/** Returns a node's position on the ring, as percentages of the diagram's width and height. */
 const placeOf = (name: string) => {
   const angle = (2 * Math.PI * names.value.indexOf(name)) / names.value.length
   return { x: 50 + 38 * Math.sin(angle), y: 52 - 38 * Math.cos(angle) }
@@ -83,7 +83,7 @@ const styleOf = ({ name }: NodePicture) => ({ left: `${placeOf(name).x}%`, top: 
   aspect-ratio: 1;
   margin: 0 auto;
 }
-/* On a phone, the word below a node would cover its neighbour. */
+/* Make a crowded ring taller on phones, or each node's label would overlap its neighbor. */
 @media (max-width: 439px) {
   .ring.crowded {
     aspect-ratio: 2 / 3;

@@ -44,7 +44,7 @@ const copy = async () => {
 }
 
 const nodeCounts = Array.from({ length: limits.maxNodes - limits.minNodes + 1 }, (_, i) => limits.minNodes + i)
-/** Shows the size of the cluster in the picture, until the visitor chooses another one. */
+/** The size of the next new cluster. Follows the current cluster's size until the visitor picks another. */
 const nodeCount = ref(state.run.nodeCount)
 watch(
   () => state.run.nodeCount,

@@ -4,7 +4,7 @@ import { ref, watch } from 'vue'
 const { value } = defineProps<{ label: string; unit: string; max: number; step: number; value: number }>()
 defineEmits<{ change: [value: number] }>()
 
-/** Follows the hand of the visitor. Only the value at which the hand stops becomes an action. */
+/** The value shown while dragging. Only the value on release is emitted as a change. */
 const shown = ref(value)
 watch(
   () => value,
