@@ -31,7 +31,7 @@ export const podsOf = (service: string, graceMs = 30_000): SeedFunction => {
   }
 }
 
-/** The client has no timeout. A request to a silent API server would keep the process alive after `leave`. */
+/** Makes requests abortable. The client has no timeout, so a hung one would keep the process alive after `leave`. */
 const abortedBy = (signal: AbortSignal): ObservableMiddleware => ({
   pre: (request) => {
     request.setSignal(signal)

@@ -7,20 +7,20 @@ import { TestScheduler } from 'rxjs/testing'
 const seed = Number(process.env.SEED ?? 1)
 const inSeconds = { nodes: ['a', 'b'], columnMs: 1000, seed }
 
-test('a node raises its heartbeat each second', () => {
+test('a node increments its heartbeat every second', () => {
   withCluster(inSeconds, ({ cluster, expectStream }) => {
     const counts$ = cluster.gossip('a').heartbeats$.pipe(map(({ heartbeat }) => heartbeat))
     expectStream(counts$).toBe('xyz', { x: 2, y: 3, z: 4 })
   })
 })
 
-test('a node begins a round each second', () => {
+test('a node starts a gossip round every second', () => {
   withCluster(inSeconds, ({ cluster, expectStream }) => {
     expectStream(cluster.gossip('a').rounds$).toMatchObject('rrrrrrrrrr', { r: {} })
   })
 })
 
-test('a delta takes as long as its link', () => {
+test('a write reaches the peer after the link latency', () => {
   withCluster({ ...inSeconds, columnMs: 100 }, ({ cluster, hot, expectStream }) => {
     const written = '-x---y----'
     const arrived = '----x---y-'
@@ -43,7 +43,7 @@ test('a lease expires three seconds after its last renewal', () => {
 
 const phiOf$ = (gossip: Gossip, peer: string) => gossip.phi$.pipe(map((phis) => phis.get(peer) ?? Infinity))
 
-test('phi rises in a pause, and falls after it', () => {
+test('phi rises while a peer is paused, and falls when it resumes', () => {
   withCluster(inSeconds, ({ cluster, timeline, expectStream }) => {
     const action = '--p---r---'
     const levels = 'l--mh-l---'
@@ -78,7 +78,7 @@ const isUsable$ = (gossip: Gossip, peer: string) =>
     distinctUntilChanged(),
   )
 
-test('our policy avoids a paused peer, and waits before it uses the peer again', () => {
+test('our policy avoids a paused peer, and waits before using it again', () => {
   withCluster(inSeconds, ({ cluster, timeline, expectStream }) => {
     const actions = '---p---r---'
     const verdict = '--y--n---y-'
