@@ -10,8 +10,8 @@ export const wineDefects: readonly Defect[] = [
     description:
       'If both ends of a connection run under Wine, a reset can arrive as an orderly end, without ECONNRESET.',
     tests: [
-      'bursts of errors connections reset in the middle of a message do not end the receive loop',
-      'bursts of errors answers to a connection that was reset do nothing',
+      'connection errors: the transport keeps receiving after many connections are reset mid-message',
+      "connection errors: replying on a connection that was reset doesn't throw",
     ],
   },
 ]
