@@ -26,41 +26,41 @@ async function createWhenTold() {
 }
 
 const checks = {
-  async 'several processes create the table at once'() {
+  async 'several processes can create the table concurrently'() {
     const children = Array.from({ length: 4 }, () => execaNode(process.argv[1], ['create', file]))
     await Promise.all(children.map((child) => child.getOneMessage()))
     await Promise.all(children.map((child) => child.sendMessage('go')))
     await Promise.all(children) // rejects if any child fails
   },
 
-  'the store keeps the rules of a store': (store) => checkStore(store),
+  'the store passes checkStore': (store) => checkStore(store),
 
-  async 'a unique index refuses a row for good, by its name'(store, admin) {
+  async 'save rejects with ROW_REFUSED and names the index if a unique index is violated'(store, admin) {
     admin.exec(`CREATE UNIQUE INDEX one_account ON grapevine_rows (state->>'$') WHERE type = 'user'`)
     await assert.rejects(store.save('user', [write('a'), write('b')]), { code: 'ROW_REFUSED', message: /one_account/ })
   },
 
-  async 'a table without its primary key refuses a new row for good'() {
+  async 'save rejects with ROW_REFUSED if the table has no primary key'() {
     const database = new DatabaseSync(':memory:')
     const store = sqliteStore(database)
     database.exec(store.setUpSql.replace(/,\s+PRIMARY KEY \(type, id\)/, ''))
     await assert.rejects(store.save('any', [write('a')]), { code: 'ROW_REFUSED', message: /PRIMARY KEY/ })
   },
 
-  async 'emptied tables are a new store'(store, admin) {
+  async 'setUp succeeds after every table has been emptied'(store, admin) {
     for (const { name } of admin.prepare(`SELECT name FROM sqlite_master WHERE type = 'table'`).all())
       admin.exec(`DELETE FROM ${name}`)
     await store.setUp()
   },
 
-  async 'a save with a rejected row says that it has written nothing'(store, admin) {
+  async 'save rejects with RowRefusedError and writes nothing if a trigger aborts one row'(store, admin) {
     admin.exec(`CREATE TRIGGER reject BEFORE INSERT ON grapevine_rows WHEN new.state = '13'
       BEGIN SELECT RAISE(ABORT, 'unlucky'); END`)
     await assert.rejects(store.save('rejected', [write('a'), write('b', 0, '13')]), RowRefusedError)
     assert.deepEqual(await store.load('rejected', ['a', 'b']), [])
   },
 
-  async 'a save gives up while another process writes, and works afterwards'(store, admin) {
+  async 'save fails while another connection holds the write lock, and succeeds once it is released'(store, admin) {
     admin.exec('BEGIN IMMEDIATE')
     await assert.rejects(
       store.save('busy', [write('a')]),
@@ -70,13 +70,13 @@ const checks = {
     assert.deepEqual(await store.save('busy', [write('a')]), ['a'])
   },
 
-  async 'a save that waits for another process leaves the event loop free'(store, admin) {
+  async 'save waits for the write lock without blocking the event loop'(store, admin) {
     admin.exec('BEGIN IMMEDIATE')
     setImmediate(() => admin.exec('ROLLBACK'))
     assert.deepEqual(await store.save('waiting', [write('a')]), ['a'])
   },
 
-  async 'setUp refuses a later version by name'(store, admin) {
+  async 'setUp rejects a newer schema version, and names both versions'(store, admin) {
     admin.exec('DROP VIEW grapevine_schema_version; CREATE VIEW grapevine_schema_version AS SELECT 2 AS version')
     await assert.rejects(store.setUp(), /uses version 2 .* only version 1/)
   },

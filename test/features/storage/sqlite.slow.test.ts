@@ -13,14 +13,14 @@ test('sqliteStore passes the checks in sqlite-program.mjs on Node 22', () => {
   const program = ['--import=tsx', 'test/features/storage/sqlite-program.mjs', 'check', join(folder, 'app.db')]
   const { stdout: output } = execaSync(nodeOf(22), ['--no-warnings', ...program])
   expect(output.split('\n')).toEqual([
-    'several processes create the table at once',
-    'the store keeps the rules of a store',
-    'a unique index refuses a row for good, by its name',
-    'a table without its primary key refuses a new row for good',
-    'emptied tables are a new store',
-    'a save with a rejected row says that it has written nothing',
-    'a save gives up while another process writes, and works afterwards',
-    'a save that waits for another process leaves the event loop free',
-    'setUp refuses a later version by name',
+    'several processes can create the table concurrently',
+    'the store passes checkStore',
+    'save rejects with ROW_REFUSED and names the index if a unique index is violated',
+    'save rejects with ROW_REFUSED if the table has no primary key',
+    'setUp succeeds after every table has been emptied',
+    'save rejects with RowRefusedError and writes nothing if a trigger aborts one row',
+    'save fails while another connection holds the write lock, and succeeds once it is released',
+    'save waits for the write lock without blocking the event loop',
+    'setUp rejects a newer schema version, and names both versions',
   ])
 }, 120_000)
