@@ -2,9 +2,12 @@ import { chain } from 'fp-ts/lib/Either.js'
 import { pipe } from 'fp-ts/lib/function.js'
 import type { Message } from '../../src/gossip/core/state/messages/message.js'
 import { protocolVersions } from '../../src/gossip/core/state/messages/codec.js'
+import { fixedSettings } from '../../src/gossip/core/state/settings.js'
 import { fromLine } from '../../src/gossip/network/transport/tcp/lines.js'
+import { nssocketDefaults } from '../../src/gossip/network/transport/tcp/options.js'
 import { jsonCodec } from '../../src/gossip/network/wire/codec.js'
-import { read, rowsUnder } from './support.js'
+import { defaults, derivedSettings } from '../../src/gossip/node/options/config.js'
+import { codeSpans, read, rowsUnder } from './support.js'
 
 const page = read('docs/internals/protocol.md')
 const wire = page.slice(page.indexOf('## The wire format'), page.indexOf('## Where it differs'))
@@ -88,6 +91,7 @@ describe('docs/internals/protocol.md', () => {
     ['src/gossip/core/state/peers/ring.ts', 'repairSuccessors', /to the next (\d+) nodes on the ring/],
     ['src/gossip/core/replication/broadcast.ts', 'repairDelayPauses', /sends them (\d+) push intervals later/],
     ['src/gossip/core/state/tuning.ts', 'maxLagRounds', /After (\d+) rounds the node reports `replication-lag`/],
+    ['src/gossip/node/lifecycle.ts', 'flushMs', /still completes it, within (\d+) ms/],
     ['src/lib/pure/pacing.ts', 'maxRemembered', /remembered as reported\s*\| (\d+);/],
   ]
 
@@ -95,5 +99,18 @@ describe('docs/internals/protocol.md', () => {
     const value = new RegExp(`const ${name} = ([\\d._]+)`).exec(read(file))?.[1]
     expect(value).toBeDefined()
     expect(words.exec(page)?.[1]).toBe(value)
+  })
+
+  it('lists the real default of every gossip setting that it names', () => {
+    const { limits, tuning } = defaults
+    const settings = { ...limits, ...tuning, ...fixedSettings, ...derivedSettings({}), ...nssocketDefaults }
+    const named = codeSpans(page.slice(0, page.indexOf('## Formats of the features')))
+    const expected = Object.entries(settings).filter(([name]) => named.includes(name))
+    // Each row of the table holds two settings.
+    const listed = rowsUnder(page, /^setting$/)
+      .flatMap((cells) => [cells.slice(0, 2), cells.slice(2)])
+      .map(([name = '', text = '']) => [name, /^\d/.test(text) ? Number(text.replaceAll(',', '')) : text] as const)
+    expect(listed.length).toBeGreaterThan(0)
+    expect(Object.fromEntries(listed)).toEqual(Object.fromEntries(expected))
   })
 })
