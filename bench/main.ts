@@ -8,14 +8,17 @@ import { clusterKinds, type Run, type RunOptions } from './lib/report.js'
 
 interface Benchmark {
   readonly description: string
-  /** `--write` puts the result into this page, between `<!-- NAME -->` and `<!-- end -->`. */
+  /** The docs page that `--write` updates, between its `<!-- NAME -->` and `<!-- end -->` markers. */
   readonly page: string
-  /** Whether it loads the package from `dist`, as users get it. */
+  /** Whether the benchmark loads the built package from `dist`, as a user would. */
   readonly needsBuild?: boolean
   readonly load: () => Promise<{ readonly run: Run }>
 }
 
-/** To add a benchmark, export `run` from `bench/NAME/main.ts`, list it here, and put the two markers into its page. */
+/**
+ * All benchmarks, by name. To add one, export `run` from `bench/NAME/main.ts`, list it here, and add the two markers to
+ * its docs page.
+ */
 export const benchmarks: Readonly<Record<string, Benchmark>> = {
   cluster: {
     description: 'start, writes, idle cost and crashes, beside grapevine 1.0.6',
@@ -183,7 +186,7 @@ interface Flags extends RunOptions {
   readonly build: boolean
 }
 
-/** Returns the flags, and the names of the benchmarks that they select. */
+/** Parses the command line, and returns the flags plus the names of the selected benchmarks. */
 export const parseFlags = (argv: readonly string[], program = new Command('npm run bench --')) => {
   program
     .description('Runs the named benchmarks, or all of them. Those that are not simulated need a quiet machine.')
@@ -224,7 +227,7 @@ export const withResult = (page: string, name: string, result: string): string =
   return page.replace(block, () => `\n\n${result}\n\n`)
 }
 
-/** Says which code a published table has measured, and when. */
+/** Returns the current commit and date, to record which code a published table measured and when. */
 export const commitAndDate = (): string => {
   const commit = execaSync('git', ['rev-parse', '--short=8', 'HEAD'], { cwd: import.meta.dirname }).stdout
   return `at commit ${commit} on ${new Date().toISOString().slice(0, 10)}`
@@ -237,7 +240,7 @@ const writeResult = (path: string, name: string, result: string, { runs }: RunOp
   writeFileSync(path, withResult(readFileSync(path, 'utf8'), name, `${result}\n\n${source}`))
 }
 
-/** Prints the results to the standard output, and the progress to the standard error. */
+/** Runs the selected benchmarks, printing results to stdout and progress to stderr. */
 export const main = async (argv: readonly string[]): Promise<void> => {
   const { names, build, ...options } = parseFlags(argv)
   const { baseline } = options

@@ -1,4 +1,5 @@
-// Compiles the benchmarks and the sources to plain JavaScript and runs that, so that no loader affects the measurements.
+// Compiles the benchmarks and sources to plain JavaScript before running them, so that no loader affects the
+// measurements.
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -8,7 +9,7 @@ const cache = resolve('node_modules/.cache/grapevine-rx-bench')
 mkdirSync(cache, { recursive: true })
 const outdir = mkdtempSync(join(cache, 'run-'))
 
-// Benchmarks clean up in listeners of `exit`, which a signal alone would skip.
+// Exit explicitly on a signal, because the benchmarks clean up in `exit` listeners, which wouldn't run otherwise.
 process.on('SIGINT', () => process.exit(130))
 process.on('SIGTERM', () => process.exit(143))
 process.on('exit', () => rmSync(outdir, { recursive: true, force: true }))

@@ -21,7 +21,7 @@ const clustersPerProcess = 3
 const burstWrites = 10_000
 const settleMs = 10_000
 
-/** Compares the idle CPU, a burst of writes and the crash detection of this checkout with those of another one. */
+/** Compares this checkout with another on idle CPU, a burst of writes and crash detection time. */
 export const compareWith = async (baseline: string, options: RunOptions): Promise<string> => {
   const variants: Variant[] = [{}, { checkout: baseline }]
   const { costs, method } = await measureIdle(variants.map(nodeGroup), options)
@@ -86,7 +86,7 @@ export const measureCrashes = async (plan: Variant & { readonly clusters: number
   const clusters = Array.from({ length: plan.clusters }, (_, i) => new Cluster(grapevineRx(plan, `bench-${i}`)))
   await Promise.all(
     clusters.map(async (cluster, i) => {
-      await delay(150 * i) // starting all clusters at once would overload the process
+      await delay(150 * i) // stagger the starts to avoid overloading the process
       await cluster.start(nodes)
     }),
   )

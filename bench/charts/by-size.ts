@@ -1,14 +1,14 @@
 import { axes, type Box, curve, legend, logAxis, roundSteps } from './chart.js'
 import { drawing, type Svg } from './svg.js'
 
-/** A system that was measured at several cluster sizes. */
+/** A system and its results at several cluster sizes. */
 interface System<Run> {
   readonly label: string
   readonly color: string
   readonly runs: readonly Run[]
 }
 
-/** The subject of one chart. Its values must be positive. */
+/** The metric that one chart plots. Values must be positive, because the axes are logarithmic. */
 interface Measure<Run> {
   readonly title: string
   readonly unit: string
@@ -18,7 +18,7 @@ interface Measure<Run> {
 const width = 480
 const height = 350
 
-/** Draws one logarithmic chart for each measure, two in a row, with one curve for each system. */
+/** Draws a log-log chart for each measure, two per row, with one curve per system. */
 export const chartsBySize = <Run extends { readonly size: number }>(
   title: string,
   systems: readonly System<Run>[],

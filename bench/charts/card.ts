@@ -1,12 +1,12 @@
 import { element, type Svg, titleOf } from './svg.js'
 
-/** A card of this width is still legible on a phone. */
+/** The width of a card, narrow enough to stay legible on a phone. */
 export const cardWidth = 400
 
-/** Wide screens have room to show a card larger. */
+/** Scales a card up on screens that have room for it. */
 const zoom = 1.2
 
-/** The classes `muted`, `grid`, `blue`, `green` and `red` set the current colour. */
+/** The card's stylesheet. The `muted`, `grid`, `blue`, `green` and `red` classes set `currentColor`. */
 const style =
   'svg{color:#1f2430}.card{fill:#f6f7f9}.muted{color:#5c6370}.grid{color:#d8dce3}' +
   '.blue{color:#0b66c2}.green{color:#0a7a55}.red{color:#c2410c}' +
@@ -14,7 +14,10 @@ const style =
   '.blue{color:#6cb6ff}.green{color:#4cd0a0}.red{color:#ff9466}}' +
   'text,circle{fill:currentColor}line,polyline{stroke:currentColor}'
 
-/** A narrow drawing in light or dark colours. It has its own background, because the theme of a page may differ from the system's. */
+/**
+ * Draws a narrow SVG that adapts to light or dark mode. It has its own background, because the page's theme may differ
+ * from the system's.
+ */
 export const card = (height: number, title: string, ...children: readonly Svg[]): Svg =>
   element(
     'svg',

@@ -1,6 +1,6 @@
 import { element, line, polyline, type Svg, text } from './svg.js'
 
-/** The area of a chart in the drawing. */
+/** A chart's bounding box within the drawing. */
 export interface Box {
   readonly left: number
   readonly top: number
@@ -8,13 +8,13 @@ export interface Box {
   readonly bottom: number
 }
 
-/** Maps values to coordinates, and lists the ticks. */
+/** An axis's ticks, and its mapping from values to coordinates. */
 export interface Axis {
   readonly place: (value: number) => number
   readonly ticks: readonly { readonly value: number; readonly label: string }[]
 }
 
-/** A logarithmic axis from one place to another, over at least the given values. */
+/** Creates a logarithmic axis that maps the range of `values` to the coordinates between `from` and `to`. */
 export const logAxis = (values: readonly number[], from: number, to: number, ticks: readonly number[]): Axis => {
   const min = Math.log(Math.min(...values))
   const max = Math.log(Math.max(...values))
@@ -27,7 +27,7 @@ export const logAxis = (values: readonly number[], from: number, to: number, tic
 
 const maxSteps = 8
 
-/** A linear axis from 0 to the first whole step above the largest value. */
+/** Creates a linear axis from 0 to the largest value, rounded up to a whole step. */
 export const linearAxis = (values: readonly number[], from: number, to: number): Axis => {
   const max = Math.max(...values)
   const power = 10 ** Math.floor(Math.log10(max / maxSteps))
@@ -42,7 +42,7 @@ export const linearAxis = (values: readonly number[], from: number, to: number):
   }
 }
 
-/** 1, 2, 5, 10, 20, 50 ... that enclose the values. */
+/** Returns the steps of the series 1, 2, 5, 10, 20, 50 ... that are needed to cover `values`. */
 export const roundSteps = (values: readonly number[]): number[] => {
   const steps: number[] = []
   const min = Math.min(...values)
@@ -61,7 +61,7 @@ const shortest = (value: number): string =>
 const grid = { stroke: '#ddd', 'stroke-width': 1 }
 const frame = { stroke: '#666', 'stroke-width': 1 }
 
-/** The grid, the numbers and the names of both axes. */
+/** Draws a chart's title, grid, tick labels and axis labels. */
 export const axes = (
   box: Box,
   x: Axis,
@@ -83,13 +83,13 @@ export const axes = (
   text((box.left + box.right) / 2, box.bottom + 44, across, { 'text-anchor': 'middle', fill: '#555' }),
 ]
 
-/** A point of a curve. */
+/** A point on a curve. */
 export interface Point {
   readonly x: number
   readonly y: number
 }
 
-/** A curve with its name and style. */
+/** A curve's points, label and style. */
 export interface Series {
   readonly label: string
   readonly color: string
@@ -97,10 +97,10 @@ export interface Series {
   readonly points: readonly Point[]
 }
 
-/** A palette for colour-blind readers (Okabe and Ito). */
+/** Colors from the Okabe-Ito palette, which is designed for colorblind readers. */
 export const colors = { blue: '#0072b2', sky: '#56b4e9', green: '#009e73', red: '#d55e00' } as const
 
-/** A curve with a dot at each point. */
+/** Draws a curve with a dot at each point. */
 export const curve = ({ color, dashed = false, points }: Series): Svg[] => [
   polyline(
     points.map(({ x, y }) => [x, y] as const),
@@ -111,7 +111,7 @@ export const curve = ({ color, dashed = false, points }: Series): Svg[] => [
   ),
 ]
 
-/** The legend below a chart. */
+/** Draws the legend below a chart. */
 export const legend = ({ left, bottom, right }: Box, series: readonly Omit<Series, 'points'>[]): Svg[] =>
   series.flatMap(({ label, color, dashed = false }, i) => {
     const columns = 2

@@ -5,7 +5,7 @@ import { kilobytes, markdown, medianAndMax, paragraphs, progress, type Run, whol
 import { axes, type Axis, type Box, colors, curve, legend, linearAxis, logAxis, roundSteps } from './chart.js'
 import { drawing, type Svg } from './svg.js'
 
-/** Relative to `docs/`. */
+/** The chart's path, relative to `docs/`. */
 const figure = 'images/scale.svg'
 const title = 'Median times by cluster size and packet loss'
 const setup = { ...defaultSetup, durationS: 30, writes: 9, newcomers: 3, crashes: 3 }
@@ -56,13 +56,13 @@ const curves = [
   { measure: 'writeHalfMs', label: 'half have a write', color: colors.sky, dashed: true },
 ] as const
 
-/** The median in seconds. The list is empty after a timeout. */
+/** Returns the median in seconds as a one-element list, or an empty list if the median is a timeout. */
 const secondsOf = (samples: readonly number[]): number[] => {
   const ms = quantile(samples, 0.5)
   return ms === Infinity ? [] : [Math.max(1, ms) / 1000]
 }
 
-/** Two charts with the same time axis. */
+/** Draws two charts with the same time scale: one by cluster size and one by packet loss. */
 const plot = (bySize: readonly Result[], byLoss: readonly Result[]): Svg => {
   const left: Box = { left: 70, top: 70, right: 560, bottom: 390 }
   const right: Box = { ...left, left: 670, right: 1160 }

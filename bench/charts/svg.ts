@@ -1,4 +1,4 @@
-/** A piece of SVG: elements are put together as text. */
+/** A fragment of SVG markup. */
 export type Svg = string
 
 type Attributes = Readonly<Record<string, string | number>>
@@ -33,7 +33,7 @@ export const polyline = (points: readonly (readonly [number, number])[], attribu
 
 export const titleOf = (title: string): Svg => `<title>${escaped(title)}</title>`
 
-/** A whole document on white, so that it can be read on any page. */
+/** Builds a complete SVG document. Its white background keeps it readable on any page. */
 export const drawing = (width: number, height: number, title: string, ...children: readonly Svg[]): Svg =>
   element(
     'svg',

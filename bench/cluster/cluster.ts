@@ -2,12 +2,12 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { distinct, filter, firstValueFrom, map, skip, Subject, takeUntil, timer } from 'rxjs'
 import type { BenchNode, NodeEvent, StartNode } from '../lib/systems.js'
 
-/** An event, and the place of its observer in the order of starts. */
+/** An event, tagged with the index (in start order) of the node that observed it. */
 type Observed = NodeEvent & { readonly observer: number }
 
-/** Nodes on real sockets. Each experiment returns its time in milliseconds, or `Infinity` after a timeout. */
+/** A cluster of nodes on real sockets. Timed experiments resolve to milliseconds, or `Infinity` on timeout. */
 export class Cluster {
-  /** Reports that a live node has failed. */
+  /** How many times a live node was reported as failed. */
   falseFailures = 0
   readonly #nodes: BenchNode[] = []
   /** The names of the nodes that were killed or told to leave. */
@@ -20,7 +20,7 @@ export class Cluster {
     private readonly timeoutMs = 90_000,
   ) {}
 
-  /** Starts a seed and then the other nodes, and waits until all know each other. */
+  /** Starts a seed, then the other nodes one at a time, and waits until they have all discovered each other. */
   async start(size: number): Promise<number> {
     await this.#add([])
     const known = this.#timeUntil(size * (size - 1), ({ kind }) => kind === 'joined')
@@ -28,7 +28,7 @@ export class Cluster {
     return known
   }
 
-  /** Like `start`, but all nodes after the seed start at once. */
+  /** Like `start`, but starts all the nodes other than the seed concurrently. */
   async coldStart(size: number): Promise<number> {
     await this.#add([])
     const known = this.#timeUntil(size * (size - 1), ({ kind }) => kind === 'joined')
@@ -37,7 +37,10 @@ export class Cluster {
     return known
   }
 
-  /** Lets one node after the other write a new key. Returns the share of the writes and receivers that were reached `waitMs` after the last. */
+  /**
+   * Has the nodes take turns writing a new key, then waits `waitMs`. Resolves to the fraction of expected updates that
+   * arrived.
+   */
   async writeInTurn(count: number, intervalMs: number, waitMs: number): Promise<number> {
     let arrivals = 0
     const counting = this.#events.pipe(filter(({ kind }) => kind === 'updated')).subscribe(() => {
@@ -50,7 +53,7 @@ export class Cluster {
     return arrivals / count / (this.#nodes.length - 1)
   }
 
-  /** Lets a random node write a value, and waits until all others have it. */
+  /** Writes a value on a random node, and waits until every other node has it. */
   async write(value: number): Promise<number> {
     await randomPause()
     const writer = this.#nodes[Math.floor(Math.random() * this.#nodes.length)]!
@@ -62,7 +65,7 @@ export class Cluster {
     return received
   }
 
-  /** Kills the youngest nodes at once, and waits until all others report each of them. */
+  /** Kills the `count` newest nodes together, and waits until every survivor has reported them all as failed. */
   async crash(count = 1): Promise<number> {
     await randomPause()
     const victims = this.#nodes.splice(-count)
@@ -75,7 +78,7 @@ export class Cluster {
     return reported
   }
 
-  /** Starts a further node, and waits until it knows all others and they know it. */
+  /** Starts another node, and waits until it and all the existing nodes have discovered each other. */
   async join(): Promise<number> {
     await randomPause()
     const running = new Set(this.#nodes.map(({ name }) => name))
@@ -89,7 +92,7 @@ export class Cluster {
     return known
   }
 
-  /** Lets the oldest node after the seed leave, and waits until all others report its end. */
+  /** Tells the oldest node other than the seed to leave, and waits until the rest report it as left or failed. */
   async leave(): Promise<number> {
     const [leaver] = this.#nodes.splice(1, 1) as [BenchNode]
     const reported = this.#timeUntil(
@@ -113,7 +116,7 @@ export class Cluster {
     this.#nodes.push(node)
   }
 
-  /** The time until so many different pairs of observer and peer have had a matching event. */
+  /** Measures the time until `pairs` distinct (observer, peer) pairs have seen a matching event. */
   #timeUntil(pairs: number, matches: (event: Observed) => boolean): Promise<number> {
     const startMs = performance.now()
     return firstValueFrom(
@@ -129,5 +132,5 @@ export class Cluster {
   }
 }
 
-/** Lets an experiment begin at a random moment of the gossip round. */
+/** Waits a random time, so that experiments start at a random point in the gossip round. */
 const randomPause = (): Promise<void> => delay(500 + 1000 * Math.random())

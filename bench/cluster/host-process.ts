@@ -1,4 +1,4 @@
-// A process with some nodes of a large cluster. `hosts.ts` sends it orders.
+// A child process that hosts some of a large cluster's nodes. `hosts.ts` controls it over IPC.
 import { subscribe } from 'node:diagnostics_channel'
 import { createRequire } from 'node:module'
 import type { Socket } from 'node:net'
@@ -9,13 +9,13 @@ import type { Sample } from './hosts.js'
 
 export interface HostSetup {
   readonly key: string
-  /** The clocks and timers run this many times slower. */
+  /** The factor by which clocks and timers are slowed down. */
   readonly slowdown: number
-  /** The wall time at which the slow clocks of all processes are right. */
+  /** The moment at which every process's slowed clock agrees with the real one. */
   readonly epochMs: number
 }
 
-/** What the node at the address `host` must do. */
+/** A command for the node whose address is `host`. */
 export type Order = { readonly host: string } & (
   | { readonly kind: 'start'; readonly seeds: readonly string[] }
   | { readonly kind: 'set'; readonly key: string; readonly value: number }
@@ -34,7 +34,10 @@ const realMs = performance.now.bind(performance)
 const { key, slowdown, epochMs } = JSON.parse(process.argv[2]!) as HostSetup
 const send = (message: HostMessage): void => void process.send!(message)
 
-/** The kernel's timers and `setInterval` keep their pace. A node uses the latter for nothing. */
+/**
+ * Slows down this process's clocks and timeouts. Kernel timers and `setInterval`, which nodes don't use, still run at
+ * normal speed.
+ */
 const slowClocksDown = (): void => {
   const { setTimeout: later } = globalThis
   const wallMs = Date.now.bind(Date)
@@ -44,9 +47,12 @@ const slowClocksDown = (): void => {
   globalThis.setTimeout = slowly as typeof setTimeout
 }
 
-/** Counts the sockets of each node, which the descriptors of a shared process cannot show. */
+/** Counts sockets per node. File descriptors can't tell us this, because several nodes share the process. */
 class Sockets {
-  /** The node that has sent last. A dial begins in the microtasks after its `send`, before another node can run. */
+  /**
+   * The last node to call `send`, which owns any new outgoing socket: dialing starts in the microtasks right after
+   * `send`, before another node can run.
+   */
   sender = ''
   readonly #open = new Map<string, number>()
   #most = 0
@@ -57,7 +63,7 @@ class Sockets {
     subscribe('net.server.socket', (message) => this.#add(socketOf(message).localAddress ?? '', socketOf(message)))
   }
 
-  /** The most that one node has held at once since the previous call. */
+  /** Returns the peak number of sockets held by any one node since the last call. */
   takeMost(): number {
     const most = this.#most
     this.#most = Math.max(0, ...this.#open.values())

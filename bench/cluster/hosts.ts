@@ -7,23 +7,26 @@ import type { NodeEvent, StartNode } from '../lib/systems.js'
 import { sendTags, startAgent } from '../serf/agents.js'
 import type { HostMessage, HostSetup, Order } from './host-process.js'
 
-/** What some nodes have done since their previous sample. */
+/** Measurements for a group of nodes, covering the time since their previous sample. */
 export interface Sample {
-  /** The most sockets that one node has held at once. */
+  /** The peak number of sockets held by any one node. */
   readonly sockets: number
-  /** How late this sample is, because the event loop was busy. Serf has none. */
+  /** How long a busy event loop delayed this sample. Not available for Serf. */
   readonly lagMs?: number
   readonly warnings?: readonly string[]
 }
 
-/** The processes in which the nodes of a cluster run. Each node encrypts, and has a loopback address of its own. */
+/** The processes that run a cluster's nodes. Every node uses encryption and has its own loopback address. */
 export interface Hosts {
   readonly startNode: StartNode
   readonly processes: readonly RunningProcess[]
   readonly samples$: Observable<Sample>
 }
 
-/** Starts one process for the seed, and `count` processes that take the further nodes in turn. Resolves when all have loaded the package. */
+/**
+ * Starts one process for the seed, plus `count` processes that host the other nodes round-robin. Resolves once they
+ * have all loaded the package.
+ */
 export const sharedProcesses = async (count: number, slowdown: number): Promise<Hosts> => {
   const setup: HostSetup = { key: generateKey(), slowdown, epochMs: Date.now() }
   const file = new URL('host-process.js', import.meta.url)
@@ -66,7 +69,10 @@ const serfEvents: Readonly<Record<string, NodeEvent['kind']>> = {
   Leave: 'left',
 }
 
-/** Each node is a Serf agent, and the first is the seed. `processes` and `samples$` serve only until an agent ends. */
+/**
+ * Runs each node as a Serf agent, with the first as the seed. Don't use `processes` or `samples$` after an agent has
+ * exited.
+ */
 export const serfAgents = (): Hosts => {
   const key = generateKey()
   const processes: RunningProcess[] = []
@@ -85,7 +91,7 @@ export const serfAgents = (): Hosts => {
       createInterface(agent.child.stdout!).on('line', (line) => {
         const [, event = '', peer = ''] = /EventMember(\w+): (\S+)/.exec(line) ?? []
         const kind = serfEvents[event]
-        // The first event of an agent is its own join.
+        // The first event that an agent logs is its own join.
         if (peer === name) started(node)
         else if (kind !== undefined) report({ kind, peer })
       })

@@ -23,10 +23,10 @@ import { type Hosts, type Sample, serfAgents, sharedProcesses } from './hosts.js
 const processes = 5
 const writesPerSecond = 5
 
-/** All durations are in the seconds of the nodes. */
+/** The parameters of a run. Durations are in seconds on the nodes' clocks, which may be slowed down. */
 interface Plan {
   readonly size: number
-  /** The clocks of the nodes run this many times slower, which gives them this many times the CPU. */
+  /** The factor by which the nodes' clocks are slowed down, which effectively multiplies their CPU budget. */
   readonly slowdown: number
   readonly settleS: number
   readonly restS: number
@@ -48,7 +48,8 @@ const describe = ({ size, settleS, restS, writingS, kills, replacements }: Plan)
 
 export const runBesideSerf: Run = async (options) => {
   requireSerf()
-  // The connections of our start stay open for 120 s, and 100 Serf agents exchange their whole state only every 90 s.
+  // Settle and measure for longer: our startup connections stay open for 120 s, and with 100 agents, Serf only does a
+  // full state sync every 90 s.
   const longRest = options.quick ? {} : { settleS: 130, restS: 90 * options.runs }
   const plan = { ...planOf(options, 100, 1), ...longRest }
   const ours = await measure(await sharedProcesses(processes, 1), plan)
@@ -128,5 +129,5 @@ const measure = async (hosts: Hosts, plan: Plan): Promise<Record<string, string>
   }
 }
 
-/** All traffic on the loopback interface so far, with the headers of IP, TCP and UDP. */
+/** Returns the total bytes on the loopback interface so far, including IP, TCP and UDP headers. */
 const loopbackBytes = (): number => Number(/lo:\s*(\d+)/.exec(readFileSync('/proc/net/dev', 'utf8'))![1])

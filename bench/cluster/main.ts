@@ -31,7 +31,7 @@ export const run: Run = async ({ quick, runs }) => {
   const results: Record<string, string>[] = []
   for (const system of systems) {
     progress(system)
-    // grapevine 1.0.6 needs seconds for a write, and half a minute for a crash.
+    // Take fewer samples of grapevine 1.0.6, which needs seconds to spread a write and half a minute to detect a crash.
     const [writes, crashes] = quick || system === 'grapevine 1.0.6' ? [3, 1] : [5, 9]
     const samples = { writes: writes * runs, crashes: Math.min(crashes * runs, nodes / 2) }
     results.push(await inChildProcess(import.meta.url, measure, { system, nodes, settleS, idleS, ...samples }))

@@ -6,7 +6,7 @@ import { Scenarios } from './scenarios.js'
 export const run: Run = async ({ quick, runs }) =>
   paragraphs(await falseFailures(quick ? [3] : [3, 10, 100], runs), await partitions(quick ? [10] : [10, 100]))
 
-/** Runs one cluster for each seed from 1 on. Ctrl-C takes effect between two of them. */
+/** Calls `run` for each seed from 1 to `count`, yielding between runs so that Ctrl-C works. */
 const forSeeds = async <T>(count: number, run: (seed: number) => T): Promise<T[]> => {
   const results: T[] = []
   for (let seed = 1; seed <= count; seed++) results.push(await nextTurn(run(seed)))

@@ -2,27 +2,27 @@ import { SimulatedCluster } from '../../src/tools/testing/simulated-cluster.js'
 import type { SimulatedClusterOptions } from '../../src/tools/testing/simulated-cluster-options.js'
 import { median } from '../lib/report.js'
 
-/** The time from a fault until half of the other nodes, and all of them, have reported the failure. */
+/** How long after a fault half of the other nodes, and then all of them, had reported the failure. */
 export interface Detection {
   readonly halfMs: number
   readonly allMs: number
 }
 
-/** What differs from the default setup. */
+/** Overrides for the default setup. */
 export interface Setup {
-  /** The simulator of a built checkout; by default that of the sources. */
+  /** The simulator class from a built checkout. Defaults to the one in `src`. */
   readonly Cluster?: typeof SimulatedCluster
   readonly options?: SimulatedClusterOptions['options']
 }
 
-/** An empty cluster on links with a latency of 1 to 2 ms. */
+/** Creates an empty cluster whose links have 1 to 2 ms of latency. */
 export const clusterOf = (seed: number, { Cluster = SimulatedCluster, options = {} }: Setup): SimulatedCluster =>
   new Cluster({ seed, options, link: { latencyMs: 1, jitterMs: 1 } })
 
-/** A simulated cluster with default options whose nodes know each other, and the faults that test its failure detector. */
+/** Starts a simulated cluster, lets it settle, and injects faults to test its failure detector. */
 export class Scenarios {
   readonly cluster: SimulatedCluster
-  /** Reports of a failure about a node that runs and has a network. Each observer counts. */
+  /** How many times a running, connected node was reported as failed. Each observer's report counts separately. */
   falseFailures = 0
   /** For each victim, the times at which other nodes reported its failure. */
   readonly #reportsMs = new Map<string, number[]>()
@@ -33,23 +33,23 @@ export class Scenarios {
     for (let i = 0; i < size; i++) {
       const name = `n${i}`
       cluster.start(name, { options: { name } }).failures$.subscribe(({ peer }) => this.#record(name, peer))
-      cluster.advanceBy(Math.round((2000 * cluster.random()) / size)) // real nodes do not have their rounds at the same moment
+      cluster.advanceBy(Math.round((2000 * cluster.random()) / size)) // real nodes' gossip rounds aren't in sync
     }
     cluster.runUntilSettled()
     cluster.advanceBy(20_000)
   }
 
-  /** Kills a process. Its machine closes the connections and refuses new ones. */
+  /** Kills a process. Its machine closes existing connections and refuses new ones. */
   kill(): Detection {
     return this.#detect((victim) => this.cluster.crash(victim))
   }
 
-  /** Pauses a process for good. Its machine still accepts connections and data. */
+  /** Pauses a process indefinitely. Its machine still accepts connections and data. */
   hang(): Detection {
     return this.#detect((victim) => this.cluster.pause(victim))
   }
 
-  /** Switches a machine off. Nothing answers at its address. */
+  /** Powers off a machine, so that nothing responds at its address. */
   vanish(): Detection {
     return this.#detect((victim) => {
       this.cluster.network.partition([...this.#reportsMs.keys()])
@@ -57,7 +57,7 @@ export class Scenarios {
     })
   }
 
-  /** Splits the network in halves. Returns the time until each node has reported all nodes of the other half. */
+  /** Splits the network in half. Returns the time until every node has reported the entire other half as failed. */
   split(): number {
     const { cluster } = this
     const { names } = cluster
@@ -73,7 +73,7 @@ export class Scenarios {
     return cluster.runUntil(() => reports.size === pairs, 120_000) ?? Infinity
   }
 
-  /** Pauses a tenth of the processes, at least one and at most ten. */
+  /** Pauses up to a tenth of the processes (rounded up, and at most ten) for `ms`. */
   pause(ms: number): void {
     const { cluster } = this
     const count = Math.min(10, Math.ceil(cluster.names.length / 10))
@@ -84,7 +84,7 @@ export class Scenarios {
     cluster.advanceBy(6000)
   }
 
-  /** Cuts a share of the links. The links of one path through all nodes stay, so that no node is isolated. */
+  /** Cuts a random fraction of the links, but keeps one path through all the nodes so that none is isolated. */
   cutLinks(share: number, ms: number): void {
     const { names, network, random } = this.cluster
     for (const [i, from] of names.entries()) {
@@ -95,7 +95,7 @@ export class Scenarios {
 
   #detect(fault: (victim: string) => void): Detection {
     const { cluster } = this
-    cluster.advanceBy(Math.round(7000 + 1000 * cluster.random())) // the connections that the last failure opened become idle
+    cluster.advanceBy(Math.round(7000 + 1000 * cluster.random())) // let connections opened by the previous failure go idle
     const victim = this.#pick()
     const reportsMs: number[] = []
     const startMs = cluster.scheduler.now()

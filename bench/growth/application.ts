@@ -3,25 +3,25 @@ import type { Diagnostic, Gossip } from '../../src/gossip/index.js'
 import type { Store } from '../../src/features/storage/index.js'
 import { Features } from './features.js'
 
-/** These warnings mean that a process has reached a limit. `transport` includes the limits on connections. */
+/** The diagnostic kinds that mean a process has hit a limit. `transport` covers connection limits. */
 const limitKinds: readonly Diagnostic['kind'][] = ['limit-exceeded', 'write-pressure', 'transport']
 
-/** What a process has seen and done since its start. */
+/** What a process has seen and done since it started. */
 export interface Status {
   readonly isReady: boolean
   readonly livePeers: number
-  /** The number of the latest update that has arrived in gossip and in each feature. */
+  /** The number of the latest update received through both gossip and every feature that carries updates. */
   readonly update: number
-  /** The completed requests. Each has added 1 to the counter of this process. */
+  /** The number of completed requests, each of which incremented this process's counter. */
   readonly requests: number
   readonly sent: { readonly messages: number; readonly bytes: number }
   readonly failedPeers: readonly string[]
   readonly warningKinds: readonly string[]
-  /** Failed requests, errors and reached limits. */
+  /** Descriptions of failed requests, errors and exceeded limits. */
   readonly problems: readonly string[]
 }
 
-/** The program of one process, simulated or real. Create it before its node starts. */
+/** The application that each process runs, whether simulated or real. Create it before starting its node. */
 export class Application {
   readonly #features: Features | undefined
   readonly #livePeers = new Set<string>()
@@ -73,25 +73,25 @@ export class Application {
     }
   }
 
-  /** Sends the number of an update to all processes. */
+  /** Publishes an update number to all processes. */
   async publish(update: number): Promise<void> {
     this.#update = update
     this.gossip.set('update', update)
     this.#features?.publish(update)
   }
 
-  /** Reads the counter of any process from the map of this one. The core has no map, so it counts 0. */
+  /** Reads any process's counter from our copy of the shared map. Returns 0 if we're only running the core. */
   async counterOf(name: string): Promise<number> {
     return this.#features?.counterOf(name) ?? 0
   }
 
-  /** Resolves when the last request has ended. */
+  /** Stops issuing requests, and waits for the one in flight to finish. */
   async stopLoad(): Promise<void> {
     this.#load.unsubscribe()
     await this.#currentRequest
   }
 
-  /** Resolves to the last status. */
+  /** Leaves the cluster, and resolves to the final status. */
   async leave(): Promise<Status> {
     await this.stopLoad()
     await this.gossip.leave()
@@ -113,7 +113,10 @@ export class Application {
       .subscribe()
   }
 
-  /** Only this process changes its counter, so each result shows whether an earlier write was lost. */
+  /**
+   * Handles one request and checks the resulting count. Only this process changes its counter, so a mismatch reveals a
+   * lost write.
+   */
   async #request(features: Features): Promise<void> {
     try {
       const count = await features.handleRequest()

@@ -12,7 +12,7 @@ import type { Store } from '../../src/features/storage/index.js'
 const maxRetries = 2
 const usersPerProcess = 5
 
-/** Every feature on one node, with default options. */
+/** Runs every feature on one node, with default options. */
 export class Features {
   readonly #messages
   readonly #presence
@@ -22,7 +22,7 @@ export class Features {
   readonly #counters
   readonly #adapter
   readonly #io
-  /** The latest updates that have arrived as events. */
+  /** The latest update numbers received by broadcast and through Socket.IO. */
   readonly #received = { broadcast: 0, socketIo: 0 }
 
   constructor(
@@ -48,20 +48,20 @@ export class Features {
     })
   }
 
-  /** The latest update that has arrived in all four ways of `publish`. */
+  /** The latest update to have arrived by all four of the routes that `publish` uses. */
   get update(): number {
     const { broadcast, socketIo } = this.#received
     return Math.min(broadcast, socketIo, Number(this.#flags.get('update') ?? 0), this.#presence.list('updates').size)
   }
 
-  /** Waits until all features are ready, and lets some users enter. */
+  /** Waits until all features are ready, then adds a few users to the lobby. */
   async start(): Promise<void> {
     const features = [this.#messages, this.#presence, this.#flags, this.#jobs, this.#adapter, this.#counters]
     await Promise.all(features.map((feature) => feature.ready()))
     for (let i = 0; i < usersPerProcess; i++) this.#presence.track('lobby', `${this.gossip.name}/${i}`, {})
   }
 
-  /** The numbers of the updates must count up from 1. */
+  /** Publishes an update by broadcast, Socket.IO, shared map and presence. Update numbers must count up from 1. */
   publish(update: number): void {
     this.#received.broadcast = update
     this.#received.socketIo = update
@@ -71,11 +71,14 @@ export class Features {
     this.#presence.track('updates', String(update), {})
   }
 
-  /** Counts a hit, calls a peer, and adds 1 to the counter of this process. Resolves to the value that the store has committed. */
+  /**
+   * Counts a rate limit hit, calls a peer and increments this process's counter. Resolves to the new count once the
+   * store has committed it.
+   */
   async handleRequest(): Promise<number> {
     const { name } = this.gossip
     await this.#rateLimit.increment(name)
-    // A call to a process on a lost machine fails, and only the application knows that it may retry.
+    // Calls to a process on a lost machine fail. We retry here, because only the application knows that it's safe.
     await firstValueFrom(this.#messages.requestAny('price', 'tea').pipe(retry(maxRetries)), { defaultValue: undefined })
     const count = this.counterOf(name) + 1
     this.#counters.set(name, count)

@@ -8,7 +8,7 @@ import { simulate } from './simulated.js'
 
 const resultsFile = 'bench/growth/results.json'
 const figure = 'images/growth.svg'
-/** 1,000 nodes hold a million replicas. */
+/** Node flags for a larger heap, because 1,000 nodes hold a million replicas between them. */
 const largeHeap = ['--max-old-space-size=8192', '--max-semi-space-size=128']
 
 const defaultSizes: Record<ClusterKind, readonly number[]> = {
@@ -17,7 +17,10 @@ const defaultSizes: Record<ClusterKind, readonly number[]> = {
   processes: [10, 30],
 }
 
-/** `--write` saves each result at once, and keeps those of other clusters and sizes. The long runs can therefore run separately. */
+/**
+ * Runs the scenario for each kind and size of cluster. `--write` merges each result into the saved ones immediately, so
+ * you can do the long runs separately.
+ */
 export const run: Run = async ({ quick, write, nodes, clusters = clusterKinds }) => {
   const results: Results = { core: {}, features: {}, processes: {} }
   for (const kind of clusters) {

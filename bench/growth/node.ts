@@ -1,4 +1,4 @@
-// A real process with every feature. `processes.ts` calls its commands.
+// A real process that runs every feature. `processes.ts` calls its commands.
 import pg from 'pg'
 import { createGossip, type GossipOptions } from '../../src/gossip/index.js'
 import { postgresStore } from '../../src/features/storage/index.js'
@@ -8,9 +8,9 @@ import { Application } from './application.js'
 let application: Application
 
 const commands = {
-  /** Resolves to the port of the node. */
+  /** Starts the application, and resolves to the node's port. */
   async start(options: GossipOptions, connectionString: string, requestIntervalMs: number): Promise<number> {
-    // By default, PostgreSQL accepts 100 connections from all processes together.
+    // Keep the pool small, because PostgreSQL only accepts 100 connections in total by default.
     const pool = new pg.Pool({ connectionString, max: 2 })
     const gossip = createGossip(options)
     application = new Application(gossip, postgresStore(pool), requestIntervalMs)

@@ -9,14 +9,17 @@ import type { Commands } from './node.js'
 import { type Platform, type Result, Scenario } from './scenario.js'
 
 const host = '127.0.0.1'
-/** The processes share the cores of one machine, so their total load does not grow with their number. */
+/**
+ * The average time between requests across the cluster. The total load is fixed, because all the processes share one
+ * machine's cores.
+ */
 const clusterRequestIntervalMs = 500
 const call = callerOf<Commands>()
 
-/** Runs the scenario with real processes on loopback, which encrypt and share one PostgreSQL. */
+/** Runs the scenario with real processes on loopback. They use encryption and share one PostgreSQL server. */
 export const runProcesses = async (size: number, steadyMs: number): Promise<Result> => {
   const database = new PostgresServer()
-  // Ctrl-C skips `finally`.
+  // Also clean up on exit, because Ctrl-C skips the `finally` block.
   process.on('exit', () => rmSync(database.folder, { recursive: true, force: true, maxRetries: 3 }))
   try {
     await database.start()

@@ -13,7 +13,7 @@ import {
 } from '../lib/report.js'
 import type { Cost, Result } from './scenario.js'
 
-/** The results of each kind of cluster, by size. */
+/** The results for each kind of cluster, keyed by size. */
 export type Results = Record<ClusterKind, Record<number, Result>>
 
 export const titles: Record<ClusterKind, string> = {

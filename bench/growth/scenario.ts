@@ -1,44 +1,44 @@
 import { progress, sum } from '../lib/report.js'
 import type { Application, Status } from './application.js'
 
-/** An application, in this process or behind IPC. */
+/** A handle to an application, which may run in this process or be reached over IPC. */
 export type Process = Pick<Application, keyof Application>
 
-/** Runs processes, in virtual or in real time. */
+/** Runs processes in either virtual or real time. */
 export interface Platform {
-  /** How often the scenario asks all processes for their status. */
+  /** How often the scenario polls every process for its status. */
   readonly pollIntervalMs: number
   nowMs(): number
   wait(ms: number): Promise<void>
-  /** Lets time pass until the work has ended. */
+  /** Advances time until `work` settles. */
   settle<T>(work: Promise<T>): Promise<T>
-  /** The first process is the seed of all others. */
+  /** Starts a process. The first one is the seed for all the others. */
   start(name: string, machine: string): Promise<Process>
-  /** The processes of the machine stop answering, and their connections stay open. */
+  /** Makes the machine's processes stop responding, without closing their connections. */
   loseMachine(machine: string): void
   socketsOf(name: string): number
-  /** The traffic of all processes so far, if they do not count it themselves. */
+  /** The total traffic so far. Only set if the processes don't count their own. */
   readonly sent?: Status['sent']
 }
 
-/** The duration of a phase, and the mean traffic that one process has sent in it. */
+/** How long a phase took, and the mean traffic sent per process during it. */
 export interface Cost {
   readonly durationMs: number
   readonly messages: number
   readonly bytes: number
 }
 
-/** The figures of a run that has passed. */
+/** The measurements from a successful run. */
 export interface Result {
   readonly size: number
   readonly coldStart: Cost
-  /** One second without a change of the members. */
+  /** The cost of one second with stable membership. */
   readonly steady: Cost
-  /** The mean of all replacements. */
+  /** The mean cost of replacing one process. */
   readonly replacement: Cost
   readonly lostMachine: Cost
   readonly lostProcesses: number
-  /** The most that one process had open at a poll. */
+  /** The most sockets that any one process had open when polled. */
   readonly maxSockets: number
   readonly requests: number
   readonly warningKinds: readonly string[]
@@ -57,16 +57,16 @@ const machineToLose = 'machine-1'
 const phaseTimeoutMs = 120_000
 const progressIntervalMs = 10_000
 
-/** Takes a cluster through a cold start, the replacement of ten processes and the loss of a machine. */
+/** Takes a cluster through a cold start, a rolling replacement of up to ten processes and the loss of a machine. */
 export class Scenario {
   readonly #running = new Set<Member>()
   readonly #lost = new Set<string>()
-  /** The last status of each process that has ever run. */
+  /** The latest status of every process, including those that have stopped. */
   readonly #statuses = new Map<string, Status>()
   #started = 0
   #updates = 0
   #maxSockets = 0
-  /** What the scenario is waiting for. */
+  /** What the scenario is currently waiting for, as shown in progress and timeout messages. */
   #activity = 'starting the processes'
 
   /** @param steadyMs For how long it watches the cluster between the events, and after the last one. */
@@ -76,7 +76,7 @@ export class Scenario {
     private readonly steadyMs: number,
   ) {}
 
-  /** Rejects at the first false failure, lost write, reached limit or timeout. */
+  /** Runs every phase. Rejects on the first false failure, lost write, exceeded limit or timeout. */
   async run(): Promise<Result> {
     const timer = setInterval(() => this.#showProgress(`  ${this.#activity}`), progressIntervalMs)
     return this.#runPhases().finally(() => clearInterval(timer))
@@ -150,7 +150,10 @@ export class Scenario {
     await this.#untilAll('have the update', ({ update }) => update === this.#updates)
   }
 
-  /** Reads the counters of all processes, also of those that have ended. Resolves to the number of completed requests. */
+  /**
+   * Checks every process's counter, including those of stopped processes. Resolves to the total number of completed
+   * requests.
+   */
   async #checkCounters(): Promise<number> {
     this.#activity = 'reading the counters'
     await this.platform.settle(Promise.all([...this.#running].map(({ process }) => process.stopLoad())))
@@ -163,7 +166,7 @@ export class Scenario {
         await this.platform.wait(this.platform.pollIntervalMs)
         count = await this.#seed.counterOf(name)
       }
-      // A lost process may have written after its last status.
+      // A lost process may have written again after we last polled it.
       const isRight = count === requests || (this.#lost.has(name) && count > requests)
       if (!isRight) throw new Error(`the counter of ${name} is ${count} after ${requests} requests`)
       total += count
@@ -171,7 +174,7 @@ export class Scenario {
     return total
   }
 
-  /** Resolves to the cost of one of the `units` of which the work consists. */
+  /** Runs `work`, and resolves to its cost divided by `units`. */
   async #measure(title: string, work: () => Promise<void>, units = 1): Promise<Cost> {
     const totals = (): Cost => {
       const sent = this.platform.sent ? [this.platform.sent] : [...this.#statuses.values()].map((status) => status.sent)
@@ -223,7 +226,7 @@ export class Scenario {
     return Promise.all(members.map(async ({ name, process }) => this.#record(name, await process.status())))
   }
 
-  /** Throws if the status shows a false failure or a problem. */
+  /** Records a process's status, and throws if it shows a false failure or another problem. */
   #record(name: string, status: Status): Status {
     this.#statuses.set(name, status)
     const falseFailure = status.failedPeers.find((peer) => !this.#lost.has(peer))

@@ -16,7 +16,8 @@ export const simulate = ({ size, steadyMs, hasFeatures }: Plan): Promise<Result>
 
 /** @param store The database of the features. Without one, the processes run only the core. */
 export const simulatedPlatform = (store: Store | undefined, size = 0): Platform => {
-  // Encoding takes much of the time and memory of 1,000 nodes. Without it the network counts the traffic, but only that of gossip.
+  // Skip encoding in core-only runs, because it takes a lot of time and memory with 1,000 nodes. The network then
+  // counts the traffic instead, but only for gossip.
   const encode = store !== undefined
   const deployment = new SimulatedDeployment(({ gossip }) => new Application(gossip, store), {
     createsAppFirst: true,
@@ -24,7 +25,7 @@ export const simulatedPlatform = (store: Store | undefined, size = 0): Platform 
     link: { latencyMs: 1, jitterMs: 1 },
   })
   const { cluster } = deployment
-  // All nodes dial the seed at once. The page on scale names this option.
+  // Raise the limit, because all nodes dial the seed at the same time. docs/reference/at-scale.md mentions this.
   const limits = cluster.network.connectionLimits
   limits.maxUnprovenConnections = Math.max(limits.maxUnprovenConnections, size)
   return {

@@ -33,7 +33,7 @@ const rows: readonly Row[] = [
   ['`owner()` among 100 nodes', 'µs', 'ownerUs', ['bare hash', 'bareOwnerUs']],
 ]
 
-/** What a large state costs the process that holds it. With `--baseline`, beside the costs with another checkout. */
+/** Measures what holding a large state costs a process. With `--baseline`, also measures another checkout. */
 export const run: Run = async ({ quick, runs, baseline }) => {
   const [entries, samples] = quick ? [4000, 1] : [100_000, 3 * runs]
   const checkouts = baseline === undefined ? ['.'] : ['.', baseline]

@@ -1,4 +1,4 @@
-// One process with the package of some checkout. `scenarios.ts` calls its commands.
+// A child process that loads the package from a given checkout. `scenarios.ts` calls its commands.
 import { once } from 'node:events'
 import { existsSync, readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
@@ -27,7 +27,7 @@ const redisClass = () =>
     hscanStream(key: string, options: object): AsyncIterable<string[]>
   }
 
-/** The CPU time of the main thread. Outside Linux it includes the threads of V8. */
+/** The source of the main thread's CPU time on Linux. Elsewhere we use the process's, which includes V8's threads. */
 const schedstat = '/proc/thread-self/schedstat'
 const threadMs = existsSync(schedstat) ? () => parseInt(readFileSync(schedstat, 'utf8')) / 1e6 : cpuMs
 const timedMs = (work: () => unknown): number => {
@@ -66,7 +66,7 @@ let gossip: Library.Gossip<Library.AnyValues>
 let presence: Presences.Presence | undefined
 let map: Maps.SharedMap | undefined
 const mirror = new Map<string, Map<string, unknown>>()
-/** How many entries of each kind this process has. */
+/** How many entries of each kind this process holds. */
 const held = { presence: 0, map: 0, values: 0, family: 0 }
 let stallMs = 0
 let calmTicks = 0
@@ -75,9 +75,12 @@ export interface Setup {
   readonly name?: string
   readonly seeds?: readonly string[]
   readonly uses: readonly (keyof typeof held)[]
-  /** The file of the map. */
+  /** The file in which to save the shared map. */
   readonly file?: string
-  /** Without it, a busy machine causes no false failure, but a stopped process fails only after 10 s. */
+  /**
+   * Uses the default pause tolerance. Otherwise it's 10 s, which prevents false failures on a busy machine but delays
+   * detecting a stopped process.
+   */
   readonly detectsQuickly?: boolean
 }
 
@@ -86,7 +89,10 @@ const commands = {
   heapBytes,
   cpuMs,
 
-  /** From now on, finds the most CPU time of the main thread between two ticks of a 5 ms timer. A request waits at least so long. */
+  /**
+   * Starts tracking stalls, measured as the main thread's CPU time between two ticks of a 5 ms timer. A stall holds up
+   * any pending request.
+   */
   watchStalls(): void {
     let lastMs = threadMs()
     setInterval(() => {
@@ -96,27 +102,27 @@ const commands = {
       calmTicks = ms > 8 ? 0 : calmTicks + 1
     }, 5)
   },
-  /** The longest stall since the previous call. */
+  /** Returns the longest stall since the last call. */
   async takeStallMs(): Promise<number> {
     await sleep(20)
     const longestMs = stallMs
     stallMs = 0
     return longestMs
   },
-  /** Waits for 200 ticks in a row without notable work. */
+  /** Waits for 200 consecutive ticks with no significant work. */
   async calm(): Promise<void> {
     calmTicks = 0
     await until(() => calmTicks >= 200)
   },
   holds: (kind: keyof typeof held, count: number) => until(() => held[kind] === count),
 
-  /** Resolves to the address of the node when it has joined. */
+  /** Starts the node, and resolves to its address once it has joined. */
   async start({ seeds = [], name = `n${seeds.length}`, uses, file, detectsQuickly = false }: Setup): Promise<string> {
     gossip = library().createGossip({
       ...{ cluster: 'host', host, port: 0, seeds, encryptionKeys: [Buffer.alloc(32, 7).toString('base64')] },
       ...(detectsQuickly ? {} : { pauseToleranceMs: 10_000 }),
       name,
-      limits: { maxKeysPerPeer: 400_000 }, // an older checkout keeps maps in the keys of a node
+      limits: { maxKeysPerPeer: 400_000 }, // older checkouts store map entries as node keys
       tuning: { tombstoneGraceMs: 1000 },
     })
     if (uses.includes('presence')) {
@@ -149,7 +155,10 @@ const commands = {
       held.family = size
     })
   },
-  /** A node that joins afterwards copies this one by a resync, as in any cluster that has run for some time. */
+  /**
+   * Creates a tombstone and waits for it to be collected. Nodes that join later then need a resync to copy this one, as
+   * they would in a long-running cluster.
+   */
   async collectTombstone(): Promise<void> {
     gossip.set('deleted', true)
     gossip.delete('deleted')
@@ -159,7 +168,7 @@ const commands = {
     map!.set(userOf(0), Math.random())
     await map!.replicated({ peers: 0, timeoutMs: 50_000 })
   },
-  /** Turns the snapshot of the lobby and of the map into text, as for a browser. */
+  /** Serializes a feed's snapshot of the lobby and the map, as if sending it to a browser. */
   async sendFeed(): Promise<void> {
     let unsent = (presence ? entries / 2 : 0) + (map ? entries : 0)
     const feed = library()
@@ -175,7 +184,7 @@ const commands = {
     feed.unsubscribe()
   },
 
-  /** Resolves to the port. */
+  /** Starts a trivial HTTP server, and resolves to its port. */
   async serveHttp(): Promise<number> {
     const server = createServer((_, response) => response.end('ok')).listen(0, host)
     await once(server, 'listening')
@@ -188,7 +197,7 @@ const commands = {
     const pairOf = (i: number): string[] => [`${roomOf(i)} ${userOf(i)}`, '{"device":"phone"}']
     for (let i = 0; i < entries; i += 1000) await redis.hset('hash', ...range(1000).flatMap((j) => pairOf(i + j)))
   },
-  /** Copies the hash into a map for each room, as a process with a Redis mirror does when it starts. */
+  /** Copies the Redis hash into one map per room, as a process that mirrors Redis would on startup. */
   async mirrorRedis(port: number): Promise<void> {
     const redis = new (redisClass())({ host, port })
     for await (const flat of redis.hscanStream('hash', { count: 1000 })) {
@@ -199,7 +208,7 @@ const commands = {
     }
   },
 
-  /** The heap for each of 1,000 schedules, after each has been checked once. */
+  /** Returns the heap bytes per schedule, after 1,000 schedules have each been checked once. */
   scheduleBytes(expressions: number): number {
     const { cluster, gossip } = simulate(1)
     const jobs = (require('grapevine-rx/jobs') as typeof Jobs).createJobs(gossip)
@@ -212,7 +221,7 @@ const commands = {
     return (heapBytes() - beforeBytes) / 1000
   },
 
-  /** The time of a call among 100 nodes, and that of a rendezvous hash over a list of names that is ready. */
+  /** Times `owner()` with 100 nodes, and compares it with a bare rendezvous hash over a prebuilt list of names. */
   ownerUs() {
     const { gossip, names } = simulate(100)
     const keys = range(10_000).map((i) => `tenant-${i}`)
@@ -233,7 +242,7 @@ const commands = {
       return best
     }
     const microseconds = (ownerOf: (key: string) => unknown): number => {
-      keys.forEach(ownerOf) // warms up
+      keys.forEach(ownerOf) // warm-up
       return timedMs(() => range(5).map(() => keys.map(ownerOf))) / 50
     }
     return { ownerUs: microseconds((key) => gossip.owner(key)), bareOwnerUs: microseconds(bareOwner) }

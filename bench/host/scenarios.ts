@@ -6,16 +6,19 @@ import { startBroker } from '../messages/brokers.js'
 import type { Commands } from './node.js'
 
 export interface Plan {
-  /** The folder of a built checkout. */
+  /** The path to a built checkout. */
   readonly checkout: string
   readonly entries: number
-  /** An empty folder. */
+  /** An empty scratch folder. */
   readonly folder: string
 }
 
 const callIn = callerOf<Commands>()
 
-/** Starts a process, and returns the function that calls its commands. Its modules are loaded before any measurement. */
+/**
+ * Starts a process, and returns a function for calling its commands. `modules` are preloaded, so that loading them
+ * isn't measured.
+ */
 const startProcess = async ({ checkout, entries }: Plan, ...modules: string[]) => {
   const file = new URL('node.js', import.meta.url)
   const child = forkNode(file, [checkout, String(entries)], { nodeOptions: [...process.execArgv, '--expose-gc'] })
@@ -38,7 +41,7 @@ const stallOf = async (node: Process, ...steps: (() => unknown)[]): Promise<numb
   return node('takeStallMs')
 }
 
-/** The CPU time that a process needs to get the entries, its longest stall meanwhile, and its heap for an entry. */
+/** Measures a process's CPU time, longest stall and heap per entry as it copies the entries. */
 const costOf = async (node: Process, { entries }: Plan, copy: () => Promise<unknown>) => {
   const beforeBytes = await node('heapBytes')
   await node('takeStallMs')
@@ -49,7 +52,10 @@ const costOf = async (node: Process, { entries }: Plan, copy: () => Promise<unkn
   return { cpuMs, stallMs, bytes: ((await node('heapBytes')) - beforeBytes) / entries }
 }
 
-/** Half of the entries are in one room, whose `list$` has a subscriber. Their process hangs until it has failed, and recovers. */
+/**
+ * Measures a reader that watches a room holding half the entries, as it joins and as the writer hangs, is declared
+ * failed and recovers.
+ */
 const presence = async (plan: Plan) => {
   const writer = await startProcess(plan)
   const reader = await startWatched(plan, 'grapevine-rx/presence')
@@ -86,7 +92,10 @@ const redis = async (plan: Plan) => {
   return { redisCpuMs: cpuMs, redisStallMs: stallMs, redisBytes: bytes }
 }
 
-/** A process saves one write to the file of a large map. Another one copies the map, and a later one loads the file. */
+/**
+ * Measures the stalls caused by a large map: saving one write to its file, sending its feed, copying it from peers and
+ * loading the file.
+ */
 const map = async (plan: Plan) => {
   const file = join(plan.folder, 'map.json')
   const writer = await startProcess(plan)
@@ -106,7 +115,10 @@ const map = async (plan: Plan) => {
   return { saveStallMs, mapFeedStallMs, copyStallMs, loadStallMs }
 }
 
-/** A process copies the values of a peer by a resync. Then all of them expire in the same millisecond. */
+/**
+ * Measures the stalls when a process copies a peer's values in a resync, and when they all expire in the same
+ * millisecond.
+ */
 const values = async (plan: Plan) => {
   const writer = await startProcess(plan)
   const reader = await startWatched(plan, 'grapevine-rx')
@@ -121,7 +133,10 @@ const values = async (plan: Plan) => {
   return { resyncStallMs, expiryStallMs: await stallOf(reader, () => reader('holds', 'values', 0)) }
 }
 
-/** A process copies a peer's values and subscribes to their family. The peer then hangs, recovers and is killed. */
+/**
+ * Measures the stalls when a process subscribes to a peer's key family, when the peer recovers from a hang, and when
+ * it's killed.
+ */
 const family = async (plan: Plan) => {
   const writer = await startProcess(plan)
   const reader = await startWatched(plan)
@@ -145,7 +160,10 @@ const family = async (plan: Plan) => {
   return { familyStallMs, familyRecoveryStallMs, familyFailureStallMs: await stallAfter('SIGKILL', 0) }
 }
 
-/** Sends a request every 5 ms, whether or not the earlier ones have been answered. The result ends that, and gives the sorted times. */
+/**
+ * Sends a request every 5 ms without waiting for responses. Returns a function that stops sending and resolves to the
+ * sorted response times.
+ */
 const requestFrom = (port: number): (() => Promise<number[]>) => {
   const agent = new Agent({ keepAlive: true })
   const request = (): Promise<number> =>
@@ -163,7 +181,10 @@ const requestFrom = (port: number): (() => Promise<number[]>) => {
   }
 }
 
-/** An HTTP server joins, saves, sends a feed, and sees its peer fail and recover. A server without the library gets the same requests meanwhile. */
+/**
+ * Measures an HTTP server's response times while it joins, saves a map, sends a feed, and sees its peer fail and
+ * recover. For comparison, a server without the library handles the same load.
+ */
 const http = async (plan: Plan) => {
   const setup = { uses: ['presence', 'map'], detectsQuickly: true } as const
   const writer = await startProcess(plan)

@@ -1,4 +1,4 @@
-// A process without this library: RxJS, a timer, and a connection that echoes one message per second.
+// A baseline process without this library: just RxJS, a timer and a connection that echoes one message per second.
 import { once } from 'node:events'
 import { connect, createServer } from 'node:net'
 import { interval } from 'rxjs'

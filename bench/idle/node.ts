@@ -1,5 +1,5 @@
-// A process with one node. It sends a report when it listens, and in answer to each message.
-// If the message is a number, it first writes that number.
+// A child process that runs one node. It sends a report once it's listening, and in reply to each message. If the
+// message is a number, it first publishes that number.
 import type { GossipOptions } from '../../src/gossip/index.js'
 import { loadLibrary, type Variant } from '../lib/systems.js'
 
@@ -10,7 +10,7 @@ export interface NodeSetup extends Variant {
 export interface NodeReport {
   readonly port: number
   readonly livePeers: number
-  /** The highest number that a peer has written. */
+  /** The highest number that any peer has written. */
   readonly lastValue: number
 }
 

@@ -6,14 +6,14 @@ import type { NodeReport, NodeSetup } from './node.js'
 
 const size = 5
 
-/** Processes of one kind. */
+/** A group of processes of the same kind. */
 export interface Group {
   readonly start: (index: number) => RunningProcess | Promise<RunningProcess>
-  /** Rejects if the process was not in the state that the benchmark claims to measure. */
+  /** Rejects if the process isn't in the state that the benchmark is meant to measure. */
   readonly check?: (child: RunningProcess) => Promise<void>
 }
 
-/** A cluster with one node in each process. The names fit a certificate for `node`. */
+/** Creates a group that runs one node per process. The nodes' names match a certificate issued for `node`. */
 export const nodeGroup = (setup: NodeSetup): Group => {
   const seeds: string[] = []
   return {
@@ -32,11 +32,13 @@ export const nodeGroup = (setup: NodeSetup): Group => {
 }
 
 /**
- * Measures the cost of each group, and describes the method. All groups run at the same time, so that other load on the machine
- * affects them alike. It reads `/proc`, which works for any program, but only on Linux.
+ * Measures each group's idle cost, and returns the results with a description of the method. The groups run
+ * concurrently, so background load affects them equally. Usage comes from `/proc`, which works for any program, but
+ * only on Linux.
  */
 export const measureIdle = async (groups: readonly Group[], { quick, runs }: RunOptions) => {
-  // V8's compiler still takes 30 to 40 % of an idle node's CPU in these first minutes, and the figures include it.
+  // The figures include V8's compiler, which still accounts for 30 to 40% of an idle node's CPU in the first few
+  // minutes.
   const [settleS, idleS] = quick ? [2, 3] : [30, 90 * runs]
   const running = groups.map((group) => ({ ...group, children: [] as RunningProcess[] }))
   for (let i = 0; i < size; i++) for (const { start, children } of running) children.push(await start(i))
@@ -51,15 +53,15 @@ export const measureIdle = async (groups: readonly Group[], { quick, runs }: Run
   return { costs, method }
 }
 
-/** Measures the CPU of the processes for some time, and then their memory. */
+/** Measures the processes' CPU usage for `durationS`, then their memory. */
 export const costOf = async (children: readonly RunningProcess[], durationS: number) => {
   const beforeMs = children.map(cpuMsOf)
   await delay(durationS * 1000)
   return {
-    /** One sample for each process. */
+    /** One sample per process. */
     cpuMsPerSecond: children.map((child, i) => (cpuMsOf(child) - beforeMs[i]!) / durationS),
     residentBytes: median(children.map((child) => memoryBytesOf(child, 'VmRSS'))),
-    /** Excludes mapped files, such as the Node binary. */
+    /** Excludes memory-mapped files, such as the Node binary. */
     privateBytes: median(children.map((child) => memoryBytesOf(child, 'RssAnon'))),
   }
 }
@@ -70,7 +72,7 @@ export const socketsOf = ({ child: { pid } }: RunningProcess): number => {
     .length
 }
 
-/** User and system time. Linux counts both in hundredths of a second. */
+/** Returns a process's user plus system CPU time, which Linux reports in hundredths of a second. */
 const cpuMsOf = ({ child: { pid } }: RunningProcess): number => {
   const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]!.split(' ')
   return (Number(fields[11]) + Number(fields[12])) * 10

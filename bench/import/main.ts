@@ -8,7 +8,10 @@ const rows = {
 } as const
 type Figures = Record<keyof typeof rows, number>
 
-/** Runs on its own, so that the benchmark's modules don't load any of Node's built-in ones in advance. */
+/**
+ * The program to measure. It runs in a fresh process, so the benchmark's own imports can't preload Node's built-in
+ * modules.
+ */
 const program = `
   const cpuMs = () => { const { user, system } = process.cpuUsage(); return (user + system) / 1000 }
   const startMs = cpuMs()

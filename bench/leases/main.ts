@@ -7,18 +7,18 @@ import { type Member, type System, systems } from './systems.js'
 
 interface Load {
   readonly size: number
-  /** Of each process. */
+  /** The number of leases per process. */
   readonly leases: number
-  /** The time in which V8 compiles the hot code. */
+  /** The warm-up time, which lets V8 compile the hot code. */
   readonly settleS: number
   readonly durationS: number
 }
 
 interface Result {
   readonly cpuMs: number
-  /** The CPU of the busiest process, which may be the Redis server. */
+  /** The CPU time per second of the busiest process, which may be the Redis server. */
   readonly busiestMs: number
-  /** The median; `NaN` for Serf. */
+  /** The median delay before a reader sees a renewal, or `NaN` for Serf. */
   readonly delayMs: number
   readonly expiries: number
 }
@@ -28,13 +28,13 @@ const loads: readonly Load[] = [
   { size: 40, leases: 1, settleS: 120, durationS: 10 },
 ]
 const quickLoad: Load = { size: 3, leases: 20, settleS: 1, durationS: 3 }
-/** Serf compiles nothing while it runs. */
+/** Caps Serf's warm-up time, since it has no JIT compiler. */
 const maxSerfSettleS = 8
 
 const settleSOf = (system: System, { settleS }: Load): number =>
   system === 'Serf' ? Math.min(settleS, maxSerfSettleS) : settleS
 
-/** Every process renews leases, and reads those of all others. */
+/** Measures the cost when every process renews its own leases and reads everyone else's. */
 export const run: Run = async ({ quick, runs }) => {
   requireSerf()
   const names = Object.keys(systems) as System[]

@@ -1,4 +1,5 @@
-// A process that renews its leases, and reads those of all others. The value of a lease is the time of its renewal.
+// A child process that renews its own leases and reads everyone else's. Each lease's value is the time it was last
+// renewed.
 import { serve } from '../lib/commands.js'
 import { loadLibrary } from '../lib/systems.js'
 import { loadClient } from '../messages/broker-clients.js'
@@ -22,7 +23,7 @@ const countRenewal = (writtenMs: number): void => {
 }
 
 const commands = {
-  /** Resolves to the address of the node. */
+  /** Joins the cluster, and resolves to the node's address. */
   async joinCluster(name: string, seeds: string[]): Promise<string> {
     const gossip = loadLibrary({})({ cluster: 'leases', name, seeds })
     gossip.updates$.subscribe(({ kind, value }) => {
@@ -34,7 +35,10 @@ const commands = {
     renew = (key) => gossip.set(key, Date.now(), { ttlMs })
     return `${host}:${gossip.address.port}`
   },
-  /** A renewal is a SET and a PUBLISH, so that each process has a copy. The server tells of expiries. */
+  /**
+   * Connects to Redis. Each renewal is a SET plus a PUBLISH, so that every process has a local copy. Expiries arrive as
+   * keyspace notifications.
+   */
   async joinRedis(name: string, port: number): Promise<void> {
     const Client = loadClient('ioredis') as new (options: object) => Redis
     const writer = new Client({ host, port })

@@ -1,11 +1,11 @@
 export const renewMs = 1000
 export const ttlMs = 3000
 
-/** What a reader has seen of the leases of others. */
+/** What a reader has seen of the other processes' leases. */
 export interface Tally {
   renewals: number
   expiries: number
-  /** From each renewal to the reader, if the system shows that. */
+  /** How long each renewal took to reach the reader, if the system lets us measure it. */
   readonly delaysMs: number[]
 }
 
@@ -14,8 +14,8 @@ export const newTally = (): Tally => ({ renewals: 0, expiries: 0, delaysMs: [] }
 export const leaseKeys = (count: number): string[] => Array.from({ length: count }, (_, job) => `lease:${job}`)
 
 /**
- * Calls `renew` each second at a random phase, and returns a function that stops it. The timers of `setInterval` would fire together
- * after a stall, and so batch the writes by accident.
+ * Calls `renew` once a second at a random offset, and returns a function that stops it. We avoid `setInterval`, whose
+ * timers would fire together after a stall and accidentally batch the writes.
  */
 export const keepRenewing = (renew: () => void): (() => void) => {
   let dueMs = Date.now() + Math.floor(Math.random() * renewMs)

@@ -12,7 +12,7 @@ const call = callerOf<Commands>()
 export interface Member {
   readonly process: RunningProcess
   readonly hold: () => unknown
-  /** What the member has seen since the last call. */
+  /** Returns what the member has seen since the last call. */
   readonly takeTally: () => Promise<Tally>
 }
 
@@ -42,8 +42,9 @@ const redis = async (leases: number): Promise<Cluster> => {
 }
 
 /**
- * An agent has one tag for each lease, and sets all at once. Tags do not expire, and the log shows only whose tags have changed. So a
- * gap of more than `ttlMs` between two changes counts as an expiry of all leases of that peer.
+ * Starts a Serf agent that has one tag per lease and sets them all together. Tags don't expire, and the log only says
+ * which peer changed its tags, so we count a gap of more than `ttlMs` between changes as all of that peer's leases
+ * expiring.
  */
 const startSerfMember = async (index: number, leases: number): Promise<Member> => {
   const agent = startAgent(index, 'pipe')

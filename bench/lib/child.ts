@@ -16,11 +16,11 @@ export const inChildProcess = async <Plan, Result extends object>(
   plan: Plan,
   nodeOptions: readonly string[] = [],
 ): Promise<Result> => {
-  // The measured process also loads this module, and execa would add to its memory.
+  // Import this lazily, because the measured process also loads this module, and execa would inflate its memory usage.
   const { forkNode } = await import('../../test/support/processes.js')
   const measured = forkNode(thisFile, [moduleUrl, measure.name, JSON.stringify(plan)], {
     nodeOptions: [...process.execArgv, ...nodeOptions, '--expose-gc', '--no-deprecation'], // grapevine 1.0.6 uses deprecated APIs
-    serialization: 'advanced', // keeps Infinity, which stands for a timeout
+    serialization: 'advanced', // preserves Infinity, which represents a timeout
   })
   const result = await measured.nextMessage<Result>()
   measured.child.disconnect()
@@ -33,5 +33,5 @@ const serve = async ([moduleUrl = '', name = '', plan = '']: readonly string[]):
   process.send!(await exported[name]!(JSON.parse(plan)))
 }
 
-// No `await`: the measured module imports this one, and would wait for it forever.
+// Don't `await` here: the measured module imports this one, so that would deadlock.
 if (process.argv[1] === thisFile) void serve(process.argv.slice(2))

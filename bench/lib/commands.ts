@@ -2,7 +2,7 @@ import type { RunningProcess } from '../../test/support/processes.js'
 
 type Commands = Record<string, (...parameters: never[]) => unknown>
 
-/** Returns a function that runs a command in a child. A lost message shows as a timeout. */
+/** Returns a function that runs a command in a child process. If a message is lost, the call times out. */
 export const callerOf =
   <C extends Commands>() =>
   async <K extends keyof C>(
@@ -15,7 +15,7 @@ export const callerOf =
     return result
   }
 
-/** Runs the commands of the parent process. */
+/** Runs commands sent by the parent process, and replies with their results. */
 export const serve = (commands: Commands): void => {
   process.on('message', ([name, ...parameters]: [string, ...never[]]) => {
     void Promise.resolve(commands[name]!(...parameters)).then((result) => process.send?.({ result }))

@@ -4,9 +4,9 @@ import { type AddressInfo, createServer } from 'node:net'
 import { resolve } from 'node:path'
 import type * as Library from '../../src/gossip/index.js'
 
-/** A build of this library, and its certificates. */
+/** Which build of this library to use, and optionally its TLS credentials. */
 export interface Variant {
-  /** The folder of a built checkout; by default this one. */
+  /** The path to a built checkout. Defaults to this one. */
   readonly checkout?: string
   readonly tls?: Library.TlsCredentials
 }
@@ -18,18 +18,18 @@ export const loadLibrary = ({ checkout = '.', tls }: Variant) => {
     library.createGossip(options, { transport: library.nssocketTransport(tls && { tls }) })
 }
 
-/** A running node of this library, of grapevine 1.0.6 or of Serf. */
+/** A running node from this library, grapevine 1.0.6 or Serf. */
 export interface BenchNode {
-  /** Its address, as `host:port`. */
+  /** The node's address, as `host:port`. */
   readonly name: string
   readonly set: (key: string, value: number) => void
-  /** Closes its sockets without a goodbye. */
+  /** Closes the node's sockets without announcing that it's leaving. */
   readonly kill: () => void
-  /** Says goodbye, and ends. */
+  /** Leaves the cluster gracefully and stops. */
   readonly leave: () => void
 }
 
-/** An event about a peer, as a node reports it. */
+/** An event that a node reports about a peer. */
 export interface NodeEvent {
   readonly kind: 'joined' | 'updated' | 'failed' | 'left'
   readonly peer: string
@@ -44,7 +44,7 @@ export const grapevineRx = (variant: Variant, cluster = 'bench'): StartNode => {
   return (seeds, report) => startReporting(create({ cluster, seeds }), report)
 }
 
-/** Starts a node that has been created, and reports its events. */
+/** Starts an existing node, and passes its events to `report`. */
 export const startReporting = async (
   gossip: Library.Gossip,
   report: (event: NodeEvent) => void,
@@ -88,12 +88,12 @@ export const grapevine1 = (): StartNode => {
       name: gossiper.peer_name,
       set: (key, value) => gossiper.setLocalState(key, value),
       kill: () => gossiper.stop(() => undefined),
-      leave: () => gossiper.stop(() => undefined), // it has no goodbye
+      leave: () => gossiper.stop(() => undefined), // it has no graceful leave
     }
   }
 }
 
-/** grapevine 1.0.6 cannot listen on port 0. */
+/** Finds a free port, because grapevine 1.0.6 can't listen on port 0. */
 const freePort = async (): Promise<number> => {
   const server = createServer().listen(0, '127.0.0.1')
   await once(server, 'listening')

@@ -3,14 +3,14 @@ import { Socket } from 'node:net'
 import { GCProfiler, getHeapStatistics } from 'node:v8'
 
 /**
- * Counts the bytes that this process hands to its sockets, whoever opened them: the payload of TCP, without the
- * headers that the system adds.
+ * Counts the bytes that this process writes to any TCP socket. Only the payload counts, not the headers that the OS
+ * adds.
  */
 export class Traffic {
   readonly #open = new Set<Socket>()
   #bytes = 0
 
-  /** Counts only sockets that open from now on. */
+  /** Starts counting. Sockets that are already open are ignored. */
   constructor() {
     const watch = (socket: Socket): void => void this.#open.add(socket)
     subscribe('net.server.socket', (message) => watch((message as { socket: Socket }).socket))
@@ -25,7 +25,7 @@ export class Traffic {
     return this.#bytes + open
   }
 
-  /** Counts the bytes of closed sockets and releases them. */
+  /** Adds closed sockets' bytes to the total, and stops tracking those sockets. */
   #releaseClosed(): void {
     for (const socket of this.#open) {
       if (!socket.destroyed) continue
@@ -35,7 +35,7 @@ export class Traffic {
   }
 }
 
-/** Calls `before` ahead of each call of a method. */
+/** Patches a method so that `before` runs ahead of every call. */
 const patch = <T extends object>(of: T, method: keyof T, before: (self: T) => void): void => {
   const original = of[method] as (...parameters: unknown[]) => unknown
   const patched = function (this: T, ...parameters: unknown[]): unknown {
@@ -45,7 +45,7 @@ const patch = <T extends object>(of: T, method: keyof T, before: (self: T) => vo
   of[method] = patched as T[keyof T]
 }
 
-/** The CPU time of this process so far, user and system. */
+/** Returns this process's total CPU time so far (user plus system). */
 export const cpuMs = (): number => {
   const { user, system } = process.cpuUsage()
   return (user + system) / 1000
@@ -53,7 +53,9 @@ export const cpuMs = (): number => {
 
 const collections = { profiler: new GCProfiler(), isWatched: false, freedBytes: 0 }
 
-/** Grows by the bytes that this process allocates on its heap, from the first call on. */
+/**
+ * Returns a running total of heap bytes allocated, including those since freed. Tracking starts with the first call.
+ */
 export const allocatedBytes = (): number => {
   const { profiler, isWatched } = collections
   for (const { beforeGC, afterGC } of isWatched ? profiler.stop().statistics : [])
@@ -63,15 +65,15 @@ export const allocatedBytes = (): number => {
   return collections.freedBytes + getHeapStatistics().used_heap_size
 }
 
-/** The current heap and external memory, garbage included. */
+/** Returns the current heap usage plus external memory, including garbage. */
 export const heapBytes = (): number => {
   const { heapUsed, external } = process.memoryUsage()
   return heapUsed + external
 }
 
-/** The same after a full collection. Needs `--expose-gc`. */
+/** Returns `heapBytes()` after a full garbage collection. Requires `--expose-gc`. */
 export const liveHeapBytes = (): number => {
   globalThis.gc!()
-  globalThis.gc!() // the first collection only schedules the release of buffers
+  globalThis.gc!() // the first collection only schedules buffers to be freed
   return heapBytes()
 }

@@ -19,7 +19,7 @@ const rows = {
 type Figures = Record<keyof typeof rows, number>
 
 interface Plan {
-  /** The folder of a built checkout. */
+  /** The path to a built checkout. */
   readonly checkout: string
   readonly members: number
   readonly windowMs: number
@@ -74,7 +74,10 @@ export const measure = async ({ checkout, members, windowMs }: Plan): Promise<Fi
   const hasAllValues = (reader: Publisher): boolean => nodes.every(({ name }) => reader.value(name, 'status'))
   while (!readers.every(hasAllValues)) cluster.advanceBy(500)
 
-  /** Returns the best of six windows, because a full garbage collection of the simulated cluster spoils a window. */
+  /**
+   * Times `work` in six windows and returns the best, because a full garbage collection of the simulated cluster skews
+   * any window it lands in.
+   */
   const usPerCall = (work: () => void): number => {
     const windows = Array.from({ length: 6 }, () => {
       const startMs = cpuMs()

@@ -7,7 +7,7 @@ import { loadClient } from './broker-clients.js'
 
 /** How a server finds the others. */
 export interface Plan {
-  /** The port of the first server; `undefined` for the first itself. */
+  /** The first server's port, or `undefined` if this is the first server. */
   readonly seed: number | undefined
   readonly redisPort: number
 }
@@ -38,7 +38,7 @@ const redisWith =
       typeof create,
       (...clients: unknown[]) => AdapterFactory
     >
-    // At the end, Redis may be killed before this process.
+    // Ignore errors, because Redis may be killed before this process during teardown.
     const client = () =>
       createClient({ socket: { host: '127.0.0.1', port } })
         .on('error', () => undefined)
@@ -46,7 +46,10 @@ const redisWith =
     return { adapter: theirs[create](await client(), await client()), seed: port }
   }
 
-/** The floor: the first server writes lines of JSON to a socket. It has no rooms, binary data, limits, confirmations or membership. */
+/**
+ * The lower bound: the first server just writes JSON lines to sockets, with no rooms, binary data, limits,
+ * acknowledgments or membership.
+ */
 const bare: Start = async ({ seed }) => {
   const sockets: Socket[] = []
   const server = createServer({ noDelay: true }, (socket) => sockets.push(socket.on('error', () => undefined)))
@@ -93,7 +96,7 @@ const bare: Start = async ({ seed }) => {
   return { adapter: BareAdapter, seed: (server.address() as AddressInfo).port }
 }
 
-/** What is compared. */
+/** The adapters being compared. */
 export const adapters = {
   ours: gossipWith({}),
   routed: gossipWith({ routeByRoom: true }),

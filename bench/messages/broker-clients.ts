@@ -1,4 +1,4 @@
-// The measured processes import this file. It is separate from brokers.ts, so that they do not load execa.
+// This is separate from brokers.ts so that the measured processes can import it without loading execa.
 import { createRequire } from 'node:module'
 import { resolve } from 'node:path'
 

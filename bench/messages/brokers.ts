@@ -21,14 +21,17 @@ const flags = {
   'nats-server': ['--addr', '127.0.0.1'],
 }
 
-/** A server of this benchmark's own. `killProcesses` ends it. */
+/** A broker started just for this benchmark. `killProcesses` stops it. */
 export interface Broker {
   readonly port: number
-  /** The CPU time of all its threads so far. */
+  /** Returns the broker's total CPU time so far, across all threads. */
   readonly cpuMs: () => number
 }
 
-/** Starts Debian's build of a broker on a free port, and installs the clients. Throws an error that says what is missing. */
+/**
+ * Starts a locally installed broker on a free port, and installs the client libraries. If the broker is missing, throws
+ * an error that says how to install it.
+ */
 export const startBroker = async (program: keyof typeof flags): Promise<Broker> => {
   if (!succeeds(program, '--version')) {
     throw new Error(`this benchmark compares with ${program}, which is missing: apt-get install ${program}`)
@@ -65,7 +68,7 @@ const answers = (port: number): Promise<boolean> =>
     socket.on('connect', () => socket.destroy()).on('error', () => resolve(false))
   })
 
-/** The first field of `schedstat` is the CPU time of a thread in nanoseconds. */
+/** Returns a process's CPU time in ms. The first field of each thread's `schedstat` is its CPU time in nanoseconds. */
 const cpuOf = (pid: number): number =>
   sum(
     readdirSync(`/proc/${pid}/task`).map((id) => parseInt(readFileSync(`/proc/${pid}/task/${id}/schedstat`, 'utf8'))),

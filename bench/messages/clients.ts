@@ -1,4 +1,5 @@
-// The clients run in a separate process and parse as little as possible, because their cost is not part of the comparison.
+// The clients run in a separate process and parse as little as possible, because their cost isn't part of the
+// comparison.
 import { createRequire } from 'node:module'
 
 interface Socket {
@@ -9,7 +10,7 @@ interface Socket {
 const load = createRequire(import.meta.url)
 const WebSocket = createRequire(load.resolve('engine.io'))('ws') as new (url: string) => Socket
 
-/** Packets of Engine.IO 4: its own begin with one digit, those of Socket.IO with `4` and another one. */
+/** Engine.IO 4 packet types. Engine.IO's own are a single digit, and Socket.IO's are `4` followed by a second digit. */
 const open = '0'
 const ping = '2'
 const pong = '3'

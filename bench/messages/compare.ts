@@ -8,7 +8,10 @@ interface Sample {
   readonly allocatedKb: number
 }
 
-/** Returns a function that measures `count` operations. Its arguments read the sums of all processes. */
+/**
+ * Returns a function that measures `count` operations. `cpuMs` and `allocatedBytes` must return totals across all
+ * processes.
+ */
 export const samplerFor =
   (cpuMs: () => Promise<number>, allocatedBytes: () => Promise<number>) =>
   async (count: number, work: () => Promise<void>): Promise<Sample> => {
@@ -21,7 +24,10 @@ export const samplerFor =
     return { perSecond, cpuUs, allocatedKb: ((await allocatedBytes()) - bytesBefore) / 1000 / count }
   }
 
-/** The candidates take short turns, so that other work on the machine disturbs all of them alike. The first is the baseline. */
+/**
+ * Measures the candidates and builds a table, using the first as the baseline. They take short turns, so background
+ * load affects them equally.
+ */
 export const compare = async (
   title: string,
   turns: number,

@@ -13,7 +13,10 @@ const inFlight = 100
 const values = 50_000
 const tickMs = 10
 
-/** Requests beside NATS and bare sockets, remote Observables beside `send`, and broadcasts through interruptions. */
+/**
+ * Compares requests with NATS and bare sockets, compares remote Observables with `send`, and counts the broadcasts lost
+ * during interruptions.
+ */
 export const run: Run = async ({ runs, quick }) => {
   const turns = quick ? 1 : 7 * runs
   const ticks = quick ? 100 : 1000
@@ -79,7 +82,10 @@ const startThree = async (system: System, broker: Broker) => {
   }
 }
 
-/** A real partition needs root, so `npm run test:hosts` makes that one. */
+/**
+ * Counts the broadcasts lost in a simulated partition. A real one requires root, so that's left to `npm run
+ * test:hosts`.
+ */
 const lostInPartition = async (ticks: number): Promise<number> => {
   const cluster = new SimulatedCluster()
   const start = (name: string) => createMessages(cluster.start(name))

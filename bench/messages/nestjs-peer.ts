@@ -1,4 +1,5 @@
-// One process of the benchmark in nestjs.ts: a service or its caller. Its parent calls the commands below.
+// A child process for the benchmark in nestjs.ts, acting as either the service or the caller. Its parent calls the
+// commands below.
 import 'reflect-metadata'
 import type { AddressInfo, Server } from 'node:net'
 import { Controller, Module, type ModuleMetadata, type Type } from '@nestjs/common'
@@ -28,7 +29,7 @@ const moduleOf = (metadata: ModuleMetadata): Type => {
   return AppModule
 }
 
-/** The options of Nest's own transports. */
+/** Returns the options for one of Nest's built-in transports. */
 const optionsOf = (system: Exclude<System, 'ours'>, port: number) =>
   system === 'tcp'
     ? ({ transport: Transport.TCP, options: { host: '127.0.0.1', port } } as const)
@@ -40,7 +41,9 @@ const optionsOf = (system: Exclude<System, 'ours'>, port: number) =>
 let client: ClientProxy
 
 const commands = {
-  /** `natsPort` is 0 without a broker. Returns the port that the caller needs. */
+  /**
+   * Starts the service, and returns the port that the caller should connect to. `natsPort` is 0 if there's no broker.
+   */
   async startService(system: System, natsPort: number) {
     if (system === 'ours') {
       const module = moduleOf({

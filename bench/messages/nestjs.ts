@@ -9,7 +9,10 @@ const call = callerOf<Commands>()
 const calls = 10_000
 const inFlight = 100
 
-/** `ClientProxy.send` to a `@MessagePattern` handler, over the cluster and over Nest's own transports. */
+/**
+ * Measures `ClientProxy.send` calls to a `@MessagePattern` handler, over the cluster and over Nest's built-in
+ * transports.
+ */
 export const run: Run = async ({ runs, quick }) => {
   const turns = quick ? 1 : 7 * runs
   const table = await compare(`calls, ${inFlight} in flight`, turns, {
@@ -27,7 +30,7 @@ export const run: Run = async ({ runs, quick }) => {
 }
 
 const startTwo = async (system: System) => {
-  // Two services on one broker would both answer each call.
+  // Give each NATS variant its own broker, or both services would answer every call.
   const broker = system === 'nats' || system === 'tunedNats' ? await startBroker('nats-server') : undefined
   const service = forkNode(new URL('nestjs-peer.js', import.meta.url))
   const caller = forkNode(new URL('nestjs-peer.js', import.meta.url))

@@ -1,4 +1,5 @@
-// One process of the benchmark in main.ts. `a` and `b` answer, and `caller` asks. Its parent calls the commands below.
+// A child process for the benchmark in main.ts. `caller` sends requests, and `a` and `b` answer them. The parent calls
+// the commands below.
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { setImmediate, setTimeout } from 'node:timers/promises'
@@ -14,14 +15,14 @@ const answerers = ['a', 'b'] as const
 type Answerer = (typeof answerers)[number]
 
 type Request = (peer: Answerer) => Promise<unknown>
-/** `ports` are those of the processes that started earlier. */
+/** Starts one system's peer. `ports` lists the ports of the processes that have already started. */
 type Start = (name: string, ports: readonly number[], natsPort: number) => Promise<{ port: number; request: Request }>
 
 let messages: Messages
 let request: Request
 let ticks = 0
 
-/** Emits 100 values in each turn of the event loop. */
+/** Emits `count` values, 100 per event loop turn. */
 const produce = async (count: number, emit: (value: unknown) => void): Promise<void> => {
   for (let i = 1; i <= count; i++) {
     emit(value)
@@ -53,7 +54,7 @@ const ours: Start = async (name, ports) => {
   }
 }
 
-/** The parts of the package `nats` that the benchmark uses. */
+/** The parts of the `nats` package that the benchmark uses. */
 interface NatsMessage {
   json(): unknown
   respond(text: string): void
@@ -79,7 +80,7 @@ const natsWith =
 
 type Numbered = [id: number, value: unknown]
 
-/** Exchanges one line of JSON in each turn. Returns the function that sends. */
+/** Exchanges items over a socket, batched into one JSON line per tick. Returns a function that sends an item. */
 const linesOver = (socket: Socket, take: (item: Numbered) => void): ((item: Numbered) => void) => {
   const batch: Numbered[] = []
   let rest = ''
@@ -97,7 +98,7 @@ const linesOver = (socket: Socket, take: (item: Numbered) => void): ((item: Numb
   }
 }
 
-/** The floor: no timeouts, limits, confirmations, binary data or membership. */
+/** The lower bound: plain sockets with no timeouts, limits, acknowledgments, binary data or membership. */
 const bare: Start = async (_, ports) => {
   const server = createServer((socket) => {
     const send = linesOver(socket, (item) => send(item))
@@ -146,7 +147,7 @@ const commands = {
     for (let i = 0; i < count; i++) messages.broadcast('tick', await setTimeout(intervalMs, i))
   },
 
-  /** Waits up to 10 s for so many ticks, and returns how many are missing. */
+  /** Waits up to 10 s for `count` ticks, and returns how many are still missing. */
   async missingTicks(count: number) {
     for (let i = 0; i < 100 && ticks < count; i++) await setTimeout(100)
     return count - ticks

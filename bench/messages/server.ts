@@ -1,4 +1,4 @@
-// One Socket.IO server in a process of its own. Its parent calls the commands below.
+// A child process that runs one Socket.IO server. Its parent calls the commands below.
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -8,17 +8,17 @@ import { Adapter } from 'socket.io-adapter'
 import { serve } from '../lib/commands.js'
 import { adapters, type Plan, type System } from './adapters.js'
 
-/** `perTurn` messages in each turn of the event loop, or every `intervalMs`. */
+/** A workload that sends `perTurn` messages every event loop turn, or every `intervalMs` if that's set. */
 export interface Load {
   readonly messages: number
   readonly bytes: number
   readonly perTurn: number
   readonly intervalMs?: number
-  /** By default the room that all clients are in. */
+  /** Defaults to the room that every client is in. */
   readonly room?: string
 }
 
-/** All processes of a machine share this clock. */
+/** Reads a clock that all processes on the machine share. */
 const nowMs = (): number => Number(process.hrtime.bigint()) / 1e6
 
 const http = createServer()
@@ -28,7 +28,8 @@ io.on('connection', (socket) => void socket.join('room'))
 let withClients = true
 let arrived: ((sentMs: number) => void) | undefined
 
-// Each adapter ends in this method of its base class, which writes to the local clients. The path between servers ends here.
+// Every adapter eventually calls this base class method to write to its local clients, so this is where we record that
+// a message has reached a server.
 const toClients = Adapter.prototype.broadcast
 Adapter.prototype.broadcast = function (packet: { data: [event: string, sentMs: number] }, options) {
   arrived?.(packet.data[1])
@@ -45,7 +46,7 @@ const commands = {
     return { seed, port: (http.address() as AddressInfo).port }
   },
 
-  /** Resolves when this server has its client and knows so many servers. */
+  /** Resolves once this server's client has connected and its adapter counts at least `servers` servers. */
   async ready(servers: number) {
     while (io.sockets.sockets.size === 0 || (await io.sockets.adapter.serverCount()) < servers) await setTimeout(20)
   },
@@ -54,13 +55,16 @@ const commands = {
     for (const socket of io.sockets.sockets.values()) await socket.join(room)
   },
 
-  /** The CPU time of this process so far. */
+  /** Returns this process's total CPU time so far. */
   cpuMs() {
     const { user, system } = process.cpuUsage()
     return (user + system) / 1000
   },
 
-  /** Records the next messages. A flood has no meaningful latency, so it is spared the cost of the clock. */
+  /**
+   * Starts recording incoming messages. Latency is meaningless during a flood, so in that case we save the cost of
+   * reading the clock.
+   */
   record({ messages, intervalMs }: Load, clients: boolean) {
     withClients = clients
     const latenciesMs: number[] = []
@@ -69,7 +73,7 @@ const commands = {
     const all = new Promise<void>((resolve) => {
       arrived = (sentMs) => {
         if (intervalMs !== undefined) latenciesMs.push(nowMs() - sentMs)
-        if (--missing === 0) resolve(setImmediate()) // the last writes follow in this turn
+        if (--missing === 0) resolve(setImmediate()) // wait for the final writes later in this turn
       }
     })
     recording = all.then(() => {
@@ -80,7 +84,7 @@ const commands = {
 
   recorded: () => recording,
 
-  /** Returns when it began. */
+  /** Emits the messages, and returns the start time. */
   async emit({ messages, bytes, perTurn, intervalMs, room = 'room' }: Load) {
     const text = 'x'.repeat(bytes)
     const startMs = nowMs()
@@ -92,7 +96,7 @@ const commands = {
     return startMs
   },
 
-  /** By how many bytes the resident memory grows at most while this server emits. */
+  /** Emits the messages, and returns the peak growth in resident memory, in bytes. */
   async growth(load: Load) {
     const samples = [process.memoryUsage.rss()]
     const sampling = setInterval(() => samples.push(process.memoryUsage.rss()), 50)

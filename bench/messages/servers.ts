@@ -8,7 +8,7 @@ import type { Commands, Load } from './server.js'
 
 const call = callerOf<Commands>()
 
-/** Starts servers with one client each. The first server sends. */
+/** Starts `count` servers with one client each. The first server is the sender. */
 export const startServers = async (system: System, redis: Broker, count = 3) => {
   const clients = forkNode(new URL('clients.js', import.meta.url))
   const servers = Array.from({ length: count }, () => forkNode(new URL('server.js', import.meta.url)))
@@ -24,7 +24,7 @@ export const startServers = async (system: System, redis: Broker, count = 3) => 
   }
   await call(sender, 'ready', system === 'inMemory' ? 1 : count)
 
-  /** The CPU time of all processes during some work. */
+  /** Runs `work`, and returns its duration and the total CPU time of the servers and Redis. */
   const costOf = async (work: () => Promise<void>) => {
     const cpuMs = async () => sum(await Promise.all(servers.map((server) => call(server, 'cpuMs')))) + redisCpuMs()
     const beforeMs = await cpuMs()
@@ -34,7 +34,7 @@ export const startServers = async (system: System, redis: Broker, count = 3) => 
   }
 
   return {
-    /** Emits, and waits until all servers have all messages. */
+    /** Emits the messages, and waits until every server has received them all. */
     async emit(load: Load, withClients: boolean) {
       await Promise.all(servers.map((server) => call(server, 'record', load, withClients)))
       const redisBeforeMs = redisCpuMs()
@@ -48,7 +48,7 @@ export const startServers = async (system: System, redis: Broker, count = 3) => 
       }
     },
 
-    /** Emits to a room that only one server has, and waits until that server has all messages. */
+    /** Emits to a room that exists on only one server, and waits until that server has received every message. */
     async emitToRoom(load: Load, where: 'local' | 'remote') {
       const receiver = where === 'local' ? sender : last
       await call(receiver, 'join', where)

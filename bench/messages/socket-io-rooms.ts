@@ -10,10 +10,10 @@ const loads: Readonly<Record<string, Load>> = {
   'bursts of 100': { messages: 5000, bytes: 200, perTurn: 100 },
 }
 const places = { local: 'room on this server', remote: 'room on one other server' } as const
-/** Until the compiler has optimized the code that runs once for each turn. */
+/** Runs long enough for the JIT to optimize code that only executes once per turn. */
 const warmUp: Load = { messages: 5000, bytes: 200, perTurn: 1 }
 
-/** The CPU time that an emit to a small room costs the whole cluster. */
+/** Measures how much CPU time one emit to a small room costs the whole cluster. */
 export const run: Run = async ({ runs, quick }) => {
   const redis = await startBroker('redis-server')
   const systems = ['routed', 'ours', 'sharded', 'inMemory'] as const
@@ -40,11 +40,11 @@ export const run: Run = async ({ runs, quick }) => {
 
 interface Cost {
   readonly grossUs: number
-  /** Without the CPU time that the processes use when they are idle. */
+  /** The cost after subtracting the processes' idle CPU time. */
   readonly netUs: number
 }
 
-/** The systems take short turns, so that other work on the machine disturbs all of them alike. */
+/** Measures each system's cost per emit. The systems take short turns, so background load affects them equally. */
 const measure = async (
   all: readonly Servers[],
   load: Load,

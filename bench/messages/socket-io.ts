@@ -7,10 +7,10 @@ import { type Servers, startServers } from './servers.js'
 const trickle: Load = { messages: 250, bytes: 200, perTurn: 1, intervalMs: 1 }
 const flood: Load = { messages: 10_000, bytes: 200, perTurn: 100 }
 const twelveSeconds: Load = { messages: 30_000, bytes: 1000, perTurn: 25, intervalMs: 10 }
-/** Until the compiler has optimized the code that runs once for each turn. */
+/** Runs long enough for the JIT to optimize code that only executes once per turn. */
 const warmUp: Load = { messages: 10_000, bytes: 200, perTurn: 1 }
 
-/** Socket.IO with our adapter, with Redis, and with a bare socket as the floor. */
+/** Compares our Socket.IO adapter with the Redis adapter, and with a bare socket as a lower bound. */
 export const run: Run = async ({ runs, quick }) => {
   const turns = quick ? 1 : 7 * runs
   let server = await startBroker('redis-server')
@@ -28,7 +28,7 @@ export const run: Run = async ({ runs, quick }) => {
   const growths: [number[], number[]] = [[], []]
   for (let turn = 0; turn < (quick ? 1 : 3 * runs); turn++) {
     server = await startBroker('redis-server')
-    // New processes: after a flood, the heap has room that would hide the growth.
+    // Use fresh processes, because a flood leaves spare room in the heap that would hide the growth.
     const fresh = await Promise.all([startServers('ours', server), startServers('redis', server)])
     const grown = await Promise.all(fresh.map((servers) => servers.growthWhileOneHangs(twelveSeconds)))
     grown.forEach((bytes, i) => growths[i]!.push(bytes / 1e6))
@@ -58,7 +58,10 @@ const latency =
   ({ latenciesMs }: Sample) =>
     latenciesMs.toSorted((a, b) => a - b)[Math.floor(latenciesMs.length * share)]!
 
-/** The systems take short turns, so that other work on the machine disturbs all of them alike. */
+/**
+ * Builds a table of latency, throughput and CPU time. The systems take short turns, so background load affects them
+ * equally.
+ */
 const speedTable = async (all: readonly Servers[], withClients: boolean, turns: number): Promise<string> => {
   for (const servers of all) for (const load of [flood, warmUp]) await servers.emit(load, withClients)
   const samples = all.map((): Sample[] => [])

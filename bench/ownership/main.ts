@@ -6,11 +6,11 @@ const keys = Array.from({ length: 500 }, (_, i) => `key-${i}`)
 const stepMs = 20
 const quietMs = 12_000
 
-/** For how long some keys had no live node as their owner, and for how long some had two, in ms. */
+/** How long after an event some key still had no live owner (`noneMs`), or more than one (`twoMs`). */
 interface Disagreement {
   readonly noneMs: number
   readonly twoMs: number
-  /** Keys with another owner afterwards. */
+  /** The number of keys that ended up with a different owner. */
   readonly moved: number
 }
 
@@ -31,13 +31,16 @@ const events: Readonly<Record<string, Disturb>> = {
   },
 }
 
-/** The owners of all keys: for each key the live nodes that consider themselves its owner. */
+/** Returns, for each key, the live nodes that think they own it. */
 const ownersOf = (cluster: SimulatedCluster): string[][] => {
   const nodes = cluster.names.map((name) => cluster.gossip(name))
   return keys.map((key) => nodes.filter((node) => node.owner(key) === node.name).map(({ name }) => name))
 }
 
-/** Everything that decides about owners. Comparing it is much cheaper than asking each node about each key. */
+/**
+ * Summarizes all the state that determines ownership. Comparing summaries is much cheaper than asking every node about
+ * every key.
+ */
 const viewsOf = (cluster: SimulatedCluster): string =>
   cluster.names
     .map((name) => cluster.gossip(name))
@@ -56,7 +59,7 @@ const measure = (size: number, seed: number, disturb: Disturb): Disagreement => 
   let twoMs = 0
   let views = ''
   let owners = before
-  // Stop after `quietMs` without disagreement, because detecting a failure can take seconds.
+  // Keep going until there has been no disagreement for `quietMs`, because detecting a failure can take seconds.
   for (let afterMs = 0; afterMs < Math.max(noneMs, twoMs) + quietMs;) {
     cluster.advanceBy(stepMs)
     afterMs = cluster.scheduler.now() - startMs
@@ -83,7 +86,7 @@ export const run: Run = async ({ quick, runs }) => {
       const of = (figure: keyof Disagreement): number[] => found.map((one) => one[figure])
       const moved = `${whole((100 * median(of('moved'))) / keys.length)} %`
       rows.push([whole(size), title, moved, show(of('noneMs')), show(of('twoMs'))])
-      await nextTurn() // lets Ctrl-C take effect
+      await nextTurn() // yield so that Ctrl-C works
     }
   }
   return paragraphs(

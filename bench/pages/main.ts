@@ -25,7 +25,7 @@ const tickMs = 50
 const settleMs = 2000
 const call = callerOf<Commands>()
 
-/** One server feeds many pages, while its peer writes. */
+/** Measures a server that streams its peer's writes to many browser clients. */
 export const run: Run = async ({ quick, runs, baseline }) => {
   const variants = [
     ...feeds.map((system) => ({ title: system, system, checkout: '.' })),
@@ -63,7 +63,10 @@ const cellsOf = (system: System, results: readonly Result[]): string[] => {
   ]
 }
 
-/** This process is the peer of the server, and plays the pages. They all connect within a second, as after a deploy. */
+/**
+ * Runs one measurement, with this process acting as both the server's peer and its clients. The clients all connect
+ * within a second, as they would after a deploy.
+ */
 export const measure = async ({ system, checkout, scene, pageCount, durationMs }: Plan) => {
   const peer = await startNode({ checkout, hasSchemas: false, seeds: [] })
   const seeds = [`127.0.0.1:${peer.gossip.address.port}`]
@@ -101,7 +104,10 @@ export const measure = async ({ system, checkout, scene, pageCount, durationMs }
   }
 }
 
-/** Each second, the peer renews 100 of its 200 leases, changes 20 entries of the room, or changes one flag. */
+/**
+ * Generates the scene's load. Every second, the peer renews 100 of its 200 leases, changes 20 presence entries or
+ * changes one flag.
+ */
 const keepWriting = ({ gossip, presence, flags }: PagesNode, scene: Scene): void => {
   const user = { name: 'typist', typing: false, isHidden: false }
   const typists = Array.from({ length: scene === 'room' ? 21 : 0 }, (_, i) =>
@@ -120,7 +126,10 @@ const keepWriting = ({ gossip, presence, flags }: PagesNode, scene: Scene): void
   }, tickMs)
 }
 
-/** Resolves at the snapshot. The page is a bare socket, because real clients would need more CPU than the server. */
+/**
+ * Opens a feed, and resolves once its snapshot has arrived. We use a bare socket, because real clients would need more
+ * CPU than the server.
+ */
 const openEvents = (port: number, onData?: (data: Buffer) => void) =>
   new Promise<void>((resolve, reject) => {
     const socket = connect(port, '127.0.0.1').on('error', reject)
@@ -135,7 +144,7 @@ const openEvents = (port: number, onData?: (data: Buffer) => void) =>
 
 const packets = { open: '0', ping: '2', pong: '3', connect: '40' }
 
-/** Resolves when the page has joined the main namespace of Socket.IO. */
+/** Opens a WebSocket, and resolves once it has joined Socket.IO's main namespace. */
 const openSocket = (port: number, onData?: (data: Buffer) => void) =>
   new Promise<void>((resolve, reject) => {
     const socket = new WebSocket(`ws://127.0.0.1:${port}/socket.io/?EIO=4&transport=websocket`).on('error', reject)

@@ -1,4 +1,4 @@
-// The node of the server, and that of its only peer.
+// Sets up the node for both the server and its only peer.
 import { createRequire } from 'node:module'
 import { resolve } from 'node:path'
 import * as t from 'io-ts'
@@ -16,7 +16,7 @@ const flagSchema = Object.fromEntries(flagKeys.map((key) => [key, t.string]))
 const clusterKey = Buffer.from('the key of the benchmark "pages"').toString('base64')
 
 export interface NodePlan {
-  /** The folder of a built checkout. */
+  /** The path to a built checkout. */
   readonly checkout: string
   readonly hasSchemas: boolean
   readonly seeds: readonly string[]

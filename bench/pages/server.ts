@@ -1,4 +1,4 @@
-// The measured server.
+// The server process being measured.
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { once } from 'node:events'
 import { createServer, type Server, type ServerResponse } from 'node:http'
@@ -23,7 +23,7 @@ const feedOf$ = ({ library, gossip, presence, flags }: PagesNode, scene: Scene, 
 
 let userCount = 0
 
-/** Returns the name of the new user. */
+/** Adds a user, and returns their name. */
 const addUser = ({ presence }: PagesNode, scene: Scene): string => {
   userCount += 1
   const name = `user-${userCount}`
@@ -34,7 +34,10 @@ const addUser = ({ presence }: PagesNode, scene: Scene): string => {
 const sendFeed = (node: PagesNode, scene: Scene, response: ServerResponse): void =>
   node.library.sendEvents(response, feedOf$(node, scene, addUser(node, scene)))
 
-/** The last two send the messages of one feed to all pages, without a snapshot or a filter for each. */
+/**
+ * The servers being compared. The last two broadcast a single feed to every client, with no per-client snapshot or
+ * filter.
+ */
 const servers = {
   feed: (node, scene) => createServer((_, response) => sendFeed(node, scene, response)),
   'feed with io-ts': (node, scene) => {
@@ -72,13 +75,13 @@ setInterval(() => {
 }, 5)
 
 const commands = {
-  /** Resolves to the port for pages. */
+  /** Starts the server, and resolves to the port that clients should connect to. */
   async listen(system: System, scene: Scene, plan: NodePlan): Promise<number> {
     const server = servers[system](await startNode(plan), scene)
     await once(server.listen({ port: 0, host: '127.0.0.1', backlog: 4096 }), 'listening')
     return (server.address() as AddressInfo).port
   },
-  /** The stall is the most CPU time between two ticks of 5 ms since the last call. */
+  /** Returns the CPU time so far, and the longest stall (CPU time between two 5 ms ticks) since the last call. */
   takeUsage() {
     const usage = { cpuMs: cpuMs(), atMs: performance.now(), stallMs }
     stallMs = 0

@@ -7,7 +7,7 @@ import type { Run } from '../lib/report.js'
 const figure = 'images/phi.svg'
 const names = ['ada', 'bob', 'cleo', 'dan', 'eve']
 const pauseMs = 4000
-/** Times count from the fault. */
+/** The start of the plotted range. Times are relative to the fault. */
 const fromMs = -2000
 const toMs = 8000
 const suspectPhi = 3
@@ -27,7 +27,7 @@ interface Sample {
   readonly phi: number
 }
 
-/** What ada has seen of bob. */
+/** What ada observed about bob during one fault. */
 interface Recording {
   readonly fault: string
   readonly samples: readonly Sample[]
@@ -46,7 +46,7 @@ const faults: readonly Fault[] = [
   { name: 'bob hangs', inject: (cluster) => cluster.pause('bob') },
 ]
 
-/** Draws the phi of one peer in a simulated run of each fault. */
+/** Simulates each fault, and plots the affected peer's phi over time. */
 export const run: Run = ({ write }) => {
   const recordings = faults.map(simulate)
   const svg = draw(recordings)

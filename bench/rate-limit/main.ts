@@ -9,7 +9,7 @@ const call = callerOf<Commands>()
 const inFlight = 30
 const pauseMs = 2
 
-/** The first is the baseline. */
+/** The table label for each store. The first store is the baseline. */
 const titles: Record<System, string> = {
   redis: 'rate-limit-redis',
   exact: 'grapevine-rx, exact',
@@ -17,18 +17,20 @@ const titles: Record<System, string> = {
   memory: 'memory store, which counts in one process only',
 }
 
-/** Three Express processes with one kind of store, their users, and the figure of each round so far. */
+/**
+ * Three Express processes that use the same kind of store, along with their users and the results of each round so far.
+ */
 interface Contender {
   readonly title: string
   readonly users: Users
-  /** The CPU time of the servers and of Redis. */
+  /** Returns the combined CPU time of the servers and Redis. */
   readonly cpuMs: () => Promise<number>
   readonly figures: Record<Figure, number[]>
 }
 
 type Figure = 'perSecond' | 'cpuUs' | 'singleMs'
 
-/** An Express application with a rate limit, as its HTTP clients see it. */
+/** Measures a rate-limited Express app from its HTTP clients' point of view. */
 export const run: Run = async ({ runs, quick }) => {
   const { warmUps, rounds, requests } = quick
     ? { warmUps: 1, rounds: 1, requests: 600 }
@@ -37,7 +39,7 @@ export const run: Run = async ({ runs, quick }) => {
   const contenders: Contender[] = []
   for (const system of Object.keys(titles) as System[]) contenders.push(await start(system, redis))
 
-  // The contenders take turns, so that other work on the machine disturbs all of them alike.
+  // The contenders take turns, so background load affects them equally.
   progress(`${inFlight} requests in flight`)
   for (let round = 0; round < warmUps + rounds; round++) {
     for (const { users, cpuMs, figures } of contenders) {
@@ -77,7 +79,10 @@ const start = async (system: System, redis: Broker): Promise<Contender> => {
   }
 }
 
-/** Only the last rounds count, because the earlier ones warm up. A ratio is the median of the ratios of the rounds. */
+/**
+ * Builds the table from the last `rounds` rounds, since the earlier ones are warm-up. Each ratio is the median of the
+ * per-round ratios.
+ */
 const tableOf = (contenders: readonly Contender[], rounds: number): string => {
   const cellOf = ({ figures }: Contender, figure: Figure, unit: string): string => {
     const values = figures[figure].slice(-rounds)

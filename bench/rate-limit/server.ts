@@ -1,4 +1,4 @@
-// One Express process of the benchmark in main.ts. Its parent calls the commands below.
+// A child process that runs one Express server for the benchmark in main.ts. Its parent calls the commands below.
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import express from 'express'
@@ -18,7 +18,7 @@ const host = '127.0.0.1'
 const encryptionKeys = [Buffer.alloc(32, 1).toString('base64')]
 const body = { sku: 'tea-4711', quantity: 3 }
 
-/** A store, and the seeds that the next process needs in addition. */
+/** A store, plus any seeds to add for the next process. */
 interface OpenStore {
   readonly store: Store
   readonly seeds: readonly string[]
@@ -32,7 +32,8 @@ const openRedisStore = (port: number): OpenStore => {
 
 const openClusterStore = async (seeds: readonly string[], options: RateLimitOptions): Promise<OpenStore> => {
   const gossip = createGossip({ cluster: 'bench', host, port: 0, seeds, encryptionKeys })
-  // After a timeout the store would count by itself, which is faster.
+  // Use a long timeout, because the store would otherwise fall back to counting locally, which is faster and would skew
+  // the results.
   const store = createRateLimitStore(gossip, 'api', { ...options, timeoutMs: 60_000 })
   await gossip.start()
   await store.ready()
@@ -40,7 +41,7 @@ const openClusterStore = async (seeds: readonly string[], options: RateLimitOpti
 }
 
 const commands = {
-  /** Resolves to the HTTP port, and to the seeds for the next process. */
+  /** Starts the server, and resolves to its HTTP port and the seeds for the next process. */
   async start(system: System, seeds: readonly string[], redisPort: number) {
     const opened = await {
       redis: () => openRedisStore(redisPort),
@@ -59,7 +60,7 @@ const commands = {
       .use(limiter)
       .get('/', (_, response) => response.json(body))
       .listen(0, host)
-    server.keepAliveTimeout = 0 // the connections of the client stay open during the turns of the other systems
+    server.keepAliveTimeout = 0 // keep client connections open while the other systems take their turns
     await once(server, 'listening')
     return { port: (server.address() as AddressInfo).port, seeds: [...seeds, ...opened.seeds] }
   },

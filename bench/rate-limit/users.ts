@@ -6,8 +6,8 @@ import { median } from '../lib/report.js'
 export const userCount = 5000
 
 /**
- * The users of some HTTP servers. Each request goes to the next server, in the name of the next user. They write to plain sockets,
- * because Node's HTTP client would take as much CPU as the servers.
+ * Generates load by sending requests round-robin across servers and users. It writes to plain sockets, because Node's
+ * HTTP client would use as much CPU as the servers.
  */
 export class Users {
   readonly #servers: readonly { readonly port: number; readonly idleSockets: Socket[] }[]
@@ -17,7 +17,7 @@ export class Users {
     this.#servers = ports.map((port) => ({ port, idleSockets: [] }))
   }
 
-  /** Resolves to the requests a second. */
+  /** Sends `count` requests, `inFlight` at a time, and resolves to the rate in requests per second. */
   async sendMany(count: number, inFlight: number): Promise<number> {
     const startMs = performance.now()
     const last = this.#sent + count
@@ -28,7 +28,9 @@ export class Users {
     return (1000 * count) / (performance.now() - startMs)
   }
 
-  /** Pauses after each request, so that the servers are idle. Resolves to the median time of a request. */
+  /**
+   * Sends one request at a time, pausing in between so that the servers go idle. Resolves to the median response time.
+   */
   async sendSingly(count: number, pauseMs: number): Promise<number> {
     const timesMs: number[] = []
     while (timesMs.length < count) {
@@ -50,7 +52,7 @@ export class Users {
     const { port, idleSockets } = this.#servers[number % this.#servers.length]!
     const socket = idleSockets.pop() ?? connect({ port, host: '127.0.0.1', noDelay: true })
     socket.write(`GET / HTTP/1.1\r\nHost: bench\r\nUser: user-${number % userCount}\r\n\r\n`)
-    const [response] = (await once(socket, 'data')) as [Buffer] // the server writes a short response at once
+    const [response] = (await once(socket, 'data')) as [Buffer] // the response is short enough to arrive in one chunk
     if (!response.includes('200 OK')) throw new Error(`a request has failed: ${response.toString()}`)
     idleSockets.push(socket)
   }

@@ -9,7 +9,7 @@ import { startNode } from '../../test/support/processes.js'
 export interface Watcher {
   readonly title: string
   readonly framework: 'http' | 'nest'
-  /** The watched file, within the project. */
+  /** The watched file, relative to the project. */
   readonly file: string
   readonly nodeArgs: readonly string[]
 }
@@ -42,21 +42,24 @@ export interface Application {
 }
 
 export interface Restart {
-  /** From the save of the file to the end of the old process. */
+  /** The time from saving the file until the old process exits. */
   readonly endMs: number
-  /** From the creation of the new process until it serves. */
+  /** The time from spawning the new process until it's serving. */
   readonly startMs: number
 }
 
 export interface WatchResult {
   readonly restarts: readonly Restart[]
-  /** All lines of the output, except those that the watcher prints at each restart. */
+  /** Every line of output except the watcher's routine restart messages. */
   readonly warnings: readonly string[]
 }
 
 const usualLine = /^\W*c?$|Restarting|Starting (incremental )?compilation|Found 0 errors/
 
-/** Runs the application under the watcher in a folder of `createWatchedProject`, and saves its file `count` times. */
+/**
+ * Runs the application under a watcher, and saves its file `count` times. `project` is a folder from
+ * `createWatchedProject`.
+ */
 export const watchRestarts = async (
   project: string,
   watcher: Watcher,
@@ -77,7 +80,8 @@ export const watchRestarts = async (
     DATABASE_URL: application.databaseUrl ?? '',
   }
   const running = startNode(watcher.nodeArgs, { cwd: project, env, detached: true })
-  // As in a terminal, the whole group gets the signal. NestJS starts the application in a shell that would not pass it on.
+  // Signal the whole process group, as a terminal would. NestJS starts the app in a shell that wouldn't forward the
+  // signal.
   const pressCtrlC = (): void => {
     if (running.child.exitCode === null) process.kill(-running.child.pid!, 'SIGINT')
   }

@@ -17,7 +17,10 @@ interface Plan {
   readonly keys: boolean
 }
 
-/** It uses only what the package exports, so it can measure another checkout, too. That checkout brings its own simulator. */
+/**
+ * Measures simulated clusters of several sizes. It only uses the package's exports, so it can also measure another
+ * checkout, using that checkout's simulator.
+ */
 export const run: Run = async ({
   quick,
   runs,
@@ -48,11 +51,11 @@ export const run: Run = async ({
 export const measure = ({ checkout, size, runs, keys }: Plan): Promise<Record<string, string>> => {
   const testing = createRequire(resolve(checkout, 'package.json'))('grapevine-rx/testing') as typeof Testing
   const setup: Setup = { Cluster: testing.SimulatedCluster, options: keys ? { encryptionKeys: [generateKey()] } : {} }
-  // A small cluster is cheap, and its figures vary more.
+  // Use more seeds for small clusters, which are cheap to simulate and give noisier results.
   const seeds = Array.from({ length: runs * (size < 30 ? 15 : size < 100 ? 5 : size < 300 ? 3 : 1) }, (_, i) => i + 1)
   const each = <T>(experiment: (scenarios: Scenarios) => T): T[] =>
     seeds.map((seed) => experiment(new Scenarios(size, seed, setup)))
-  // These experiments leave the cluster whole, except for the last one.
+  // These experiments can share a cluster, because only the last one disrupts it.
   const calm = each((scenarios) => ({
     idleBytes: idleBytesPerSecond(scenarios.cluster),
     messages: messagesPerWrite(scenarios.cluster),
@@ -73,7 +76,10 @@ export const measure = ({ checkout, size, runs, keys }: Plan): Promise<Record<st
   })
 }
 
-/** All nodes start at once, with the first one as their seed. */
+/**
+ * Starts all the nodes together, with the first as the seed, and returns the time until they have all discovered each
+ * other.
+ */
 const coldStartMs = (cluster: Testing.SimulatedCluster, size: number): number => {
   let knownPairs = 0
   for (let i = 0; i < size; i++) {
@@ -87,10 +93,11 @@ const coldStartMs = (cluster: Testing.SimulatedCluster, size: number): number =>
 
 const idleBytesPerSecond = (cluster: Testing.SimulatedCluster): number => {
   const { network, names } = cluster
-  // Only the nodes count the bytes that encryption adds, and they count only encoded messages.
+  // Prefer the nodes' counters, since only they include encryption overhead. They only count encoded messages, so
+  // otherwise use the network's counter.
   const bytes = (): number =>
     network.encodes ? sum(names.map((name) => cluster.gossip(name).traffic.sent.bytes)) : network.traffic.bytes
-  cluster.advanceBy(20_000) // the traffic that the start causes has ended by then
+  cluster.advanceBy(20_000) // let the startup traffic die down
   const before = bytes()
   cluster.advanceBy(idleS * 1000)
   return (bytes() - before) / idleS / names.length

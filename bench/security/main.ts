@@ -7,7 +7,7 @@ import { markdown, mean, megabytes, milliseconds, paragraphs, ratioOfMeans, type
 export const run: Run = async (runOptions) => {
   const options = { encryptionKeys: [generateKey()] }
   const tls = await (await makeAuthority()).issue('node')
-  // The plain variant comes first.
+  // The plain variant must come first, because it's the baseline.
   const variants: readonly (NodeSetup & { readonly title: string })[] = [
     { title: 'plain' },
     { title: 'with a key', options },

@@ -13,7 +13,7 @@ export const requireSerf = (): void => {
   if (!succeeds('serf', 'version')) throw new Error('this benchmark needs Serf: apt-get install serf')
 }
 
-/** Starts an agent with default options. Its log is its standard output. */
+/** Starts a Serf agent with default options. It logs to stdout. */
 export const startAgent = (index: number, log: 'pipe' | 'ignore', ...flags: string[]): RunningProcess => {
   const identity = [`-node=n${index}`, `-bind=${addressOf(index)}`, rpcFlagOf(index)]
   return startProcess('serf', ['agent', ...identity, `-retry-join=${addressOf(0)}`, '-retry-interval=1s', ...flags], {
@@ -26,7 +26,7 @@ export const serfGroup: Group = { start: (index) => startAgent(index, 'ignore') 
 
 type RpcValue = number | string | { readonly [key: string]: RpcValue }
 
-/** MessagePack, for numbers below 128, texts below 32 bytes, and maps of those. */
+/** Encodes a value as MessagePack. Only supports numbers below 128, strings under 32 bytes and maps of those. */
 const pack = (value: RpcValue): number[] => {
   if (typeof value === 'number') return [value]
   if (typeof value === 'string') return [0xa0 + value.length, ...Buffer.from(value)]
@@ -34,7 +34,10 @@ const pack = (value: RpcValue): number[] => {
   return [0xde, 0, entries.length, ...entries.flat().flatMap(pack)]
 }
 
-/** Sets tags without the cost of a process. A call can last 5 s, so each has its own connection, and nobody waits for it. */
+/**
+ * Sets tags over RPC, avoiding the cost of spawning a process. A call can take 5 s, so each gets its own connection and
+ * we don't wait for the reply.
+ */
 export const sendTags = (index: number, tags: Readonly<Record<string, string>>): void => {
   const calls: RpcValue[] = [
     { Command: 'handshake', Seq: 0 },
@@ -43,11 +46,11 @@ export const sendTags = (index: number, tags: Readonly<Record<string, string>>):
     { Tags: tags },
   ]
   const socket = connect(rpcPort, hostOf(index)).resume()
-  socket.on('error', () => undefined) // the agent is killed during its last calls
+  socket.on('error', () => undefined) // the agent gets killed with calls still in flight
   socket.end(Buffer.from(calls.flatMap(pack)))
 }
 
-/** A tag is Serf's counterpart of a value. */
+/** Sets a tag (Serf's equivalent of a value) using the `serf` CLI. */
 export const setTag = async (index: number, value: number): Promise<void> => {
   await execa('serf', ['tags', rpcFlagOf(index), '-set', `load=${value}`])
 }

@@ -11,10 +11,10 @@ import { requireSerf, serfGroup, setTag, viewOfAgent } from './agents.js'
 const title = 'CPU per process by cluster size, compared with Serf'
 const figure = 'images/serf.svg'
 const writesPerSecond = 5
-/** The last write must reach the seed within this time. */
+/** How long the last write may take to reach the seed. */
 const arrivalMs = 3000
 
-/** The mean CPU time of a process in one second. */
+/** The mean CPU time per process per second. */
 interface CpuMs {
   readonly node: number
   readonly serf: number

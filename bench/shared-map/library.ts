@@ -5,7 +5,7 @@ import type * as Maps from '../../src/features/shared-map/index.js'
 import type * as Testing from '../../src/tools/testing/index.js'
 
 export interface Plan {
-  /** The folder of a built checkout. */
+  /** The path to a built checkout. */
   readonly checkout: string
   readonly entries: number
   readonly seed: number
@@ -26,7 +26,10 @@ export const fill = (map: Maps.SharedMap, { entries }: Plan): void => {
   for (let i = 0; i < entries; i++) map.set(`user-${i}`, { plan: 'pro', seats: i % 50, region: 'eu-west' })
 }
 
-/** Starts a real node. The tolerance keeps the loop of `fill` from counting as a failure. */
+/**
+ * Starts a real node. Its pause tolerance is high, so that blocking the event loop in `fill` doesn't count as a
+ * failure.
+ */
 export const startNode = async (plan: Plan, seeds: readonly string[]) => {
   const { createGossip, createSharedMap } = load(plan)
   const gossip = createGossip({

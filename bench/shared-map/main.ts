@@ -30,7 +30,7 @@ const rows = {
 } as const
 type Figures = Record<keyof typeof rows, number>
 
-/** The costs of a shared map. With `--baseline`, beside those of another checkout. */
+/** Measures the costs of a shared map. With `--baseline`, also measures another checkout. */
 export const run: Run = async ({ quick, runs, baseline }) => {
   const [entries, samples] = quick ? [2000, 1] : [100_000, 3 * runs]
   const results = new Map(
@@ -54,7 +54,7 @@ export const measureSimulated = async (plan: Plan) => {
   const { SimulatedCluster, createSharedMap } = load(plan)
   const { seed } = plan
 
-  /** What all nodes send in a time with these writes, less what they send in such a time without any. */
+  /** Returns the cluster's traffic per write, after subtracting the traffic for an idle period of the same length. */
   const bytesOfWrite = async (intervalMs: number): Promise<number> => {
     const cluster = new SimulatedCluster({ seed, options: { encryptionKeys } })
     const gossips = cluster.startMany(Array.from({ length: nodes }, (_, i) => `pod-${i}`))
@@ -93,7 +93,10 @@ export const measureSimulated = async (plan: Plan) => {
   return { readyMs, steadyBytes: await bytesOfWrite(2000), rareBytes: await bytesOfWrite(12_000) }
 }
 
-/** This process gets the entries of a writer, and outlives it. */
+/**
+ * Copies a writer's entries into this process, then kills the writer. Measures the heap per entry and the longest
+ * stall.
+ */
 export const measureSurvivor = async (plan: Plan) => {
   const writer = forkNode(new URL('writer.js', import.meta.url))
   const name = await call(writer, 'start', plan)
@@ -111,7 +114,7 @@ export const measureSurvivor = async (plan: Plan) => {
     const wallBefore = performance.now()
     const cpuBefore = cpuMs()
     await delay(5)
-    // The shorter of the two, so that other processes of the machine do not count.
+    // Take the smaller of wall time and CPU time, so that other processes on the machine don't inflate the result.
     const ms = Math.min(performance.now() - wallBefore, cpuMs() - cpuBefore)
     stallMs = Math.max(stallMs, ms)
     calmTicks = ms > 20 || gossip.peers.get(name)?.status === 'alive' ? 0 : calmTicks + 1

@@ -1,4 +1,4 @@
-// Writes a large map when it is told to, and runs until it is killed.
+// A child process that writes a large map on request, then runs until it's killed.
 import { serve } from '../lib/commands.js'
 import { fill, type Plan, startNode } from './library.js'
 

@@ -1,7 +1,7 @@
 import { SimulatedCluster } from '../../src/tools/testing/index.js'
 import { key, valueOf } from './values.js'
 
-/** How long a new node takes to copy the entries of three others, in virtual time. Each entry has 120 bytes. */
+/** Measures how long a new node takes to copy three peers' entries, in virtual time. Each entry is 120 bytes. */
 export const catchUpMs = ({ entries, roundTripMs }: { entries: number; roundTripMs: number }): number => {
   const cluster = new SimulatedCluster({
     link: { latencyMs: roundTripMs / 2 },

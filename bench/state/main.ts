@@ -29,7 +29,7 @@ interface Figure {
   readonly unit: string
 }
 
-/** Replicated state beside a Redis mirror and bare sockets. */
+/** Compares our state replication with a Redis mirror and bare sockets. */
 export const run: Run = async ({ runs, quick }) => {
   const scale = quick ? 0.1 : 1
   const turns = quick ? 1 : 5 * runs
@@ -71,7 +71,7 @@ export const run: Run = async ({ runs, quick }) => {
   )
 }
 
-/** The time and the CPU of one burst among three nodes of a checkout. */
+/** Measures the duration and CPU time of one burst of writes in a three-node cluster built from the given checkout. */
 export const measureBurst = async (variant: Variant, keys: number): Promise<Figure[]> => {
   const figures = await burst(keys)(await startCluster('grapevine-rx', variant))
   await killProcesses()
@@ -97,7 +97,7 @@ const startCluster = async (system: System, variant: Variant = {}) => {
     writer: nodes[0]!,
     readers: nodes.slice(1),
     cpuMs: async () => sum(await Promise.all(nodes.map((node) => call(node, 'cpuMs')))) + (redis?.cpuMs() ?? 0),
-    /** Starts a further node, which does not join yet. */
+    /** Starts another node, without joining it to the cluster yet. */
     async prepareNode() {
       const node = startProcess()
       await create(node)
@@ -109,7 +109,7 @@ const startCluster = async (system: System, variant: Variant = {}) => {
 const forkOptions = { nodeOptions: [...process.execArgv, '--expose-gc'] }
 const count = (value: number): string => value.toLocaleString('en')
 
-/** One node sets new keys in one loop. */
+/** Measures one node setting `keys` new keys in a tight loop. */
 const burst =
   (keys: number): Measure =>
   async ({ writer, readers, cpuMs }) => {
@@ -123,7 +123,7 @@ const burst =
     ]
   }
 
-/** Every node has so many keys, and a new one joins. */
+/** Measures a new node joining a cluster in which every node has `keys` keys. */
 const catchUp =
   (keys: number): Measure =>
   async ({ nodes, prepareNode }) => {
@@ -142,7 +142,10 @@ const catchUp =
     ]
   }
 
-/** One node writes at a constant rate over 5,000 keys: 4 s to warm up, and then 6 s. Single writes follow. */
+/**
+ * Measures one node writing to 5,000 keys at a constant rate (for 6 s, after a 4 s warm-up), then making isolated
+ * writes.
+ */
 const steady =
   (scale: number): Measure =>
   async ({ writer, readers, cpuMs }) => {

@@ -1,11 +1,11 @@
-// One node in its own process. `main.ts` calls its commands.
+// A child process that runs one node. `main.ts` calls its commands.
 import { setTimeout } from 'node:timers/promises'
 import { serve } from '../lib/commands.js'
 import { cpuMs } from '../lib/usage.js'
 import { type Place, type Replicator, type System, systems } from './systems.js'
 import { valueOf } from './values.js'
 
-/** All processes of a machine share this clock. */
+/** Reads a clock that all processes on the machine share. */
 const nowMs = (): number => Number(process.hrtime.bigint()) / 1e6
 
 let replicator: Replicator
@@ -25,19 +25,19 @@ const commands = {
     })
   },
   join: () => replicator.join(),
-  /** Joins, and resolves to the time until this node has so many keys of others. */
+  /** Joins the cluster, and resolves to how long it took to receive `keys` keys from peers. */
   async catchUp(keys: number): Promise<number> {
     const startMs = nowMs()
     const [endMs] = await Promise.all([commands.until(keys), replicator.join()])
     return endMs - startMs
   },
-  /** Resolves to the time at which this node has so many keys of others. */
+  /** Waits until this node has received `keys` keys from peers, and resolves to the time when that happened. */
   until: (keys: number) =>
     new Promise<number>((reached) => {
       goal = { keys, reached }
       if (keysOfOthers === keys) reached(nowMs())
     }),
-  /** Sets new keys in one loop. Returns the time at which it began. */
+  /** Sets new keys in a tight loop, and returns the start time. */
   burst(keys: number): number {
     const startMs = nowMs()
     for (let i = 0; i < keys; i++) set(i, i)
@@ -51,7 +51,7 @@ const commands = {
       await setTimeout(Math.max(10, 1000 / perSecond))
     }
   },
-  /** Returns the latencies since the last call. */
+  /** Returns the latencies recorded since the last call. */
   takeLatenciesMs: () => {
     latenciesMs ??= []
     return latenciesMs.splice(0)

@@ -8,21 +8,21 @@ import { key, type Value } from './values.js'
 
 const host = '127.0.0.1'
 
-/** Where a node finds the others. */
+/** What a node needs in order to join the others. */
 export interface Place {
-  /** The ports of the nodes that joined before. Their number is the id of this node. */
+  /** The ports of the nodes that have already joined. The array's length is this node's id. */
   readonly ports: readonly number[]
   readonly redisPort: number
-  /** The build of this library. */
+  /** Which build of this library to use. */
   readonly variant: Variant
 }
 
-/** Is called for each write of another node. */
+/** Called for each write received from another node. */
 export type Seen = (value: Value, isNewKey: boolean) => void
 
-/** One node of a system in which every node has a copy of the maps of all others. */
+/** A node in a system where every node keeps a copy of every other node's map. */
 export interface Replicator {
-  /** Resolves to the port at which the node listens. */
+  /** Joins the cluster, and resolves to the port that the node listens on. */
   readonly join: () => Promise<number>
   readonly set: (key: string, value: Value) => void
 }
@@ -42,7 +42,7 @@ const grapevine = ({ ports, variant }: Place, seen: Seen): Replicator => {
   }
 }
 
-/** One plain Map for each node. */
+/** Creates a local mirror with one plain `Map` per node. */
 const mirror = (self: number, seen: Seen) => {
   const maps: Map<string, Value>[] = []
   const mapOf = (id: number) => {
@@ -67,7 +67,9 @@ interface Redis {
   hscanStream(hash: string, options: { count: number }): AsyncIterable<string[]>
 }
 
-/** A hash for each node, and one channel. Each write is a pipelined HSET and PUBLISH. */
+/**
+ * Replicates through Redis, using one hash per node and a single channel. Each write is a pipelined HSET and PUBLISH.
+ */
 const redis = ({ ports: { length: id }, redisPort: port }: Place, seen: Seen): Replicator => {
   const Client = loadClient('ioredis') as new (options: object) => Redis
   const { apply } = mirror(id, seen)
@@ -96,7 +98,10 @@ const redis = ({ ports: { length: id }, redisPort: port }: Place, seen: Seen): R
   }
 }
 
-/** Encrypts a line with AES-256-GCM, as the library does. A counter would be no safe nonce, because all nodes use the key as it is. */
+/**
+ * Encrypts a line with AES-256-GCM, as the library does. The nonce is random, because all nodes use the same key
+ * directly, which makes a counter unsafe.
+ */
 const seal = (text: string): string => {
   const nonce = randomFillSync(Buffer.allocUnsafe(12))
   const cipher = createCipheriv('aes-256-gcm', key, nonce)
@@ -109,7 +114,7 @@ const unseal = (line: string): string => {
   return Buffer.concat([decipher.update(record.subarray(12, -16)), decipher.final()]).toString()
 }
 
-/** The floor: one encrypted line of JSON for each turn of the event loop, without checks and without repair. */
+/** The lower bound: batches each event loop turn's writes into encrypted JSON lines, with no validation or repair. */
 const bare = ({ ports }: Place, seen: Seen): Replicator => {
   const id = ports.length
   const { mapOf, apply } = mirror(id, seen)
@@ -121,7 +126,10 @@ const bare = ({ ports }: Place, seen: Seen): Replicator => {
       for (const socket of to) socket.write(line)
     }
   }
-  /** Both sides send their map, and then an empty line. Resolves when that of the other side has arrived. */
+  /**
+   * Starts syncing over a socket: each side sends its map, followed by an empty line. Resolves once the peer's map has
+   * arrived.
+   */
   const adopt = (socket: Socket) =>
     new Promise<void>((resolve) => {
       sockets.push(socket.setNoDelay())

@@ -1,4 +1,4 @@
-/** About 100 bytes as JSON. `at` is the time of the write in microseconds. */
+/** A sample value, about 100 bytes as JSON. `at` is the time of the write, in microseconds. */
 export type Value = Readonly<Record<'user' | 'room' | 'status' | 'device', string> & { at: number }>
 
 export const valueOf = (i: number, nowMs: number): Value => ({
@@ -9,5 +9,5 @@ export const valueOf = (i: number, nowMs: number): Value => ({
   at: Math.round(nowMs * 1000),
 })
 
-/** The key with which the nodes encrypt. */
+/** The nodes' encryption key. */
 export const key = Buffer.alloc(32, 'a key for benchmarks')

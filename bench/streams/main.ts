@@ -13,7 +13,7 @@ const description =
 const durationMs = 9500
 const top = 52
 const bottom = 432
-/** The distance between the lines of two streams, and the place of the first. */
+/** The spacing between stream timelines. `left` is the position of the first one. */
 const columnWidth = 82
 const left = 176
 
@@ -28,7 +28,7 @@ interface Stream {
   readonly marks: readonly Mark[]
 }
 
-/** What the peers have done, and what the streams of ada have emitted. */
+/** What the peers did, and what ada's streams emitted. */
 interface Recording {
   readonly actions: readonly Mark[]
   readonly streams: readonly Stream[]
@@ -80,7 +80,7 @@ const simulate = (): Recording => {
 
 const yOf = (atMs: number): number => top + ((bottom - top) * atMs) / durationMs
 
-/** Time runs downwards, so that the labels fit on a phone. */
+/** Draws the diagram with time running downward, so that the labels fit on a phone. */
 const draw = ({ actions, streams }: Recording): Svg => {
   const rows = actions.flatMap(({ atMs, label }) => [
     line(16, yOf(atMs), cardWidth - 16, yOf(atMs), { class: 'grid' }),

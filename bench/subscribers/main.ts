@@ -30,12 +30,12 @@ const rows = {
 type Figures = Record<keyof typeof rows, number>
 
 interface Plan {
-  /** The folder of a built checkout. */
+  /** The path to a built checkout. */
   readonly checkout: string
   readonly windowMs: number
 }
 
-/** Measures what each subscriber costs its process. With `--baseline`, it measures another checkout side by side. */
+/** Measures what each subscriber costs its process. With `--baseline`, also measures another checkout. */
 export const run: Run = async (options) => {
   const windowMs = options.quick ? 5 : 100
   const results = await sampleCheckouts(options, (checkout) =>
@@ -65,7 +65,7 @@ export const measure = async ({ checkout, windowMs }: Plan): Promise<Figures> =>
   let emissions = 0
   const subscribe = (stream$: Observable<unknown>) => stream$.subscribe(() => emissions++)
 
-  /** Returns the median of three windows, after two that warm up the compiler. */
+  /** Returns the median CPU time per emission over three windows, after two more to warm up the JIT. */
   const usPerEmission = (work: () => unknown): number => {
     const windows = Array.from({ length: 5 }, () => {
       const startMs = cpuMs()

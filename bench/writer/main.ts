@@ -60,7 +60,7 @@ export const measure = async ({ writingS }: { readonly writingS: number }) => {
   }
 }
 
-/** Writes the keys round-robin at a constant rate, and catches up after a late timer. */
+/** Writes the keys round-robin at a constant rate, catching up if a timer fires late. */
 const write = async (writer: Gossip, writingS: number) => {
   const startMs = performance.now()
   let requested = 0
@@ -74,7 +74,7 @@ const write = async (writer: Gossip, writingS: number) => {
   return { requested, maxHeapBytes }
 }
 
-/** The time until all readers have the writer's values; `Infinity` after a timeout. */
+/** Measures the time until every reader has the writer's values. Resolves to `Infinity` on timeout. */
 const timeToConverge = async (writer: Gossip, readers: readonly Gossip[]): Promise<number> => {
   const startMs = performance.now()
   while (!readers.every((reader) => keys.every((key) => reader.value(writer.name, key) === writer.get(key)))) {

@@ -1,4 +1,4 @@
-// The settings of the guides: PostgreSQL for the data and the seeds, or else memory and a range of ports.
+// The two setups from the guides: PostgreSQL for data and seeds, or in-memory data and a port range.
 import { postgresStore, storeSeeds } from 'grapevine-rx/storage'
 
 const { DATABASE_URL, GOSSIP_PORTS } = process.env
