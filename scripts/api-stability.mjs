@@ -1,7 +1,11 @@
-// Checks the `@experimental` marks. It reads the API report, where each declaration appears once and under a name of its own.
+// Checks the `@experimental` tags. It works from the API report, where each declaration appears once under a unique
+// name.
 import ts from 'typescript'
 
-/** The name of an entry point in the report. API Extractor prints no tags for a namespace, so its name has the mark. */
+/**
+ * Returns an entry point's namespace name in the report. API Extractor doesn't print tags for namespaces, so
+ * experimental ones get a suffix instead.
+ */
 export const namespaceOf = ({ name, isExperimental }) =>
   name.replace(/\W/g, '_') + (isExperimental ? '_experimental' : '')
 
@@ -12,7 +16,10 @@ const nameOf = (node) =>
   ts.isConstructorDeclaration(node) ? 'constructor' : (node.declarationList?.declarations[0] ?? node).name?.getText()
 const without = (names, others) => [...names].filter((name) => !new Set(others).has(name))
 
-/** Follows the types from the stable exports. Returns the marked members on the way, and each use of an experimental type. */
+/**
+ * Walks the types reachable from the stable exports. Returns the members tagged as experimental, and every place where
+ * a stable API uses an experimental type.
+ */
 const followStable = (stable, experimental, declarationsOf) => {
   const reached = new Set(stable)
   const members = []
@@ -23,7 +30,7 @@ const followStable = (stable, experimental, declarationsOf) => {
       members.push(here)
       return
     }
-    // A reference to a type, the operand of `typeof`, or a base type.
+    // The name used by a type reference, a `typeof` operand or a base type.
     const used = (node.typeName ?? node.exprName ?? node.expression)?.getText()
     if (experimental.includes(used))
       leaks.push(`${here} is stable, but needs the experimental ${used}. Mark it, or use a stable type.`)
@@ -34,13 +41,13 @@ const followStable = (stable, experimental, declarationsOf) => {
   return { members, leaks }
 }
 
-/** The code spans of each list item under a heading. */
+/** Returns the inline code spans in each list item under a heading. */
 const itemsUnder = (page, heading) => {
   const section = page.split(/^## /m).find((text) => text.startsWith(heading)) ?? ''
   return [...section.matchAll(/^- .*/gm)].map(([item]) => [...item.matchAll(/`(.+?)`/g)].map(([, span]) => span))
 }
 
-/** Returns one message for each problem. `page` is the text of docs/reference/stability.md. */
+/** Returns one message per problem. `page` is the text of docs/reference/stability.md. */
 export const stabilityProblems = (entryPoints, report, page) => {
   const code = /```ts\n(.*)```/s.exec(report)[1]
   const { statements } = ts.createSourceFile('report.d.ts', code, ts.ScriptTarget.Latest, true)

@@ -1,7 +1,7 @@
-// Builds the dashboard of grapevine-rx/inspector into dist/dashboard.
+// Builds the grapevine-rx/inspector dashboard into dist/dashboard.
 //
-// The Angular compiler turns the templates into code here, so the page needs no compiler: it is smaller, and its
-// Content-Security-Policy forbids `eval`. The files are stored compressed, as the inspector sends them.
+// Angular templates are compiled ahead of time, so the page doesn't need the compiler. That keeps it smaller and lets
+// its Content-Security-Policy forbid `eval`. The files are stored gzipped, which is how the inspector serves them.
 import { build } from 'esbuild'
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -17,7 +17,7 @@ const root = join(dirname(fileURLToPath(import.meta.url)), '..')
 const folder = 'integrations/inspector/dashboard'
 const outDir = join(root, 'dist/dashboard')
 
-/** Angular's packages leave a part of their compilation to the application: this finishes it. */
+/** Creates an esbuild plugin that runs Angular's linker, because Angular's packages ship only partially compiled. */
 const linkAngular = async () => {
   const compiler = import.meta.resolve('@angular/compiler-cli/linker/babel')
   const { default: linker } = await import(compiler)
@@ -34,7 +34,7 @@ const linkAngular = async () => {
   }
 }
 
-/** The compressed files by name, and the paths of the files that went into them. */
+/** The build's output: the gzipped files by name, and the paths of the sources that went into them. */
 export const dashboard = { files: {}, sources: [] }
 
 const compiled = mkdtempSync(join(tmpdir(), 'grapevine-rx-dashboard-'))

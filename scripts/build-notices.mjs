@@ -1,10 +1,13 @@
-// Writes THIRD-PARTY-NOTICES.md: the licences of all packages whose code the build copied into dist/.
+// Writes THIRD-PARTY-NOTICES.md, which lists the license of every package whose code is bundled into dist/.
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 
 const root = join(import.meta.dirname, '..')
 
-/** The licence file of a package, or the last section of its README, or the terms of the licence that its package.json names. */
+/**
+ * Returns a package's license text, taken from its license file or else its README. If it has neither but declares MIT,
+ * uses the standard MIT terms.
+ */
 function licenceOf(folder, { name, license, author }) {
   const read = (pattern) => {
     const file = readdirSync(folder)

@@ -1,4 +1,5 @@
-// Follows the README of examples/nest-and-angular with the built package: tsc, the Angular CLI, four processes, and Chromium.
+// Follows the README in examples/nest-and-angular using the built package: compiles with tsc and the Angular CLI,
+// starts four processes, and uses the chat in Chromium.
 import assert from 'node:assert/strict'
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -19,7 +20,7 @@ const env = { ...process.env, DATABASE_URL: '', SQLITE_FILE: join(folder, 'chat.
 let example
 let closed
 
-/** Resolves to the four processes by their names. */
+/** Starts the example, and resolves to its four processes, keyed by name. */
 const start = async () => {
   example = spawn(nodeWithSqlite(), ['start.mjs'], { cwd, env, stdio: ['ignore', 'pipe', 'inherit'], timeout: 180_000 })
   closed = once(example, 'close')
@@ -58,7 +59,7 @@ try {
   }
   await like(1)
 
-  // Playwright cannot follow a page into the back-forward cache, so that page reports its return in the chat.
+  // Playwright can't follow a page into the back-forward cache, so the page posts a chat message when it's restored.
   const cem = await browser.newPage()
   await cem.goto(`${servers.get('web-2').url}/?user=cem`)
   await online(ada, 'cem').waitFor()

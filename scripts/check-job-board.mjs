@@ -7,7 +7,7 @@ import { firstValueFrom, from, timeout } from 'rxjs'
 import { startBrowser } from '../test/support/browser.ts'
 import { boardOn, startJobBoard } from '../test/system/fleet/job-board.ts'
 
-/** Each step waits for a condition, so this only stops a check that hangs. */
+/** Every step waits for a condition, so this timeout only matters if a check hangs. */
 const timeoutMs = 120_000
 const workers = ['ada', 'bob', 'cleo']
 
@@ -29,7 +29,7 @@ const logged = (verb) => demo.output.match(new RegExp(`(?<=${verb} )\\S+$`, 'gm'
 const shows = (text) => rows(text).first().waitFor()
 const openJobs = async () => (await page.request.get(`${url}/jobs`)).json()
 
-/** Returns when the jobs that the fault interrupted have been requeued, and other workers have started them. */
+/** Injects a fault into a busy worker, and waits until its jobs have been requeued and started by other workers. */
 const interrupt = async (worker, fault) => {
   await isBusy(worker)
   await click(worker, fault)
@@ -57,7 +57,7 @@ const steps = {
     const host = `localhost.example.com:${port}`
     assert.equal(await statusOf('ada/crash', { host, origin: `http://${host}` }), 403)
     assert.equal(await statusOf('ada/start', { origin: url }), 409)
-    // On Linux, a server that listened on every interface would answer here.
+    // On Linux, a server listening on all interfaces would accept this connection.
     if (process.platform === 'linux') await assert.rejects(once(connect(port, '127.0.0.2'), 'connect'), /ECONNREFUSED/)
   },
 
@@ -96,7 +96,7 @@ const steps = {
   'every job finishes': async () => {
     await page.getByLabel('Keep adding jobs').uncheck()
     await page.getByRole('button', { name: 'Add a job' }).click()
-    // The gateway closes a job before the page hears of it. One that's still open after that would be stuck.
+    // The gateway closes a job before the page shows it as finished, so a job that's still open afterwards is stuck.
     const finished = new Set()
     for (let open = await openJobs(); open.length > 0; open = await openJobs()) {
       assert.ok(!finished.has(open[0]), `${open[0]} finished, but is still open`)

@@ -34,7 +34,9 @@ const onLoopback = (text) =>
 
 const unread = tutorialPages.flatMap(blocksOf)
 
-/** Reads up to the next block that contains `text`, saving files along the way. Returns that block's code. */
+/**
+ * Reads the tutorial up to the next block that contains `text`, saving files along the way. Returns that block's code.
+ */
 function readTo(text) {
   while (unread.length > 0) {
     const block = unread.shift()
@@ -51,7 +53,10 @@ const shell = (commands, cwd = folder) =>
 const start = (command, env = developmentEnv) =>
   startProcess('sh', ['-c', `exec env ${onLoopback(command)}`], { cwd: folder, env })
 
-/** npm doesn't pass SIGKILL on, so the dev server gets its own process group. Resolves to a function that stops it. */
+/**
+ * Starts the dev server in its own process group, because npm can't forward SIGKILL. Resolves to a function that stops
+ * it.
+ */
 async function startDevServer(command) {
   const env = { ...commonEnv, PORT: `${devServerPort}`, GATEWAY_URL: `http://127.0.0.1:${httpPort}` }
   const server = startProcess('sh', ['-c', command], { cwd: folder, env, detached: true })
@@ -75,7 +80,7 @@ async function open(url) {
   return page
 }
 
-/** Adds a job in the page, and waits for its progress bar. Resolves to the job and its worker. */
+/** Adds a job through the UI and waits for its progress bar. Resolves to the job and its worker. */
 async function addJob(page) {
   const [response] = await Promise.all([page.waitForResponse('**/jobs'), page.getByText('Add a job').click()])
   const { job } = await response.json()
@@ -96,7 +101,9 @@ async function followStreams() {
   await killProcesses()
 }
 
-/** Leaves the app running, and resolves to a function that rebuilds and restarts its gateway. */
+/**
+ * Follows the NestJS part and leaves the app running. Resolves to a function that rebuilds and restarts the gateway.
+ */
 async function followNest() {
   const build = readTo('npm run build')
   shell(build)
@@ -118,7 +125,7 @@ async function followNest() {
 async function followAngular(restartGateway) {
   await step('ng new', () => shell(readTo('@angular/cli')))
   const serve = readTo('npm start')
-  // Restarting the dev server for each section ensures that it serves the latest files.
+  // Restart the dev server for each section, so that it serves the latest files.
   const browse = async (action) => {
     const stop = await startDevServer(serve)
     await action()
@@ -159,7 +166,7 @@ function followMarbles() {
     writeFileSync(join(folder, 'server/src/readme', file), blockWith('README.md', `// ${file}\n`))
   }
   shell(test)
-  // ts-jest only transpiles in a generated project, and the build leaves out the tests.
+  // Type-check the tests separately: in a generated project, ts-jest only transpiles them and the build excludes them.
   shell('npx tsc --noEmit --incremental false', join(folder, 'server'))
 }
 
@@ -203,4 +210,4 @@ try {
   process.exitCode = 1
 }
 await browser.close()
-process.exit() // the exit handlers stop the processes that are still running
+process.exit() // the exit handlers stop any remaining processes

@@ -5,5 +5,5 @@ import { join } from 'node:path'
 
 const cwd = join(import.meta.dirname, '../examples', process.argv[2])
 
-rmSync(join(cwd, 'node_modules/grapevine-rx'), { recursive: true, force: true }) // npm would keep an outdated copy
+rmSync(join(cwd, 'node_modules/grapevine-rx'), { recursive: true, force: true }) // or npm would keep a stale copy
 execSync('npm install --include=dev --no-audit --no-fund --loglevel=error', { cwd, stdio: 'inherit' })

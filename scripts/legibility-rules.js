@@ -1,6 +1,6 @@
-// Rules of ESLint against dense code. They need no type information.
+// ESLint rules that forbid overly dense code. They don't need type information.
 
-/** A rule that reports each node that matches a selector, and for which `isViolation` holds. */
+/** Creates a rule that reports every node that matches `selector` and satisfies `isViolation`. */
 const rule = (selector, message, isViolation = () => true) => ({
   meta: { type: 'suggestion', schema: [], messages: { violation: message } },
   create: (context) => ({
@@ -15,7 +15,10 @@ const isSwap = (targets, values, source) => {
   return textsOf(targets).join() === textsOf(values).join()
 }
 
-/** `[first] = [...set]` takes a real list apart, and `[a, b] = [b, a]` swaps two related values. */
+/**
+ * Detects assignments like `[a, b] = [1, 2]`. Real destructuring (`[first] = [...set]`) and swaps (`[a, b] = [b, a]`)
+ * are allowed.
+ */
 const pairsUnrelatedValues = (node, source) => {
   const targets = node.id ?? node.left
   let values = node.init ?? node.right
@@ -24,7 +27,7 @@ const pairsUnrelatedValues = (node, source) => {
   return values.elements.every((value) => value?.type !== 'SpreadElement') && !isSwap(targets, values, source)
 }
 
-/** The comment stands before the decorators and `export`, whichever comes first. */
+/** Returns whether a class has no doc comment. The comment may come before its decorators or its `export` keyword. */
 const lacksDocComment = (node, source) => {
   const starts = [node, ...(node.decorators ?? []), ...(node.parent.type.startsWith('Export') ? [node.parent] : [])]
   const comments = starts.flatMap((start) => source.getCommentsBefore(start))

@@ -1,4 +1,4 @@
-// Records the moving picture of the README from the built site: one scene of the playground, at twice its speed.
+// Records the README's animated GIF from the built site. It shows one playground scene at double speed.
 import gifenc from 'gifenc'
 import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
@@ -21,7 +21,8 @@ const { server } = await serve({ root: 'docs/site', port })
 const browser = await startBrowser()
 const page = await browser.newPage({ viewport: { width: 1100, height: 900 }, reducedMotion: 'reduce' })
 
-// Each frame is a link to the run up to that time. The clock of the page jumps, so the player gets there at once.
+// Each frame is loaded as a link to the run up to that time. Make the page's clock jump ahead, so the player gets there
+// quickly.
 await page.addInitScript('{ let nowMs = 0; performance.now = () => (nowMs += 250) }')
 await page.goto(`http://localhost:${port}/docs/playground.html`)
 await page.addStyleTag({ content: '.controls, .editor, details, .heading, .legend { display: none !important }' })
@@ -41,7 +42,7 @@ for (let atMs = stepMs; atMs <= run.endMs; atMs += stepMs) {
 await browser.close()
 server.close()
 
-// A frame keeps only the pixels that differ from the one before, which makes the file small enough for the package.
+// Store only the pixels that changed since the previous frame, to keep the file small enough to ship in the package.
 const palette = quantize(pictures.at(-1).data, colorCount)
 const frames = pictures.map(({ data }) => applyPalette(new Uint8Array(data), palette))
 const { width, height } = pictures[0]

@@ -1,9 +1,10 @@
-// Bundles a program that simulates clusters, and runs it: `node scripts/run-bundled.mjs test/system/histories/main.ts --seeds 10`.
+// Bundles and runs a program that simulates clusters, for example:
+// node scripts/run-bundled.mjs test/system/histories/main.ts --seeds 10
 import { basename, dirname } from 'node:path'
 import { buildSync } from 'esbuild'
 import { execaNode } from 'execa'
 
-/** A simulation runs on one core, and makes much short-lived garbage. */
+/** Node flags tuned for simulations, which run on one core and create a lot of short-lived garbage. */
 const nodeOptions = [
   '--single-threaded-gc',
   '--min-semi-space-size=64',
@@ -22,7 +23,7 @@ buildSync({
   platform: 'node',
   format: 'esm',
   packages: 'external',
-  // Node would load the ES5 build of RxJS.
+  // Use RxJS's ESM build, because Node would otherwise load the ES5 one.
   alias: {
     'rxjs/testing': './node_modules/rxjs/dist/esm/testing/index.js',
     rxjs: './node_modules/rxjs/dist/esm/index.js',
@@ -38,6 +39,6 @@ const { exitCode, shortMessage } = await execaNode(outfile, flags, {
   stdio: 'inherit',
   reject: false,
 })
-// A program that was killed, as for a lack of memory, could not say so itself.
+// A program that was killed, for example for running out of memory, can't report that itself.
 if (exitCode === undefined) console.error(shortMessage)
 process.exitCode = exitCode ?? 1

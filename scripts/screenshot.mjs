@@ -1,5 +1,6 @@
-// Takes the picture of the dashboard for the guide to operations: a simulated cluster after an incident, behind a real inspector.
-// Needs Chromium and pngquant on the PATH, and looks best with the font Inter (Debian: apt install chromium pngquant fonts-inter).
+// Takes the dashboard screenshot for the operations guide, using a real inspector on a simulated cluster after an
+// incident. Needs Chromium and pngquant on the PATH, and looks best with the Inter font (Debian: apt install chromium
+// pngquant fonts-inter).
 import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -14,11 +15,11 @@ try {
   const page = await browser.newPage({ viewport: { width: 1440, height: 1800 }, locale: 'en-GB', timezoneId: 'UTC' })
   await page.goto(inspector.url)
   await page.getByText('Live', { exact: true }).waitFor()
-  // The picture ends below the members.
+  // Crop the screenshot just below the member list.
   const { y: chartsY } = await page.locator('history-charts').boundingBox()
   const height = chartsY - 4
   const input = await page.screenshot({ fullPage: true, clip: { x: 0, y: 0, width: 1440, height } })
-  // Few colours keep the picture small, because it is part of the package.
+  // Reduce the number of colors to keep the image small, because it ships in the package.
   writeFileSync(file, execFileSync('pngquant', ['--nofs', '--speed', '1', '32', '-'], { input }))
 } finally {
   await Promise.all([browser.close(), inspector.close()])

@@ -1,4 +1,4 @@
-// Follows docs/guides/install.md as a new user does, with the commands and files of that page and of the README.
+// Follows docs/guides/install.md as a new user would, using the commands and files from that page and the README.
 import { copyFileSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -10,7 +10,9 @@ import { createProject, Failed, root, run, step, temp } from './steps.mjs'
 const guide = 'docs/guides/install.md'
 const npmSettings = { npm_config_prefer_offline: 'true', npm_config_audit: 'false' }
 
-/** For a command that installs the build tools and builds the package, while other steps of CI share the machine. */
+/**
+ * The timeout for installing the build tools and building the package, while other CI steps compete for the machine.
+ */
 const buildTimeoutMs = 900_000
 
 const runShell = (commands, cwd, timeoutMs) => run('sh', ['-ec', commands], { cwd, env: npmSettings, timeoutMs })
@@ -40,7 +42,10 @@ export async function checkFirstSteps(tarball) {
   }
 }
 
-/** Packs a fresh clone of the last commit as the guide says, and expects all files of the tested tarball in the result. */
+/**
+ * Packs a fresh clone of the last commit by following the guide, and checks that the result has every file in the
+ * tested tarball.
+ */
 export function checkFreshClone({ filename, files }) {
   const parent = createProject('beside-the-clone')
   run('git', ['clone', '--quiet', root, 'clone'], { cwd: parent })
@@ -50,7 +55,10 @@ export function checkFreshClone({ filename, files }) {
   if (missing.length > 0) throw new Failed(`the tarball of a fresh clone lacks ${missing.join(', ')}`)
 }
 
-/** Installs the last commit by its git URL. The build must find its tools even if the user omits development packages. */
+/**
+ * Installs the last commit from its git URL, checking that the build finds its tools even if the user omits dev
+ * dependencies.
+ */
 export function checkGitInstall() {
   const cwd = createProject('from-git')
   const command = blockWith(guide, 'git+file:').replace(/file:\S+/, pathToFileURL(root).href)

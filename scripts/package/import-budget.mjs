@@ -4,14 +4,16 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Failed, manifest, project, run } from './steps.mjs'
 
-// These limits leave about 15% of room above 1.0.0-rc.8.
+// These limits leave about 15% headroom over 1.0.0-rc.8.
 const maxFiles = 20
 const maxBytes = 850_000
 /** The built-in modules that the import may load. Others, such as `http`, should be loaded on first use. */
 const allowedBuiltIns =
   'async_hooks crypto dgram dns/promises events fs fs/promises net os stream timers/promises tls tty util'.split(' ')
 
-/** Prints what the import loads. The main entry point is CommonJS, so all of it goes through `require`. */
+/**
+ * A program that prints what the import loads. The main entry point is CommonJS, so everything goes through `require`.
+ */
 const program = `
   import { statSync } from 'node:fs'
   import Module, { createRequire, isBuiltin } from 'node:module'

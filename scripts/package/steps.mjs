@@ -1,4 +1,4 @@
-// What the parts of scripts/check-package.mjs share: temporary projects, and running programs in them.
+// Helpers for scripts/check-package.mjs and its steps, which create temporary projects and run programs in them.
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -7,12 +7,12 @@ import { execaSync } from 'execa'
 export const root = join(import.meta.dirname, '../..')
 export const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
 
-/** The folder that holds all projects. */
+/** The temporary folder that holds all the projects. */
 export const temp = mkdtempSync(join(tmpdir(), 'grapevine-rx-package-'))
 process.on('exit', () => rmSync(temp, { recursive: true, force: true }))
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(1))
 
-/** Makes an empty project. No project finds the packages of another. */
+/** Creates an empty project that can't resolve any other project's packages. */
 export function createProject(name) {
   const folder = join(temp, name)
   mkdirSync(folder)
@@ -20,12 +20,15 @@ export function createProject(name) {
   return folder
 }
 
-/** The project of a user, into which the check installs the tarball. */
+/** A stand-in for a user's project, where the check installs the tarball. */
 export const project = createProject('user')
 
 export class Failed extends Error {}
 
-/** Runs a program and returns its output; the error of a failure contains the output. With `isSilent`, a warning is a failure. */
+/**
+ * Runs a program and returns its stdout. If it fails, throws an error that includes the output. With `isSilent`,
+ * anything on stderr also counts as a failure.
+ */
 export function run(command, args, { cwd = project, env = {}, isSilent = false, timeoutMs = 300_000 } = {}) {
   const options = { cwd, env, timeout: timeoutMs, reject: false, stripFinalNewline: false }
   const { failed, message, escapedCommand, stdout, stderr } = execaSync(command, args, options)
