@@ -108,15 +108,17 @@ test('next() calls made before the first event resolve with the events in order'
   expect((await cluster.settle(results)).map(({ value }) => value as unknown)).toEqual([1, 2, 3])
 })
 
-test('an iterator wrapped in withFilter still throws its error when the PubSub closes', async () => {
+test('an iterator throws when the PubSub closes if withFilter drops every event, including the final error event', async () => {
   const { cluster, a } = startTwo()
-  const filtered = withFilter(
-    () => a.asyncIterableIterator('x'),
-    () => false,
-  )
+  const dropAll = jest.fn(() => false)
+  const filtered = withFilter(() => a.asyncIterableIterator('x'), dropAll)
   const seen = collect(await filtered())
+  await a.publish('x', 1)
+  await cluster.advanceByAsync(100)
+  expect(dropAll.mock.calls.length).toBe(1)
   void a.close()
   await cluster.advanceByAsync(1000)
+  expect(dropAll.mock.calls.length).toBe(2)
   expect(seen).toEqual(['LIFECYCLE'])
 })
 

@@ -7,6 +7,7 @@ import { BehaviorSubject, filter, noop, ReplaySubject, Subject } from 'rxjs'
 import { hostFor } from '../../../../src/gossip/node/contract/host.js'
 import {
   type Address,
+  BindError,
   createGossip,
   type Diagnostic,
   type GossipOptions,
@@ -318,10 +319,12 @@ test.each<[string, () => Transport, number]>([
   expect(messages).toEqual(Array(count).fill(expect.stringContaining(`TCP port 127.0.0.1:${port}`)))
 })
 
-test('with a custom transport, opening channels on a busy TCP port fails and explains why the port is needed', async () => {
+test('with a custom transport, a busy TCP port causes a BindError that explains why the port is needed', async () => {
   const port = await reservePorts()
   await rawServer({ host: '127.0.0.1', port })
-  await expect(start('a', { port }, custom())).rejects.toThrow(/messaging needs a TCP port.*in use/)
+  const started = start('a', { port }, custom())
+  await expect(started).rejects.toThrow(BindError)
+  await expect(started).rejects.toThrow(/messaging needs a TCP port.*in use/)
 })
 
 test('a peer whose TLS handshake takes 2.5 s is reached directly, without searching for a relay [slow]', async () => {

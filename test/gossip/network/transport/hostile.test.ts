@@ -250,7 +250,7 @@ describe('the message size limit', () => {
     expect(isRight((await received).content)).toBe(true)
   })
 
-  test('drops an oversized message at the sender, and still delivers the next one', async () => {
+  test('drops an oversized message at the sender, and delivers the next one on the same connection', async () => {
     const node = await listening({}, jsonCodec(1_000))
     const other = await listening()
     const received = next(other.transport.received$)
@@ -258,6 +258,13 @@ describe('the message size limit', () => {
     node.transport.send(other.address, message(1, 'x'.repeat(1_000)))
     node.transport.send(other.address, message(2))
     expect(await told).toMatchObject({ kind: 'oversized', outbound: true })
-    expect((await received).content).toMatchObject({ right: message(2) })
+    const { content, from } = await received
+    expect(content).toMatchObject({ right: message(2) })
+
+    // Repeat now that a connection is open. A new connection would have a different source port.
+    const receivedAgain = next(other.transport.received$)
+    node.transport.send(other.address, message(3, 'x'.repeat(1_000)))
+    node.transport.send(other.address, message(4))
+    expect(await receivedAgain).toMatchObject({ from, content: { right: message(4) } })
   })
 })
