@@ -14,7 +14,7 @@ const brittleImports = [
 
 const notInCore = 'The core is deterministic: time and randomness come in as arguments, effects go out as values.'
 
-// Without a scheduler, these functions of RxJS use the timers and the clock of the process.
+// These RxJS functions use real timers and the real clock unless they're given a scheduler.
 const timed =
   /^(timer|interval|delay|timeout|timestamp|timeInterval|(audit|buffer|debounce|sample|throttle|window)Time)$/
 const schedulerArgument = 'Identifier.arguments[name="scheduler"]'
@@ -73,7 +73,7 @@ export default defineConfig(
       '@typescript-eslint/no-unused-vars': ['error', { argsIgnorePattern: '^_', varsIgnorePattern: '^_' }],
       '@typescript-eslint/restrict-template-expressions': ['error', { allowNumber: true, allowBoolean: true }],
       '@typescript-eslint/switch-exhaustiveness-check': ['error', { considerDefaultExhaustiveForUnions: true }],
-      // `$` marks an Observable and nothing else. A Subject is the private, writing end of one and carries none.
+      // The `$` suffix is reserved for Observables. Subjects don't get it, because they're a stream's private write end.
       // Functions and methods that return an Observable may be named either way: `gossipRounds()`, `values$()`.
       'rxjs-x/finnish': [
         'error',
@@ -86,7 +86,7 @@ export default defineConfig(
           variables: true,
           strict: true,
           types: { '^Subject$': false },
-          // Callbacks that make an Observable, as rxjs calls them; and options that take a value or a stream of values.
+          // Exempt RxJS's usual names for callbacks that return an Observable, and options that accept a value or a stream.
           names: {
             '^(create|factory|handler|project|selector|keys|tls|credentials|seeds|seedSource|hot|cold)$': false,
           },
@@ -110,13 +110,13 @@ export default defineConfig(
       'src/features/{jobs,messages,rate-limit,shared-map,storage}/**/*.ts',
       'src/integrations/{gossiper,graphql,inspector,metrics,next,opentelemetry,socket.io}/**/*.ts',
     ],
-    // The streams of a node never error.
+    // A node's streams never error.
     rules: { 'rxjs-x/no-ignored-error': 'off' },
   },
   {
     name: 'OpenTelemetry',
     files: ['src/integrations/opentelemetry/**/*.ts'],
-    // Its type `Observable` is not that of RxJS.
+    // OpenTelemetry has its own `Observable` type, which is unrelated to RxJS's.
     rules: { 'rxjs-x/finnish': 'off' },
   },
   {
@@ -129,9 +129,9 @@ export default defineConfig(
       'docs/site/playground/**/*.ts',
     ],
     rules: {
-      // The streams of a node never error, and neither does a stream that reconnects.
+      // A node's streams never error, and neither do streams that reconnect.
       'rxjs-x/no-ignored-error': 'off',
-      // A module says all it has to say in its decorator and its static methods.
+      // Module classes often have nothing but a decorator and static methods.
       '@typescript-eslint/no-extraneous-class': ['error', { allowWithDecorator: true }],
     },
   },
@@ -194,9 +194,9 @@ export default defineConfig(
         ].map((name) => ({ name, message: notInCore })),
       ],
       'no-restricted-syntax': ['error', ...impureSyntax, subscription],
-      // Many streams last while a condition of the state holds.
+      // Many streams run while a condition on the state holds, so their `takeWhile` doesn't need the emitted value.
       'rxjs-x/no-ignored-takewhile-value': 'off',
-      // These operators subscribe to nothing that could outlive `takeUntil`.
+      // These operators are safe after `takeUntil`, because they don't subscribe to anything that could outlive it.
       'rxjs-x/no-unsafe-takeuntil': [
         'error',
         { allow: ['endWith', 'filter', 'finalize', 'ignoreElements', 'map', 'throwIfEmpty'] },
@@ -206,12 +206,12 @@ export default defineConfig(
   {
     name: 'functions of streams',
     files: ['src/gossip/{core,protocol}/**/*.ts', 'src/lib/pure/**/*.ts'],
-    // The rule takes a constant function that returns a stream, such as `gossipRounds`, for a stream.
+    // The rule mistakes a `const` function that returns a stream, such as `gossipRounds`, for a stream.
     rules: { 'rxjs-x/finnish': 'off' },
   },
   {
     name: 'the subscription of the core',
-    // A `KeyedSubject` and an operator only pass their subscriber on.
+    // Besides node.ts, `KeyedSubject` and the operators may subscribe, because they only forward their own subscriber.
     files: ['src/gossip/core/node.ts', 'src/lib/pure/{keyed-subject,operators}.ts'],
     rules: { 'no-restricted-syntax': ['error', ...impureSyntax] },
   },
@@ -225,7 +225,7 @@ export default defineConfig(
       '@typescript-eslint/require-await': 'off',
       '@typescript-eslint/unbound-method': 'off',
       'rxjs-x/no-ignored-error': 'off',
-      // Modules of NestJS say all they have to say in their decorator.
+      // NestJS modules are often empty classes with just a decorator.
       '@typescript-eslint/no-extraneous-class': ['error', { allowWithDecorator: true }],
     },
   },
@@ -243,12 +243,12 @@ export default defineConfig(
     name: 'tests',
     files: ['test/**/*.ts'],
     rules: {
-      // Marble tests line up `beats`, `expected` and the like as columns.
+      // Marble tests align variables such as `beats` and `expected` in columns.
       'rxjs-x/finnish': 'off',
       'rxjs-x/no-floating-observables': 'off',
-      // A stream that ends too early fails the test.
+      // A stream that completes too early should fail the test.
       'rxjs-x/no-ignored-default-value': 'off',
-      // `@ts-expect-error` lines of the type-level tests.
+      // Type-level tests use bare expressions with `@ts-expect-error`.
       '@typescript-eslint/no-unused-expressions': 'off',
     },
   },

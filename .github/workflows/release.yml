@@ -1,6 +1,6 @@
-# For a version tag, publishes the tarball that CI has tested to npm, with provenance and without a token.
-# docs/internals/releases.md describes the steps around it.
-# The actions are pinned by commit, because whoever moves one of their tags could otherwise change the package.
+# When a version tag is pushed, publishes the tarball that CI tested to npm, with provenance and without a token.
+# docs/internals/releases.md describes the whole release process.
+# Actions are pinned by commit, because anyone who could move their tags could otherwise tamper with the package.
 name: Release
 
 on:
@@ -11,7 +11,7 @@ permissions:
   contents: read
 
 jobs:
-  # It uploads the artifact `package`. It runs the code of all development dependencies, so it has no right to publish.
+  # Uploads the `package` artifact. This job runs code from our dev dependencies, so it has no permission to publish.
   ci:
     uses: ./.github/workflows/nightly.yml
 
@@ -26,7 +26,7 @@ jobs:
         run: |
           version=$(node --print 'require("./package.json").version')
           if [[ $GITHUB_REF_NAME != "v$version" ]]; then
-            echo "::error::The tag is $GITHUB_REF_NAME, but package.json has the version $version."
+            echo "::error::The tag is $GITHUB_REF_NAME, but the version in package.json is $version."
             exit 1
           fi
           if ! grep --quiet --extended-regexp "^## $version - [0-9]{4}-[0-9]{2}-[0-9]{2}$" CHANGELOG.md; then
@@ -44,7 +44,7 @@ jobs:
     steps:
       - uses: actions/setup-node@a0853c24544627f65ddf259abe73b1d18a591444 # v5.0.0
         with:
-          node-version: 24 # its npm supports trusted publishing
+          node-version: 24 # ships with an npm that supports trusted publishing
           package-manager-cache: false
       - uses: actions/download-artifact@634f93cb2916e3fdff6788551b99b062d0335ce0 # v5.0.0
         with:

@@ -1,4 +1,4 @@
-# Publishes the site of the main branch with GitHub Pages. CONTRIBUTING.md names the one setting that it needs.
+# Publishes the site from `main` to GitHub Pages. See CONTRIBUTING.md for the repository setting that this requires.
 name: Site
 
 on:
@@ -12,7 +12,7 @@ permissions:
 concurrency: site
 
 jobs:
-  # The build runs the code of all development dependencies, so it has no right to publish.
+  # This job runs code from our dev dependencies, so it has no permission to publish.
   build:
     runs-on: ubuntu-latest
     timeout-minutes: 15
