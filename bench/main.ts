@@ -21,13 +21,13 @@ interface Benchmark {
  */
 export const benchmarks: Readonly<Record<string, Benchmark>> = {
   cluster: {
-    description: 'start, writes, idle cost and crashes, beside grapevine 1.0.6',
+    description: 'startup, writes, idle cost and crash detection, compared with grapevine 1.0.6',
     page: 'docs/reference/benchmarks.md',
     needsBuild: true,
     load: () => import('./cluster/main.js'),
   },
   idle: {
-    description: 'CPU and memory of an idle process, beside Serf if installed (Linux)',
+    description: "an idle process's CPU and memory usage, compared with Serf if installed (Linux)",
     page: 'docs/reference/benchmarks.md',
     needsBuild: true,
     load: () => import('./idle/main.js'),
@@ -39,13 +39,14 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
     load: () => import('./writer/main.js'),
   },
   state: {
-    description: 'bursts, latency, CPU and catching up, beside a Redis mirror (needs redis-server)',
+    description: 'bursts, latency, CPU and catch-up time, compared with a Redis mirror (needs redis-server)',
     page: 'docs/reference/benchmarks.md',
     needsBuild: true,
     load: () => import('./state/main.js'),
   },
   leases: {
-    description: 'CPU when every process renews leases, beside Redis and Serf (Linux, needs redis-server and serf)',
+    description:
+      'CPU when every process renews leases, compared with Redis and Serf (Linux, needs redis-server and serf)',
     page: 'docs/reference/benchmarks.md',
     needsBuild: true,
     load: () => import('./leases/main.js'),
@@ -57,7 +58,7 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
     load: () => import('./host/main.js'),
   },
   'shared-map': {
-    description: 'confirmed writes, the start of a node, and the end of the writer of a large map',
+    description: 'confirmed writes, loading a large map on a new node, and losing the node that wrote it',
     page: 'docs/reference/benchmarks.md',
     needsBuild: true,
     load: () => import('./shared-map/main.js'),
@@ -81,7 +82,7 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
     load: () => import('./import/main.js'),
   },
   pages: {
-    description: 'one server that feeds many pages, beside plain writes and a Socket.IO broadcast',
+    description: 'one server streaming to many browser clients, compared with plain writes and a Socket.IO broadcast',
     page: 'docs/reference/benchmarks.md',
     needsBuild: true,
     load: () => import('./pages/main.js'),
@@ -93,7 +94,7 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
     load: () => import('./restart/main.js'),
   },
   'rate-limit': {
-    description: 'Express with a rate limit, beside rate-limit-redis (Linux, needs redis-server)',
+    description: 'a rate-limited Express app, compared with rate-limit-redis (Linux, needs redis-server)',
     page: 'docs/guides/rate-limit.md',
     load: () => import('./rate-limit/main.js'),
   },
@@ -104,23 +105,23 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
     load: () => import('./security/main.js'),
   },
   messages: {
-    description: 'requests, streams and interruptions, beside NATS (needs nats-server)',
+    description: 'requests, streams and interruptions, compared with NATS (needs nats-server)',
     page: 'docs/guides/messages.md',
     load: () => import('./messages/main.js'),
   },
   'socket-io': {
-    description: 'the Socket.IO adapter, beside Redis (needs redis-server)',
+    description: 'the Socket.IO adapter, compared with Redis (needs redis-server)',
     page: 'docs/guides/socket.io.md',
     load: () => import('./messages/socket-io.js'),
   },
   nestjs: {
-    description: "the microservice transport, beside Nest's NATS and TCP transports (needs nats-server)",
+    description: "the microservice transport, compared with Nest's NATS and TCP transports (needs nats-server)",
     page: 'docs/reference/benchmarks.md',
     load: () => import('./messages/nestjs.js'),
   },
   'socket-io-rooms': {
     description:
-      'routing by room among eight Socket.IO servers, beside the Redis sharded adapter (needs redis-server 7)',
+      'routing by room across eight Socket.IO servers, compared with the Redis sharded adapter (needs redis-server 7)',
     page: 'docs/guides/socket.io.md',
     load: () => import('./messages/socket-io-rooms.js'),
   },
@@ -132,25 +133,25 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
   },
   growth: {
     description:
-      'a cold start, a deploy and a lost machine with up to 1,000 nodes; fails on a false failure, a lost write or a reached limit',
+      'a cold start, a deploy and a lost machine with up to 1,000 nodes; fails on a false failure, a lost write or an exceeded limit',
     page: 'docs/reference/at-scale.md',
     load: () => import('./growth/main.js'),
   },
   'large-cluster': {
     description:
-      '100 nodes on real sockets through a cold start, writes, a kill and replacements, beside Serf (Linux, needs serf)',
+      '100 nodes on real sockets going through a cold start, writes, crashes and replacements, compared with Serf (Linux, needs serf)',
     page: 'docs/reference/at-scale.md',
     needsBuild: true,
     load: async () => ({ run: (await import('./cluster/large.js')).runBesideSerf }),
   },
   'slow-clocks': {
-    description: 'the same for 300 nodes whose clocks run slower, without Serf (Linux)',
+    description: 'like --large-cluster, but with 300 nodes on slowed-down clocks and no Serf comparison (Linux)',
     page: 'docs/reference/at-scale.md',
     needsBuild: true,
     load: async () => ({ run: (await import('./cluster/large.js')).runWithSlowClocks }),
   },
   serf: {
-    description: 'CPU by cluster size, at rest and with writes, beside Serf (Linux, needs serf)',
+    description: 'CPU by cluster size, while idle and while writing, compared with Serf (Linux, needs serf)',
     page: 'docs/reference/at-scale.md',
     needsBuild: true,
     load: () => import('./serf/main.js'),
@@ -161,7 +162,7 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
     load: () => import('./detection/main.js'),
   },
   ownership: {
-    description: 'how long nodes disagree about the owners of keys (simulated)',
+    description: 'how long nodes disagree about key ownership (simulated)',
     page: 'docs/guides/ownership.md',
     load: () => import('./ownership/main.js'),
   },
@@ -171,12 +172,12 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
     load: () => import('./charts/main.js'),
   },
   phi: {
-    description: 'a chart of the phi of a peer that crashes, pauses or hangs (simulated)',
+    description: "a chart of a peer's phi as it crashes, pauses or hangs (simulated)",
     page: 'docs/concepts/gossip-and-phi.md',
     load: () => import('./phi/main.js'),
   },
   streams: {
-    description: 'a marble diagram of the streams of a node (simulated)',
+    description: "a marble diagram of a node's streams (simulated)",
     page: 'docs/concepts/gossip-and-phi.md',
     load: () => import('./streams/main.js'),
   },
@@ -189,11 +190,13 @@ interface Flags extends RunOptions {
 /** Parses the command line, and returns the flags plus the names of the selected benchmarks. */
 export const parseFlags = (argv: readonly string[], program = new Command('npm run bench --')) => {
   program
-    .description('Runs the named benchmarks, or all of them. Those that are not simulated need a quiet machine.')
+    .description(
+      "Runs the named benchmarks, or all of them by default. Use a quiet machine for those that aren't simulated.",
+    )
     .addOption(new Option('--write', 'replace the results in docs/').default(false).conflicts('quick'))
-    .option('--quick', 'small and short, to check that a benchmark works', false)
-    .option('--runs <n>', 'take this many times more samples', integerIn(1, 100), 1)
-    .option('--no-build', 'use dist/ as it is')
+    .option('--quick', 'do a short run, just to check that a benchmark works', false)
+    .option('--runs <n>', 'multiply the number of samples by n', integerIn(1, 100), 1)
+    .option('--no-build', 'skip the build and use the existing dist/')
     .optionsGroup('Benchmarks:')
   for (const [name, { description }] of Object.entries(benchmarks)) program.option(`--${name}`, description)
   program
@@ -201,17 +204,17 @@ export const parseFlags = (argv: readonly string[], program = new Command('npm r
     .addOption(
       new Option(
         '--baseline <folder>',
-        'compare with another built checkout: real processes (Linux), or else the tables of --scale, --host, --shared-map, --subscribers, --members, --import or --pages',
+        'compare with another built checkout, using real processes (Linux) unless combined with --scale, --host, --shared-map, --subscribers, --members, --import or --pages',
       ).conflicts('write'),
     )
-    .option('--nodes <list>', 'the cluster sizes of --scale, --growth and --serf, such as 10,100', (list) =>
+    .option('--nodes <list>', 'the cluster sizes for --scale, --growth and --serf, such as 10,100', (list) =>
       list.split(',').map(integerIn(2, 1000)),
     )
-    .option('--keys', 'let the nodes of --scale encrypt')
+    .option('--keys', 'enable encryption for --scale')
     .addOption(
       new Option(
         '--clusters <kinds...>',
-        'the clusters of --growth: the simulated core, every feature simulated, or real processes (Linux, needs postgresql)',
+        'which clusters --growth runs: the simulated core, a simulation with every feature, or real processes (Linux, needs postgresql)',
       ).choices(clusterKinds),
     )
   const flags = program.parse(argv, { from: 'user' }).opts<Flags>()
