@@ -28,7 +28,7 @@ function noticeOf(folder) {
   return `## ${manifest.name} ${manifest.version}\n\n~~~text\n${licence}\n~~~\n`
 }
 
-/** @param files The absolute paths of all files that went into the bundles. */
+/** Writes the notices, given the absolute path of every file that went into the bundles. */
 export function writeNotices(files) {
   const folders = files.flatMap((file) => /^.*[\\/]node_modules[\\/](@[^\\/]+[\\/])?[^\\/]+/.exec(file)?.[0] ?? [])
   const notices = [...new Set(folders)].map(noticeOf).sort()

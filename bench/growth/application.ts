@@ -35,8 +35,8 @@ export class Application {
   #requests = 0
 
   /**
-   * @param store The database of the features. Without one, the process runs only the core.
-   * @param requestIntervalMs A process with features handles one request in this time.
+   * @param store The features' database. Without one, the process runs only the core.
+   * @param requestIntervalMs The time between requests, if the process runs the features.
    */
   constructor(
     private readonly gossip: Gossip,

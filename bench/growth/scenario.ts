@@ -69,7 +69,7 @@ export class Scenario {
   /** What the scenario is currently waiting for, as shown in progress and timeout messages. */
   #activity = 'starting the processes'
 
-  /** @param steadyMs For how long it watches the cluster between the events, and after the last one. */
+  /** @param steadyMs How long to watch the cluster between events, and after the last one. */
   constructor(
     private readonly platform: Platform,
     private readonly size: number,

@@ -14,7 +14,11 @@ interface Plan {
 export const simulate = ({ size, steadyMs, hasFeatures }: Plan): Promise<Result> =>
   new Scenario(simulatedPlatform(hasFeatures ? memoryStore() : undefined, size), size, steadyMs).run()
 
-/** @param store The database of the features. Without one, the processes run only the core. */
+/**
+ * Creates a platform that runs simulated processes in virtual time.
+ *
+ * @param store The features' database. Without one, the processes run only the core.
+ */
 export const simulatedPlatform = (store: Store | undefined, size = 0): Platform => {
   // Skip encoding in core-only runs, because it takes a lot of time and memory with 1,000 nodes. The network then
   // counts the traffic instead, but only for gossip.

@@ -3,12 +3,12 @@ import { fileURLToPath } from 'node:url'
 const thisFile = fileURLToPath(import.meta.url)
 
 /**
- * Calls a function in a new process, so that the heap and the compiled code of other measurements cannot affect it. The process
- * ends afterwards, so the function need not stop its nodes.
+ * Calls a function in a fresh process, isolated from other measurements' heap and compiled code. The process exits
+ * afterwards, so the function doesn't need to stop its nodes.
  *
  * @param moduleUrl The module that exports `measure` under its own name.
- * @param plan The argument of `measure`. It travels as JSON.
- * @param nodeOptions Further flags for Node.
+ * @param plan The argument to `measure`, which is passed as JSON.
+ * @param nodeOptions Extra flags for Node.
  */
 export const inChildProcess = async <Plan, Result extends object>(
   moduleUrl: string,
