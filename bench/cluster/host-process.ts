@@ -35,7 +35,7 @@ const { key, slowdown, epochMs } = JSON.parse(process.argv[2]!) as HostSetup
 const send = (message: HostMessage): void => void process.send!(message)
 
 /**
- * Slows down this process's clocks and timeouts. Kernel timers and `setInterval`, which nodes don't use, still run at
+ * Slows down this process's clocks and timeouts. Kernel timers and `setInterval`, which these nodes don't use, still run at
  * normal speed.
  */
 const slowClocksDown = (): void => {

@@ -20,7 +20,7 @@ export const loadLibrary = ({ checkout = '.', tls }: Variant) => {
 
 /** A running node from this library, grapevine 1.0.6 or Serf. */
 export interface BenchNode {
-  /** The node's address, as `host:port`. */
+  /** The node's address as `host:port`, or the agent's name for Serf. */
   readonly name: string
   readonly set: (key: string, value: number) => void
   /** Closes the node's sockets without announcing that it's leaving. */
