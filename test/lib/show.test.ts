@@ -1,5 +1,5 @@
 import { jsonText, valueText } from '../../src/tools/cli/text.js'
-import { messageOf, stackOf } from '../../src/lib/show.js'
+import { messageOf, show, showRedacted, stackOf } from '../../src/lib/show.js'
 import { remoteErrorOf } from '../../src/features/messages/calls/request-error.js'
 
 const withoutFrames = (cause: unknown): string[] =>
@@ -46,4 +46,10 @@ test.each([jsonText, valueText])("the CLI's %p escapes control characters and st
   const value = { '\u009b': '\n\u001b\u007f\u2028' }
   expect(print(value)).toMatch(/^[\n -~]+$/)
   expect(JSON.parse(print(value))).toEqual(value)
+})
+
+test.each([show, showRedacted])('%p names a promise, and numbers that JSON would print as null', (format) => {
+  expect(format(Promise.resolve())).toBe('a promise')
+  expect(format({ ttlMs: NaN })).toBe('{"ttlMs":"<NaN>"}')
+  expect(format([-Infinity, 1, null])).toBe('["<-Infinity>",1,null]')
 })
