@@ -20,6 +20,7 @@ export interface SetUpdate<K, V> extends UpdateBase<K> {
   readonly previous: V | undefined
   /**
    * When the value expires, as a Unix timestamp in milliseconds on this node's clock, or `undefined` if it never does.
+   * It's rounded, so two subscriptions can see timestamps that differ by a millisecond for the same write.
    */
   readonly expiresAt: number | undefined
   /**
