@@ -6,13 +6,16 @@ import { legibility } from './scripts/legibility-rules.js'
 
 // Import paths that work in bundlers and tests but fail, or are private, in Node ESM.
 const brittleImports = [
-  { regex: '^fp-ts/(?!lib/.*\\.js$)', message: "Import 'fp-ts/lib/Module.js' or 'fp-ts': the rest fails in Node ESM." },
+  {
+    regex: '^fp-ts/(?!lib/.*\\.js$)',
+    message: "Import 'fp-ts/lib/Module.js' or 'fp-ts': other paths fail in Node ESM.",
+  },
   { regex: '^io-ts/', message: "Import from 'io-ts': its submodules fail in Node ESM or are experimental." },
   { regex: '^rxjs/(internal|operators)', message: "Import from 'rxjs'." },
-  { regex: '^grapevine-rx', message: 'Sources import each other by relative path.' },
+  { regex: '^grapevine-rx', message: 'Files in src must not import the package by name. Use a relative path.' },
 ]
 
-const notInCore = 'The core is deterministic: time and randomness come in as arguments, effects go out as values.'
+const notInCore = 'The core must be deterministic. Take time and randomness as arguments, and return effects as values.'
 
 // These RxJS functions use real timers and the real clock unless they're given a scheduler.
 const timed =
@@ -23,13 +26,13 @@ const impureSyntax = [
   { selector: 'ImportExpression', message: notInCore },
   {
     selector: `CallExpression[callee.name=${timed}]:not(:has(> ${schedulerArgument}), :has(> ${schedulerProperty}))`,
-    message: "Pass the node's `scheduler`.",
+    message: "This uses real time by default. Pass the node's `scheduler`.",
   },
   { selector: 'ImportSpecifier[imported.name=/^(async|asap|queue|animationFrame)Scheduler$/]', message: notInCore },
 ]
 const subscription = {
   selector: 'MemberExpression[property.name="subscribe"]',
-  message: 'Return the stream. Only node.ts subscribes, so that one handler gets all errors.',
+  message: 'Subscribing here bypasses the error handler in node.ts. Return the stream instead.',
 }
 
 export default defineConfig(
@@ -46,7 +49,7 @@ export default defineConfig(
   { linterOptions: { reportUnusedDisableDirectives: 'error' } },
   js.configs.recommended,
   {
-    name: 'a change of state is a statement',
+    name: 'one state change per statement',
     plugins: { legibility },
     rules: {
       'legibility/no-nested-assignment': 'error',
@@ -120,7 +123,7 @@ export default defineConfig(
     rules: { 'rxjs-x/finnish': 'off' },
   },
   {
-    name: 'users of the public streams',
+    name: 'public stream consumers',
     files: [
       'src/integrations/nestjs/**/*.ts',
       'src/integrations/angular/**/*.ts',
@@ -158,7 +161,11 @@ export default defineConfig(
     rules: {
       'no-restricted-properties': [
         'error',
-        { object: 'Math', property: 'random', message: 'Take the injected generator; only src/lib/random.ts may.' },
+        {
+          object: 'Math',
+          property: 'random',
+          message: 'Only src/lib/random.ts may use Math.random. Use the injected generator.',
+        },
       ],
     },
   },
@@ -172,7 +179,7 @@ export default defineConfig(
           patterns: [
             {
               regex: '^(?!\\.{1,2}/|rxjs$|fp-ts$|fp-ts/lib/)',
-              message: 'The core imports nothing but itself, RxJS and fp-ts.',
+              message: 'The core may only import relative paths, RxJS and fp-ts.',
             },
             ...brittleImports,
           ],
@@ -204,13 +211,13 @@ export default defineConfig(
     },
   },
   {
-    name: 'functions of streams',
+    name: 'functions that return streams',
     files: ['src/gossip/{core,protocol}/**/*.ts', 'src/lib/pure/**/*.ts'],
     // The rule mistakes a `const` function that returns a stream, such as `gossipRounds`, for a stream.
     rules: { 'rxjs-x/finnish': 'off' },
   },
   {
-    name: 'the subscription of the core',
+    name: 'core files that may subscribe',
     // Besides node.ts, `KeyedSubject` and the operators may subscribe, because they only forward their own subscriber.
     files: ['src/gossip/core/node.ts', 'src/lib/pure/{keyed-subject,operators}.ts'],
     rules: { 'no-restricted-syntax': ['error', ...impureSyntax] },

@@ -33,7 +33,9 @@ const followStable = (stable, experimental, declarationsOf) => {
     // The name used by a type reference, a `typeof` operand or a base type.
     const used = (node.typeName ?? node.exprName ?? node.expression)?.getText()
     if (experimental.includes(used))
-      leaks.push(`${here} is stable, but needs the experimental ${used}. Mark it, or use a stable type.`)
+      leaks.push(
+        `${here} is stable, but depends on ${used}, which is experimental. Mark it @experimental, or use a stable type.`,
+      )
     else if (used !== undefined) reached.add(used)
     node.forEachChild((child) => visit(child, here))
   }
@@ -60,7 +62,7 @@ export const stabilityProblems = (entryPoints, report, page) => {
   }
   const compare = (heading, actual, namesIn = (spans) => spans) => {
     const listed = itemsUnder(page, heading).flatMap(namesIn)
-    const where = `"${heading}" in docs/reference/stability.md, or correct its mark.`
+    const where = `"${heading}" in docs/reference/stability.md, or fix its @experimental tag.`
     return [
       ...without(actual, listed).map((name) => `Add ${name} to ${where}`),
       ...without(listed, actual).map((name) => `Remove ${name} from ${where}`),
@@ -79,7 +81,9 @@ export const stabilityProblems = (entryPoints, report, page) => {
 
   return [
     ...leaks,
-    ...unmarked.map((node) => `Mark ${nameOf(node)} @experimental: editors do not show the mark of its entry point.`),
+    ...unmarked.map(
+      (node) => `${nameOf(node)} needs its own @experimental tag, because editors don't show its entry point's tag.`,
+    ),
     ...compare('Stable entry points', namesOf(stableEntryPoints)),
     ...compare('Experimental entry points', namesOf(experimentalEntryPoints)),
     ...compare('Experimental exports', marked),

@@ -71,7 +71,8 @@ try {
     writeFileSync(join(outDir, `${name}.gz`), compressed)
   }
   console.log(`dashboard: ${(bytes / 1000).toFixed(0)} kB compressed`)
-  if (bytes > maxBytes) throw new Error(`the dashboard has ${bytes} bytes, at most ${maxBytes} are allowed`)
+  if (bytes > maxBytes)
+    throw new Error(`the dashboard is too large (${bytes} bytes, limit ${maxBytes}); shrink it or raise maxBytes`)
 } finally {
   rmSync(compiled, { recursive: true, force: true })
 }

@@ -17,7 +17,7 @@ function licenceOf(folder, { name, license, author }) {
   }
   const text = read(/^licen[cs]e/i) ?? /^#+ licen[cs]e$(.*)/ims.exec(read(/^readme/i) ?? '')?.[1]
   if (text !== undefined) return text
-  if ((license?.type ?? license) !== 'MIT') throw new Error(`${name} is bundled, but has no text of its licence`)
+  if ((license?.type ?? license) !== 'MIT') throw new Error(`${name} is bundled, but its licence text is missing`)
   const [terms] = /^Permission.*/ms.exec(readFileSync(join(root, 'LICENSE'), 'utf8'))
   return `By ${author.name ?? author}. The package declares the MIT licence, and contains no text of it.\n\n${terms}`
 }

@@ -61,7 +61,7 @@ const steps = {
     if (process.platform === 'linux') await assert.rejects(once(connect(port, '127.0.0.2'), 'connect'), /ECONNREFUSED/)
   },
 
-  'a busy port is reported with a fix': async () => {
+  'the error for a busy port suggests a fix': async () => {
     const second = startJobBoard({ PORT: port }).demo
     await second.prints(/already in use[^]*PORT=\d+ npm start --prefix examples\/fleet/)
     assert.equal((await second.exited).exitCode, 1)

@@ -44,7 +44,7 @@ function readTo(text) {
     if (block.code.includes(text)) return block.code
     assert.notEqual(block.language, 'sh', `this check skips the commands at ${block.page}:${block.line}`)
   }
-  assert.fail(`the rest of the tutorial has no block with "${text}"`)
+  assert.fail(`no remaining code block in the tutorial contains "${text}"`)
 }
 
 const linesWith = (text) => readTo(text).trim().split('\n')
@@ -132,7 +132,7 @@ async function followAngular(restartGateway) {
     await Promise.all(browser.contexts().map((context) => context.close()))
     stop()
   }
-  await step('the page', () => browse(async () => void (await addJob(await open(devUrl)))))
+  await step('the Angular page', () => browse(async () => void (await addJob(await open(devUrl)))))
   const test = readTo('npm test')
   await step('the Angular test', () => shell(test))
 
@@ -199,7 +199,7 @@ try {
     restartGateway = await followNest()
   })
   await followAngular(restartGateway)
-  await step('the marble tests of the guide and the README', followMarbles)
+  await step('the marble tests in the guide and the README', followMarbles)
   await step('three hosts and a crash', followDeploy)
   assert.deepEqual(
     unread.filter((block) => block.language === 'sh' || pathOf(block) !== undefined),

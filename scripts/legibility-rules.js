@@ -38,14 +38,18 @@ export const legibility = {
   rules: {
     'no-nested-assignment': rule(
       'AssignmentExpression:not(ExpressionStatement > *, ForStatement > .init, ForStatement > .update)',
-      'Make this assignment a statement of its own.',
+      'This assignment is nested in other code. Move it to its own statement.',
     ),
-    'no-comma-operator': rule('SequenceExpression', 'Write one statement for each step.'),
+    'no-comma-operator': rule('SequenceExpression', 'The comma operator is hard to read. Use separate statements.'),
     'no-parallel-assignment': rule(
       'VariableDeclarator, AssignmentExpression',
-      'Declare or assign each of these values in a statement of its own.',
+      'This assigns several values at once. Use one statement per value.',
       pairsUnrelatedValues,
     ),
-    'class-comment': rule('ClassDeclaration', 'Say in a doc comment what this class is for.', lacksDocComment),
+    'class-comment': rule(
+      'ClassDeclaration',
+      'This class has no doc comment. Add one that explains its purpose.',
+      lacksDocComment,
+    ),
   },
 }

@@ -22,7 +22,7 @@ jobs:
       - uses: actions/checkout@fbc6f3992d24b796d5a048ff273f7fcc4a7b6c09 # v5.1.0
         with:
           persist-credentials: false
-      - name: Compare the tag with package.json and the changelog
+      - name: Check that the tag matches package.json and the changelog
         run: |
           version=$(node --print 'require("./package.json").version')
           if [[ $GITHUB_REF_NAME != "v$version" ]]; then

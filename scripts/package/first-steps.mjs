@@ -26,11 +26,11 @@ export async function checkFirstSteps(tarball) {
   const start = (command) => startProcess('sh', ['-c', `exec ${command}`], { cwd })
 
   try {
-    await step('install as the guide says', () => {
+    await step('follow the install guide', () => {
       copyFileSync(tarball, join(temp, basename(tarball)))
       runShell(block(guide, 'mkdir hello'), temp)
     })
-    await step('the first program of the README', async () => {
+    await step('run the first README example', async () => {
       save('README.md', 'first-program.mjs')
       const [ada, bob] = block(guide, 'node first-program.mjs').trim().split('\n').map(start)
       await Promise.all([ada.prints('bob set mood to happy'), bob.prints('ada set mood to happy')])
@@ -52,7 +52,7 @@ export function checkFreshClone({ filename, files }) {
   runShell(blockWith(guide, 'npm pack'), join(parent, 'clone'), buildTimeoutMs)
   const packed = run('tar', ['-tzf', filename], { cwd: parent }).split('\n')
   const missing = files.map(({ path }) => path).filter((path) => !packed.includes(`package/${path}`))
-  if (missing.length > 0) throw new Failed(`the tarball of a fresh clone lacks ${missing.join(', ')}`)
+  if (missing.length > 0) throw new Failed(`the tarball packed from a fresh clone is missing ${missing.join(', ')}`)
 }
 
 /**
@@ -64,5 +64,6 @@ export function checkGitInstall() {
   const command = blockWith(guide, 'git+file:').replace(/file:\S+/, pathToFileURL(root).href)
   runShell(`NODE_ENV=production ${command}`, cwd, buildTimeoutMs)
   const type = run(process.execPath, ['--print', "typeof require('grapevine-rx').createGossip"], { cwd })
-  if (type !== 'function\n') throw new Failed(`after an install from git, createGossip is ${type}`)
+  if (type !== 'function\n')
+    throw new Failed(`after installing from git, createGossip should be a function, but is ${type}`)
 }

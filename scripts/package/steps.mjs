@@ -33,7 +33,7 @@ export function run(command, args, { cwd = project, env = {}, isSilent = false, 
   const options = { cwd, env, timeout: timeoutMs, reject: false, stripFinalNewline: false }
   const { failed, message, escapedCommand, stdout, stderr } = execaSync(command, args, options)
   if (failed) throw new Failed(message)
-  if (isSilent && stderr !== '') throw new Failed(`${escapedCommand} has printed a warning:\n${stdout}${stderr}`)
+  if (isSilent && stderr !== '') throw new Failed(`${escapedCommand} printed a warning:\n${stdout}${stderr}`)
   return stdout
 }
 

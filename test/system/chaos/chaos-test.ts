@@ -17,12 +17,12 @@ interface Flags {
 export const parseFlags = (argv: readonly string[], program = new Command('npm run chaos --')): Flags =>
   program
     .description(
-      'Runs examples/nest-and-angular behind HAProxy through deploys and faults, and prints what its users notice.',
+      'Runs examples/nest-and-angular behind HAProxy during deploys and faults, and reports the impact on users.',
     )
-    .option('--short', 'fewer processes, one deploy, and one role for each fault', false)
-    .option('--only <pattern>', 'only the events whose title matches this regular expression')
+    .option('--short', 'use fewer processes, one deploy, and one role per fault', false)
+    .option('--only <pattern>', 'run only events whose title matches this regular expression')
     .option('--log <file>', 'write the output of all processes to this file')
-    .option('--no-build', 'use the example as it was built last')
+    .option('--no-build', 'reuse the previous build of the example')
     .parse(argv, { from: 'user' })
     .opts<Flags>()
 

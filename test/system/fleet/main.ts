@@ -15,8 +15,8 @@ process.on('SIGINT', () => process.exit(130))
 process.on('SIGTERM', () => process.exit(143))
 
 const { minutes } = new Command('npm run test:fleet --')
-  .description('Checks that gateways and a page report each killed job as lost, and no healthy one.')
-  .option('--minutes <number>', 'how long the faults go on', positive, 10)
+  .description('Checks that the gateways and a browser client report every killed job as lost, but no healthy jobs.')
+  .option('--minutes <number>', 'how long to inject faults', positive, 10)
   .parse()
   .opts<{ minutes: number }>()
 

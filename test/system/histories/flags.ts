@@ -24,14 +24,18 @@ export const parseFlags = (argv: readonly string[], program = new Command('npm r
 
 const readFlags = (argv: readonly string[], program: Command) =>
   program
-    .description('Takes applications through a rolling deploy and one more fault, and checks what each process saw.')
-    .addOption(new Option('--workload <names...>', 'default: all').choices(workloads.map(({ name }) => name)))
-    .addOption(new Option('--fault <kinds...>', 'only the seeds with these faults; default: all').choices(faultKinds))
-    .addOption(new Option('--overload', 'in place of the deploy, overload a larger cluster').conflicts('fault'))
-    .option('--seeds <number>', 'how many histories of each workload', positive, 200)
+    .description('Runs workloads through a rolling deploy plus one fault, and checks what each process observed.')
+    .addOption(
+      new Option('--workload <names...>', 'the workloads to run (default: all)').choices(
+        workloads.map(({ name }) => name),
+      ),
+    )
+    .addOption(new Option('--fault <kinds...>', 'run only seeds with these faults (default: all)').choices(faultKinds))
+    .addOption(new Option('--overload', 'overload a larger cluster instead of deploying').conflicts('fault'))
+    .option('--seeds <number>', 'the number of histories per workload', positive, 200)
     .option('--from <number>', 'the first seed', positive, 1)
     .option('--together', `run these workloads, or some of them, in the same processes: ${namesOf(combinable)}`)
-    .option('--verbose', 'print each history, with all that its processes did')
+    .option('--verbose', 'print each history, including everything its processes did')
     .parse(argv, { from: 'user' })
     .opts<{
       workload?: string[]

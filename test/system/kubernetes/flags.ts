@@ -15,15 +15,15 @@ export const parseFlags = (argv: readonly string[], program = new Command('npm r
   const groupNames = Object.keys(groups)
   program
     .description(
-      'Runs the files of the Docker, Kubernetes and deploys guides on a cluster of three machines, through deploys and faults.',
+      'Tests the files from the Docker, Kubernetes and deploys guides on a three-machine cluster, during deploys and faults.',
     )
     .addArgument(
-      new Argument('[events...]', 'run only these events, or groups of events').choices([...groupNames, ...allNames]),
+      new Argument('[events...]', 'run only these events or event groups').choices([...groupNames, ...allNames]),
     )
-    .option('--write', 'write the results into docs/internals/kubernetes-results.md, if all events pass', false)
-    .option('--log <file>', 'write the output of all pods, all failed checks and all failed requests to this file')
-    .option('--cpu-shares <weight>', 'the CPU weight of the cluster; try 200000 on a busy machine')
-    .option('--no-build', 'use the package as it was built last')
+    .option('--write', 'write the results to docs/internals/kubernetes-results.md if all events pass', false)
+    .option('--log <file>', 'write all pod output, failed checks and failed requests to this file')
+    .option('--cpu-shares <weight>', "the cluster's CPU weight; try 200000 on a busy machine")
+    .option('--no-build', 'reuse the previous build of the package')
     .parse(argv, { from: 'user' })
   const flags = program.opts<Omit<Flags, 'names'>>()
   const chosen = program.args.length > 0 ? program.args : groupNames

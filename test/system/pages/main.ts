@@ -17,9 +17,11 @@ import { maxSilenceMs, Page } from './page.js'
 import type { ServerReport } from './server.js'
 
 const options = new Command('npm run test:pages --')
-  .description('Serves one room through reconnects, a deploy, and three times its users. It needs a quiet machine.')
-  .option('--users <n>', 'the size of the room', integerIn(1, 3000), 1000)
-  .option('--seconds <n>', 'how long the pages reconnect before the deploy', integerIn(1, 3600), 280)
+  .description(
+    'Load-tests one room with reconnects, a deploy, and a surge to three times as many users. Needs an idle machine.',
+  )
+  .option('--users <n>', 'the number of users in the room', integerIn(1, 3000), 1000)
+  .option('--seconds <n>', 'how long clients keep reconnecting before the deploy', integerIn(1, 3600), 280)
   .parse()
   .opts<{ users: number; seconds: number }>()
 

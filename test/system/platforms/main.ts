@@ -19,11 +19,11 @@ const systems = { wine, macos }
 
 const program = new Command('npm run test:platforms --')
   .description(
-    'Runs the demo and the fast tests with Node for Windows under Wine, and under an emulation of the network of macOS. ' +
-      `It needs Debian 12 on x64, Wine and micromamba, and keeps its downloads in ${cache}.`,
+    'Runs the demo and the fast tests with Node for Windows under Wine, and with emulated macOS networking. ' +
+      `Requires Debian 12 on x64, Wine and micromamba. Downloads are cached in ${cache}.`,
   )
   .argument('[arguments...]', 'paths and flags for Jest')
-  .addOption(new Option('--only <system>', 'run on one system').choices(Object.keys(systems)))
+  .addOption(new Option('--only <system>', 'run only on this system').choices(Object.keys(systems)))
   .option('--no-demo', 'run only the tests')
   .allowUnknownOption()
   .parse()

@@ -7,10 +7,12 @@ import { fuzz } from '../fuzz/fuzz-run.js'
 import { type Mutant, mutants, mutatedSources } from './mutants.js'
 
 const program = new Command('npm run fuzz:mutants --')
-  .description('Switches off one rule of the core at a time, and reports how soon the fault simulations notice that.')
-  .addArgument(new Argument('[mutants...]', 'default: all').choices(mutants.map(({ name }) => name)))
+  .description('Disables one core rule at a time, and reports how quickly the fault simulations detect it.')
+  .addArgument(
+    new Argument('[mutants...]', 'the mutants to run (default: all)').choices(mutants.map(({ name }) => name)),
+  )
   .option('--from <number>', 'the first seed (default: 1, unless the mutant sets its own)', positive)
-  .option('--seconds <number>', 'the CPU time after which a mutant has survived', positive, 120)
+  .option('--seconds <number>', 'the CPU time after which a mutant counts as a survivor', positive, 120)
   .parse()
 const { from, seconds } = program.opts<{ from?: number; seconds: number }>()
 

@@ -12,13 +12,13 @@ export interface Flags {
 export const parseFlags = (argv: readonly string[], program = new Command('npm run soak --')): Flags =>
   program
     .description(
-      'Simulates a cluster under load. Checks that its use of resources is stationary, and that each event has a cause.',
+      'Simulates a cluster under load. Checks that resource usage stays steady, and that every event has a known cause.',
     )
-    .option('--hours <number>', 'the simulated time', positive, 24)
-    .option('--seed <number>', 'seeds all random numbers, so the same seed repeats a run', positive, 1)
+    .option('--hours <number>', 'how many hours to simulate', positive, 24)
+    .option('--seed <number>', 'the random seed; reuse it to reproduce a run', positive, 1)
     .option('--store', 'keep the map and the jobs in a store', false)
     .option('--light', 'use a fifth of the load, as CI does', false)
-    .option('--leak', 'let one pod keep 100 bytes for each expired key, so that a run of four hours must fail', false)
+    .option('--leak', 'make one pod leak 100 bytes per expired key, which should fail a four-hour run', false)
     .parse(argv, { from: 'user' })
     .opts<Flags>()
 
