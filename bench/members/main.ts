@@ -97,7 +97,9 @@ export const measure = async ({ checkout, members, windowMs }: Plan): Promise<Fi
     return { changeUs, renewalUs }
   }
 
-  const [zod, ioTs, plain] = [costsOf(withZod), costsOf(withIoTs), costsOf(withoutSchema)]
+  const zod = costsOf(withZod)
+  const ioTs = costsOf(withIoTs)
+  const plain = costsOf(withoutSchema)
   return {
     zodChangeUs: zod.changeUs,
     ioTsChangeUs: ioTs.changeUs,

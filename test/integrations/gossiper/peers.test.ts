@@ -125,11 +125,11 @@ describe('peer_failed and peer_alive', () => {
 test('only the last 16,384 forgotten peers get peer_alive when they return, and older ones get new_peer', () => {
   const membership$ = new Subject<{ kind: string; peer: string }>()
   const gateway = Object.defineProperty(new SimulatedCluster().start('gateway'), 'membership$', { value: membership$ })
-  let lastEvent: string | undefined
-  new Peers([], (event) => void (lastEvent = event)).follow(gateway)
+  const events: string[] = []
+  new Peers([], (event) => void events.push(event)).follow(gateway)
   const eventAfter = (kind: string, port: number) => {
     membership$.next({ kind, peer: `worker:${port}` })
-    return lastEvent
+    return events.at(-1)
   }
   for (let port = 1; port <= 16_385; port++) for (const kind of ['joined', 'left', 'forgotten']) eventAfter(kind, port)
   expect([eventAfter('joined', 1), eventAfter('joined', 2)]).toEqual(['new_peer', 'peer_alive'])
