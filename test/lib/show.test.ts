@@ -42,13 +42,13 @@ test("stackOf doesn't let a message forge a stack frame, even if the app has pre
   expect(stackOf(error)).not.toContain('\n    at FORGED')
 })
 
-test.each([jsonText, valueText])("the CLI's %p escapes control characters and still prints valid JSON", (print) => {
+test.each([jsonText, valueText])('%p in the CLI escapes control characters and still prints valid JSON', (print) => {
   const value = { '\u009b': '\n\u001b\u007f\u2028' }
   expect(print(value)).toMatch(/^[\n -~]+$/)
   expect(JSON.parse(print(value))).toEqual(value)
 })
 
-test.each([show, showRedacted])('%p names a promise, and numbers that JSON would print as null', (format) => {
+test.each([show, showRedacted])('%p shows promises, NaN and Infinity by name instead of as {} or null', (format) => {
   expect(format(Promise.resolve())).toBe('a promise')
   expect(format({ ttlMs: NaN })).toBe('{"ttlMs":"<NaN>"}')
   expect(format([-Infinity, 1, null])).toBe('["<-Infinity>",1,null]')

@@ -3,7 +3,7 @@ import { createJobs } from 'grapevine-rx/jobs'
 import { sourceFlags } from '../../support/node-flags.js'
 import { startNode } from '../../support/processes.js'
 
-test('a run that blocks a real process times out instead of being repeated as if the process had crashed', async () => {
+test("if a run blocks a real process, the job times out and isn't repeated as it would be after a crash", async () => {
   const gossip = createGossip({ cluster: 'jobs' })
   const jobs = createJobs(gossip)
   await gossip.start()

@@ -29,7 +29,7 @@ describe('a long-running job', () => {
     expect(fleet.diagnostics[0]?.message).toMatch(/from 2026-01-01T00:00:02.000Z to just before 2026-01-01T00:00:03/)
   })
 
-  test("by default catches up on the last minute's runs, plus the newest run before those", () => {
+  test("catches up on the last minute's runs by default, plus the newest run before that minute", () => {
     const fleet: JobFleet = new JobFleet(({ jobs, work }) =>
       jobs.schedule('report', every10s, (run) => work(fleet.calls.length === 0 ? 95_000 : 0)(run)),
     )
@@ -37,7 +37,7 @@ describe('a long-running job', () => {
     expect(fleet.seconds).toEqual([10, 40, 50, 60, 70, 80, 90, 100])
   })
 
-  test('finishes before its node leaves, and only then does the next run start', () => {
+  test("finishes its run before the node leaves, and the next run doesn't start until then", () => {
     const fleet = scheduling(everySecond, 4000)
     const first = fleet.untilNextCall()
     fleet.cluster.leave(first.node)
@@ -111,7 +111,7 @@ describe('an interrupted run', () => {
     ])
   })
 
-  test("doesn't make the cluster repeat later runs when it finishes after a long pause", () => {
+  test("doesn't cause later runs to be repeated if it finishes after a long pause", () => {
     const fleet = scheduling(every10s, 3000)
     const { node } = fleet.untilNextCall()
     fleet.cluster.pause(node)
@@ -121,7 +121,7 @@ describe('an interrupted run', () => {
     expect(fleet.seconds).toEqual([10, ...range(1, 11).map((i) => 10 * i)])
   })
 
-  test("doesn't abort its replacement attempt when it fails after a pause", () => {
+  test("isn't aborted on the new runner when the paused attempt resumes and fails", () => {
     const fleet: JobFleet = new JobFleet(({ jobs, work }) => {
       const fail$ = throwError(() => new Error('timeout'))
       jobs.schedule('report', '10 0 * * * *', (run) =>
@@ -137,7 +137,7 @@ describe('an interrupted run', () => {
   })
 
   test.each([-50, 50])(
-    'is run only once if its node pauses %i ms from the scheduled time and a peer takes over',
+    "isn't duplicated if a peer takes over from a node that pauses at the scheduled time (offset: %i ms)",
     (afterMs) => {
       const link = { latencyMs: 40 }
       const fleet = new JobFleet(({ jobs, work }) => jobs.schedule('report', every10s, work()), { link }).startThree()
@@ -166,13 +166,13 @@ test("a run that throws is reported once, isn't repeated, and doesn't block the 
 })
 
 describe('choosing a runner', () => {
-  test.each(['a', 'b', 'c'])('runs the job on node %s if no other node has registered it', (only) => {
+  test.each(['a', 'b', 'c'])('node %s runs the job if no other node has registered it', (only) => {
     const fleet = new JobFleet(({ name, jobs, work }) => name === only && jobs.schedule('report', every10s, work()))
     fleet.startThree().cluster.advanceBy(25_000)
     expect(fleet.calls.map(({ node }) => node)).toEqual([only, only])
   })
 
-  test("reports the run as late and waits if no node has the job's role", () => {
+  test("if no node has the job's role, the run is reported as late and waits for such a node", () => {
     const fleet = scheduling('0 0 * * * *', 0, { role: 'worker' })
     for (const name of fleet.cluster.names) fleet.cluster.time(name).step(3_590_000)
     fleet.cluster.advanceBy(90_000)
@@ -181,7 +181,7 @@ describe('choosing a runner', () => {
     expect(fleet.untilNextCall()).toMatchObject({ node: 'worker', scheduledMs: 3_600_000 })
   })
 
-  test('passes over a node that has unsubscribed, but lets its current run finish', () => {
+  test('a node that unsubscribes finishes its current run, and another node takes the next one', () => {
     const removals = new Map<string, () => void>()
     const fleet = new JobFleet(({ name, jobs, work }) => {
       const job = jobs.schedule('report', everySecond, work(2000))
@@ -193,7 +193,7 @@ describe('choosing a runner', () => {
     expect([fleet.seconds, overlapping(fleet.calls)]).toEqual([[1, 2], []])
   })
 
-  test("passes over a node that fails to write the job's record", () => {
+  test("if a node fails to write the job's record, another node takes the run", () => {
     const fleet = scheduling(every10s, 0)
     const { node } = fleet.untilNextCall()
     fleet.cluster.advanceBy(1000)
@@ -205,7 +205,7 @@ describe('choosing a runner', () => {
   })
 })
 
-test("a deploy that changes the cron expression doesn't catch up on the new expression's past runs", () => {
+test("after a deploy changes the cron expression, the job doesn't catch up on the new expression's past runs", () => {
   const fleet = new JobFleet(({ name, jobs, work }) =>
     jobs.schedule('report', `${name === 'old' ? 10 : 20} * * * * *`, work()),
   )
@@ -256,7 +256,7 @@ test.each([
   expect(fleet.untilNextCall().scheduledMs).toBe(10_000)
 })
 
-describe('once', () => {
+describe('jobs.once()', () => {
   /** Starts three nodes that each call `once` on startup. `outcomes` holds each call's resolve time or error. */
   const calling = (options: OnceOptions = {}, fails = false) => {
     const outcomes = new Map<string, unknown>()
@@ -269,7 +269,7 @@ describe('once', () => {
     return { fleet: fleet.startThree(), outcomes }
   }
 
-  test('runs on one node and then resolves on all of them, even after every node is replaced', async () => {
+  test('runs the work on one node and resolves on all of them, including nodes that join later', async () => {
     const { fleet, outcomes } = calling()
     await fleet.cluster.advanceByAsync(5000)
     for (const name of ['a', 'b', 'c']) {
@@ -301,7 +301,7 @@ describe('once', () => {
     for (const name of fleet.cluster.names) expect(outcomes.get(name)).toBeGreaterThanOrEqual(fleet.calls[1]!.endMs)
   })
 
-  test('runs again after keepMs', async () => {
+  test('runs the work again after keepMs', async () => {
     const { fleet } = calling({ keepMs: 5000 })
     await fleet.cluster.advanceByAsync(6000)
     fleet.start('in-time')
@@ -311,7 +311,7 @@ describe('once', () => {
     expect(fleet.untilNextCall()).toMatchObject({ node: 'd', attempt: 1 })
   })
 
-  test("doesn't run again after a full cluster restart when the records are saved to a file", async () => {
+  test("doesn't repeat the work after a full cluster restart if the records are saved to a file", async () => {
     const folder = mkdtempSync(join(tmpdir(), 'jobs-'))
     const work = jest.fn()
     try {

@@ -38,7 +38,7 @@ describe.each([true, false])('a draining node (with a store: %s)', (hasStore) =>
     expect(kindsOf(fleet.events)).toEqual(['started', 'completed'])
   })
 
-  test('leaves a once job to a ready peer that has also requested it', async () => {
+  test('lets a ready peer run a once job that both have requested', async () => {
     const { fleet, cluster, a, b } = setUp()
     await cluster.settle(a.gossip.drain())
     await cluster.settle(Promise.all([a, b].map(({ jobs, work }) => jobs.once('order', work(500)))))

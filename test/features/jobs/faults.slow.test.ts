@@ -10,9 +10,9 @@ const dayMs = 86_400_000
 const kindsOfJobs = ({ diagnostics }: JobFleet): string[] =>
   kindsOf(diagnostics.filter(({ peer }) => peer === undefined))
 
-describe('claiming a run', () => {
+describe('when nodes claim a run,', () => {
   test.each([10, 80, 300])(
-    'starts the work once when three new nodes compete over links with %i ms latency',
+    'the work starts exactly once even if three new nodes compete over links with %i ms latency',
     (latencyMs) => {
       for (const seed of range(1, 4)) {
         const cluster = new SimulatedCluster({ seed, link: { latencyMs, jitterMs: 5 } })
@@ -28,7 +28,7 @@ describe('claiming a run', () => {
     },
   )
 
-  test('has a single winner when all claims cross on slow links', () => {
+  test('exactly one node wins even if all claims cross on slow links', () => {
     const link = { latencyMs: 900 }
     const fleet = new JobFleet(() => undefined, { link })
     const members = ['a', 'b', 'c'].map((name) => fleet.start(name))
@@ -38,7 +38,7 @@ describe('claiming a run', () => {
     expect([fleet.seconds, kindsOf(fleet.diagnostics)]).toEqual([[50, 60], []])
   })
 
-  test('falls to the next node if the claimer starts draining before its peers confirm the claim', () => {
+  test('the next node takes over if the claimer starts draining before its peers confirm the claim', () => {
     const fleet = new JobFleet(({ jobs, work }) => jobs.schedule('report', every10s, work()), {
       link: { latencyMs: 80 },
     })
@@ -49,7 +49,7 @@ describe('claiming a run', () => {
     expect([next.node === node, next.scheduledMs, next.attempt, fleet.diagnostics]).toEqual([false, 20_000, 1, []])
   })
 
-  test('waits to hear from the running members after the only seed restarts', () => {
+  test("a restarted sole seed doesn't repeat a once job that the cluster has already completed", () => {
     const fleet = new JobFleet(({ jobs, work }) => void jobs.once('import', work()).catch(() => undefined))
     for (const name of ['a', 'b', 'c']) fleet.start(name, { seeds: ['a'] })
     fleet.cluster.advanceBy(5000)
@@ -76,7 +76,7 @@ describe('a job keeps running', () => {
     ['abc', -dayMs],
     ['ab', dayMs],
     ['ab', -dayMs],
-  ])("on nodes %s when the runner's clock is temporarily off by %i ms", (names, stepMs) => {
+  ])("when the runner's clock is temporarily wrong (nodes: %s, offset: %i ms)", (names, stepMs) => {
     const fleet = new JobFleet(({ jobs, work }) => jobs.schedule('report', every10s, work()))
     for (const name of names) fleet.start(name)
     const { node } = fleet.untilNextCall()
@@ -105,7 +105,7 @@ describe('a job keeps running', () => {
     expect([fleet.seconds, kindsOfJobs(fleet)]).toEqual([[10, 20, 30], ['clock-skew']])
   })
 
-  test('when a partitioned node rejoins after running it with a clock that is a day ahead', () => {
+  test("after a partition in which the isolated node's clock jumped a day ahead", () => {
     const fleet = scheduling(every10s, 0, { catchUpMs: 0 })
     fleet.untilNextCall()
     fleet.cluster.network.partition(['a'])
@@ -117,7 +117,7 @@ describe('a job keeps running', () => {
     expect(fleet.diagnostics.map(({ message }) => message).join()).toMatch(/moved job "report" forward to 2026-01-02/)
   })
 
-  test('without repeats when a partitioned node rejoins with a clock that is a day behind', () => {
+  test("without repeats after a partition in which the isolated node's clock jumped a day back", () => {
     const fleet = scheduling(every10s, 0)
     fleet.untilNextCall()
     fleet.cluster.network.partition(['a'])
@@ -161,7 +161,7 @@ describe('a job that blocks its process', () => {
     expect(kindsOf(fleet.diagnostics)).toEqual(['job-late', 'job-late', 'job-late'])
   })
 
-  test("is reported only once, even if the runner's last write arrives while the peer is waiting", () => {
+  test("causes a single job-late report, even if the runner's last write reaches the peer late", () => {
     const fleet: JobFleet = new JobFleet(({ name, jobs }) =>
       jobs.schedule('export', '10 0 0 * * *', () => {
         const { cluster } = fleet
@@ -210,7 +210,7 @@ test('a run whose machine disappears is repeated within seconds and reported as 
   expect(kindsOf(fleet.diagnostics)).toEqual(['job-repeated'])
 })
 
-test('both sides of a partition run a job, and after it heals one node runs it and repeats are reported', () => {
+test('a job runs on both sides of a partition, then on one node after it heals, and the repeats are reported', () => {
   const fleet = scheduling(every10s, 0)
   fleet.cluster.advanceBy(11_000)
   fleet.cluster.network.partition(['a'])
@@ -251,7 +251,7 @@ test("a node doesn't report clock skew when its peers respond slowly", () => {
   expect(fleet.seconds).toEqual([10, 20, 30])
 })
 
-test("a node that isn't ranked first catches up without waiting its turn before each run", () => {
+test('a lower-ranked node starts overdue runs back to back, without waiting its turn before each one', () => {
   const first = scheduling(every10s, 0).untilNextCall().node
   const only = first === 'a' ? 'b' : 'a'
   const fleet = new JobFleet(
@@ -261,7 +261,7 @@ test("a node that isn't ranked first catches up without waiting its turn before 
   expect(fleet.seconds).toEqual(range(1, 20))
 })
 
-test('attempts interrupted by leave() are unlimited by default', () => {
+test('by default, a run can be interrupted by leave() and repeated any number of times', () => {
   const fleet = scheduling('0 * * * * *', 30_000)
   for (let i = 0; i < 5; i++) {
     void fleet.cluster.gossip(fleet.untilNextCall().node).leave({ timeoutMs: 500 })

@@ -106,7 +106,7 @@ describe('registration', () => {
     expect(() => jobs.schedule('report', '0 4 * * *', nothing)).not.toThrow()
   })
 
-  test('once rejects an invalid name or work function', async () => {
+  test('once() rejects an invalid name or work function', async () => {
     await expect(jobs.once('', nothing)).rejects.toThrow(/job name must be/)
     await expect(jobs.once('é'.repeat(101), nothing)).rejects.toThrow(/1 to 200 bytes/)
     await expect(jobs.once('a\0', nothing)).rejects.toThrow(/contains NUL/)
@@ -117,7 +117,7 @@ describe('registration', () => {
     expect(() => createJobs(gossip)).toThrow(LifecycleError)
   })
 
-  test('once rejects if the node stops before the job finishes, or has already stopped', async () => {
+  test('once() rejects if the node stops before the job finishes, or has already stopped', async () => {
     const stopping = new SimulatedCluster().start('a')
     const { once } = createJobs(stopping)
     const waiting = once('import', nothing)
@@ -155,7 +155,7 @@ describe("a work function's return value", () => {
     ['an Effect', () => ({ [Symbol.for('effect/Effect')]: {} })],
     ['an fp-ts Task', () => Task.of(1)],
     ['an Observable in a promise', () => Promise.resolve(timer(1))],
-  ])("fails the run if it's %s, which would never be started", async (_, work) => {
+  ])("fails the run if it's a lazy value that would never be started (%s)", async (_, work) => {
     expect(await failureOf(work)).toMatch(/^JobError: .*returned a lazy value that was never started/)
   })
 
@@ -199,24 +199,27 @@ test.each([
   { method: 'schedule', role: 'mail', described: 'role "mail"' },
   { method: 'once', role: 'mail', described: 'role "mail"' },
   { method: 'once', role: undefined, described: 'no role' },
-])('$method with $described reports that another service uses the same job name', ({ method, role, described }) => {
-  const fleet = new JobFleet(({ name, jobs, work }) => {
-    const options = { role: name === 'orders' ? name : role }
-    return method === 'once'
-      ? jobs.once('cleanup', work(2000), options)
-      : jobs.schedule('cleanup', '1 0 * * * *', work(2000), options)
-  })
-  for (const name of ['orders', 'mail']) {
-    fleet.start(name, { options: { roles: [name] } })
-    fleet.cluster.advanceBy(1600)
-  }
-  expect(fleet.calls).toMatchObject([{ node: 'orders' }])
-  expect(fleet.messagesOf('job-skipped')).toEqual([
-    expect.stringContaining(`has ${described} on this node and role "orders" on orders:7000`),
-  ])
-})
+])(
+  '$method() with $described reports job-skipped if a node with a different role uses the same job name',
+  ({ method, role, described }) => {
+    const fleet = new JobFleet(({ name, jobs, work }) => {
+      const options = { role: name === 'orders' ? name : role }
+      return method === 'once'
+        ? jobs.once('cleanup', work(2000), options)
+        : jobs.schedule('cleanup', '1 0 * * * *', work(2000), options)
+    })
+    for (const name of ['orders', 'mail']) {
+      fleet.start(name, { options: { roles: [name] } })
+      fleet.cluster.advanceBy(1600)
+    }
+    expect(fleet.calls).toMatchObject([{ node: 'orders' }])
+    expect(fleet.messagesOf('job-skipped')).toEqual([
+      expect.stringContaining(`has ${described} on this node and role "orders" on orders:7000`),
+    ])
+  },
+)
 
-test('close aborts the current run, which a peer repeats, and rejects further calls', async () => {
+test('close() aborts the current run, which a peer then repeats, and later calls are rejected', async () => {
   const fleet = new JobFleet(() => undefined)
   const a = fleet.start('a')
   const b = fleet.start('b')
@@ -261,7 +264,7 @@ test.each([
   expect(gossip.status).toBe('ready')
 })
 
-test('calls to once share a single run until keepMs has elapsed', async () => {
+test('calls to once() share a single run until keepMs has elapsed', async () => {
   const cluster = new SimulatedCluster()
   const { once } = createJobs(cluster.start('a'))
   const work = jest.fn()

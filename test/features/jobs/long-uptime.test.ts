@@ -115,7 +115,7 @@ test('a node waits until timeoutMs for an unresponsive runner, even after gossip
   expect([fleet.calls.length, kindsOf(fleet.diagnostics)]).toEqual([1, ['job-late', 'job-failed']])
 })
 
-test('a new process takes over a lease after 16 minutes of uptime, even after many interruptions [slow]', () => {
+test('a new process waits 16 minutes before taking over the lease of a run interrupted 20 times [slow]', () => {
   const fleet = new JobFleet(({ jobs, work }) => jobs.once('import', work(dayMs), { maxAttempts: 50 }).catch(String))
   const database = new SimulatedDatabase(fleet.cluster.scheduler)
   fleet.storeFor = (host) => database.storeFor(host, () => fleet.cluster.time(host))

@@ -28,7 +28,7 @@ const setUp = ({ hasStore = true, failingAttempts = 1 } = {}) => {
 }
 
 describe.each([true, false])('a failed once job (with a store: %s)', (hasStore) => {
-  test('is rerun once for processes that start later, but not for existing ones', async () => {
+  test('gets one more attempt when new processes request it, but none when existing processes do', async () => {
     const { fleet, call, resultOn } = setUp({ hasStore })
     fleet.startAll('ab', 1000)
     for (const host of 'aab') expect(await resultOn(fleet.on(host))).toEqual(failure)
@@ -38,7 +38,7 @@ describe.each([true, false])('a failed once job (with a store: %s)', (hasStore) 
     expect(fleet.messagesOf('job-repeated')).toEqual([expect.stringContaining('attempt 2')])
   })
 
-  test('is rerun after five crashes only by a process that starts after the failure [slow]', async () => {
+  test('that has crashed five times is only rerun by a process that starts after the failure [slow]', async () => {
     const { fleet, call, resultOn } = setUp({ hasStore, failingAttempts: 0 })
     fleet.startAll('abcdef', 3000)
     for (const host of 'abcdef') void call(fleet.on(host))
@@ -50,7 +50,7 @@ describe.each([true, false])('a failed once job (with a store: %s)', (hasStore) 
     expect(fleet.calls.slice(5)).toMatchObject([{ node: 'repaired', attempt: 6 }])
   })
 
-  test('rejects a caller that was already waiting, even if its clock says it started later', async () => {
+  test("isn't rerun for a process that was already waiting, even if its clock says it started after the failure", async () => {
     const { fleet, call, resultOn } = setUp({ hasStore })
     void call(fleet.start('a'))
     fleet.untilNextCall()
@@ -78,7 +78,7 @@ test.each([30_000, 86_400_000])(
   },
 )
 
-test("a later process that lacks a failed once job's role gets the recorded failure", async () => {
+test("a later process gets a once job's recorded failure if it lacks the role needed to rerun the job", async () => {
   const { fleet, resultOn } = setUp()
   await resultOn(fleet.start('a', { options: { roles: ['worker'] } }), { role: 'worker' })
   expect(await resultOn(fleet.start('b'), { role: 'worker' })).toEqual(failure)

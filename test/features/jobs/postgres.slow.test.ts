@@ -32,7 +32,7 @@ test('three nodes that share only the database start each run exactly once', asy
   expect(timesMs.map((ms) => ms - timesMs[0]!)).toEqual([0, 1000, 2000, 3000])
 })
 
-test('after a full restart, once skips completed work but repeats failed and aborted work', async () => {
+test('after a full restart, once() skips completed work but repeats failed and aborted work', async () => {
   const old = await start()
   await old.once('completed', () => undefined)
   await expect(old.once('thrown', () => Promise.reject(new Error('no\0 \ud800')))).rejects.toThrow(JobError)

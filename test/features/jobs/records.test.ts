@@ -58,7 +58,7 @@ describe("a claim's predecessors", () => {
     [[3, 4, 5, 6], {}, true],
     [[], { state: 'claimed' }, true],
     [[], { state: 'pending', attempt: 0 }, true],
-  ])('%j determine whether the claim follows from a run with %j', (ids, last, knew) => {
+  ])('decide the result of followsFrom (predecessors: %j, last record: %j)', (ids, last, knew) => {
     expect(followsFrom(record({ processId: 2, predecessors: runners(...ids) }), record(last))).toBe(knew)
   })
 })
@@ -77,14 +77,14 @@ describe('ClusterClock', () => {
     [[-9000, 9000], 0],
     [[9000], 9000],
     [[-9000], -9000],
-  ])('on a new node at time 0 with peers at %j reads %d', (offsetsMs, nowMs) => {
+  ])('on a new node whose own clock reads 0, turns the peer times %j into the cluster time %d', (offsetsMs, nowMs) => {
     const { clock, report } = clockAmong(...offsetsMs)
     expect([clock.nowMs(), clock.nowMs(), clock.isOwnWrong]).toEqual([nowMs, nowMs, nowMs !== 0])
     expect(report).toHaveBeenCalledTimes(nowMs === 0 ? 0 : 1)
   })
 
   test.each([true, false])(
-    'ignores a local clock jump with one peer, and flags it only if up to date (isCurrent: %p)',
+    'ignores a local clock jump if it has one peer, and only sets isOwnWrong if up to date (isCurrent: %p)',
     (isCurrent) => {
       const { clock, own } = clockAmong(-10)
       clock.nowMs()
@@ -93,7 +93,7 @@ describe('ClusterClock', () => {
     },
   )
 
-  test("treats a time as being in the future only if it's over a minute ahead of both medians", () => {
+  test("with one peer, only treats a time as in the future if it's over a minute ahead of both clocks", () => {
     expect([69_000, 69_001].map((ms) => clockAmong(9000).clock.isInFuture(ms))).toEqual([false, true])
   })
 })
@@ -246,7 +246,7 @@ describe('a single node with a job scheduled every minute', () => {
     expect(work).not.toHaveBeenCalled()
   })
 
-  test('reports once that a node with a different cron expression skipped its runs', () => {
+  test('reports job-skipped once if a node with a different cron expression has skipped its runs', () => {
     const { records, reports } = finding({ gap: { fromMs: at(0), untilMs: at(61) } })
     records.touch(key)
     expect(reports).toEqual(['job-skipped'])
@@ -256,7 +256,7 @@ describe('a single node with a job scheduled every minute', () => {
   test.each([
     ['the last valid record', at(-120), '2025-12-31T23:59:00.000Z'],
     ['its registration, if its own clock was wrong', at(3600), '2026-01-01T00:01:00.000Z'],
-  ])('reports the runs that a reset skipped, counting from %s', (_, atMs, from) => {
+  ])('reports the runs skipped by a record reset, counting from %s', (_, atMs, from) => {
     const role = 'worker'
     const { cluster, gossip, write } = finding({ ...completed, role, atMs, nextMs: atMs + 60_000 }, { role })
     const messages: string[] = []
@@ -298,7 +298,7 @@ describe('a single node with a job scheduled every minute', () => {
     [{ retry: { maxRetries: 6, firstDelayMs: 10 } }, fail, 7],
     [{ retry: { firstDelayMs: 10 }, maxAttempts: 2 }, fail, 2],
     [{ retry: { maxRetries: 1 }, timeoutMs: 10 }, () => NEVER, 2],
-  ])('limits attempts at failing work and reports each failure, given %j', (options, work, attempts) => {
+  ])('retries failing work up to the limit and reports each failure (options: %j)', (options, work, attempts) => {
     const { cluster, records, reports } = finding(due, options, work)
     cluster.advanceBy(2000)
     expect(records.get(key)).toMatchObject({ state: 'failed', attempt: attempts })
@@ -359,7 +359,7 @@ describe('with two nodes,', () => {
     expect(fleet.untilNextCall()).toMatchObject({ node: second.name, attempt: 1 })
   })
 
-  test.each(['crash', 'leave', 'restart'])("a run is repeated within seconds of its runner's %s", (fault) => {
+  test.each(['crash', 'leave', 'restart'])('a run is repeated within seconds of losing its runner (%s)', (fault) => {
     const { fleet, a, b } = startTwo()
     for (const { jobs, work } of [a, b]) jobs.schedule('report', atSecond2, work(60_000))
     const { node } = fleet.untilNextCall()

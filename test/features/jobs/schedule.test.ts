@@ -47,7 +47,7 @@ test('a cron step can start from a number (0/5), as in @Cron', () => {
   expect(timesOf(new Schedule('0 0/5 * * * *', 'UTC', 0), '2027-01-01T00:00Z', 0.2)).toEqual(['00:05', '00:10'])
 })
 
-test('only the newest run that is more than catchUpMs late is started', () => {
+test('catchUp() skips to the newest run that is more than catchUpMs late', () => {
   const schedule = new Schedule('*/10 * * * * *', 'UTC', 5000)
   const starts = [10_000, 25_000, 25_001, 995_000].map((nowMs) => schedule.catchUp(10_000, nowMs))
   expect(starts).toEqual([10_000, 10_000, 20_000, 980_000])

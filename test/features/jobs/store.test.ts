@@ -66,8 +66,8 @@ describe("a constraint violation on a job's row", () => {
   })
 })
 
-describe('a claim in the store', () => {
-  test('has one winner in a partition, lasts while renewed, and makes no store calls after the run', () => {
+describe('with a store,', () => {
+  test('one node wins a run in a partition, holds it while renewing, and the store is idle afterwards', () => {
     const { fleet, cluster, database } = beforeRun('ab', 45_000)
     cluster.advanceBy(55_000)
     database.fateOf = jest.fn()
@@ -76,9 +76,9 @@ describe('a claim in the store', () => {
     expect(database.fateOf).not.toHaveBeenCalled()
   })
 
-  describe.each(['started', 'completed'] as const)('when saving the %s state', (state) => {
+  describe.each(['started', 'completed'] as const)('if saving the %s state fails,', (state) => {
     test.each(['reply lost', 'resent', 'not durable'] as const)(
-      'results in one durable attempt despite the fault "%s"',
+      'the run still has exactly one attempt, which survives a failover (fault: %s)',
       (fate) => {
         const { fleet, cluster, database, stored, onSave } = beforeRun('a', 0, { maxAttempts: 1 })
         onSave(state, fate)
@@ -89,7 +89,7 @@ describe('a claim in the store', () => {
     )
   })
 
-  test('has one winner when two clusters share the store', () => {
+  test('only one node wins a run even if two clusters share the store', () => {
     const { fleet, cluster, storeFor } = beforeRun('a', 500)
     fleet.storeFor = (host) => ({ ...storeFor(host), shareWith: 'simulation' })
     const guest = fleet.start('b', { ...alone, options: { cluster: 'batch' } })
@@ -97,14 +97,14 @@ describe('a claim in the store', () => {
     expect([fleet.seconds, guest.gossip.status, fleet.diagnostics]).toEqual([[2], 'ready', []])
   })
 
-  test('has no effect if it arrives after it has timed out and been retried', () => {
+  test('a timed-out claim has no effect if it reaches the database after its retry', () => {
     const { fleet, cluster, stored, onSave } = beforeRun('a', 0)
     onSave('started', { requestMs: 7000, replyMs: 1 })
     cluster.advanceBy(9000)
     expect([fleet.seconds, stored().state]).toEqual([[2], 'completed'])
   })
 
-  test.each(['a', 'b', 'c'])("is made by a peer if only node %s can't reach the database", (host) => {
+  test.each(['a', 'b', 'c'])("a peer takes the run if only node %s can't reach the database", (host) => {
     const { fleet, cluster, outage } = withDatabase(({ jobs, work }) => jobs.schedule('report', '2 0 * * * *', work()))
     fleet.startThree()
     cluster.advanceBy(1000)
@@ -113,7 +113,7 @@ describe('a claim in the store', () => {
   })
 
   test.each(['refused', 'hangs', 'violates a constraint'] as const)(
-    'doesn\'t delay other jobs if all its saves hit the fault "%s"',
+    "a job whose saves all fail doesn't delay other jobs (fault: %s)",
     async (fate) => {
       const { fleet, cluster, database } = withDatabase()
       database.fateOf = ({ method, ids }) => (method === 'save' && ids.includes('once:stuck') ? fate : undefined)
@@ -125,7 +125,7 @@ describe('a claim in the store', () => {
     },
   )
 
-  test("doesn't start the work if it's taken over while its process is paused awaiting the reply", () => {
+  test("a node doesn't start the work if a peer takes over while the node is paused in the middle of its claim", () => {
     const { fleet, cluster, onSave } = beforeRun('a', 0)
     onSave('started', { requestMs: 1, replyMs: 10 }, () => cluster.pause('a'))
     cluster.advanceBy(2000)
@@ -136,7 +136,7 @@ describe('a claim in the store', () => {
     expect(fleet.calls).toMatchObject([{ node: 'b', attempt: 2 }])
   })
 
-  test("is timed by the peers' clocks, even if those peers have only just joined", () => {
+  test("a node with a fast clock doesn't start a run early, even if its peers have only just joined", () => {
     const { fleet, cluster } = withDatabase()
     const { jobs, work } = fleet.start('a', { clockOffsetMs: 600_000 })
     jobs.schedule('report', '2 10 * * * *', work())
@@ -147,7 +147,7 @@ describe('a claim in the store', () => {
     expect(fleet.diagnostics.map(({ message }) => message)).toContainEqual(expect.stringContaining('10 min ahead'))
   })
 
-  test("is timed by the peers' clocks after they have all been corrected [slow]", () => {
+  test("a node starts a run on time after all its peers' slow clocks have been corrected [slow]", () => {
     const { fleet, cluster } = withDatabase()
     for (const host of 'bcdefgh') fleet.start(host, { clockOffsetMs: -600_000 })
     const { jobs, work } = fleet.start('a')
@@ -158,7 +158,7 @@ describe('a claim in the store', () => {
     expect(fleet.seconds).toEqual([40])
   })
 
-  test('waits out an outage and reports it, without using up an attempt', () => {
+  test('a node reports an outage and waits it out, without using up an attempt', () => {
     const { fleet, outage } = beforeRun('a', 0, { maxAttempts: 1 })
     outage(12_000)
     expect([fleet.calls, kindsOf(fleet.diagnostics)]).toEqual([[], ['store-failed', 'job-late']])
@@ -166,8 +166,8 @@ describe('a claim in the store', () => {
   })
 })
 
-describe('a lease', () => {
-  test('aborts the work 20 s after its last renewal, and is taken over within 45 s', () => {
+describe("a run's lease", () => {
+  test('lapses 20 s after its last renewal, which aborts the work, and a peer takes over within 45 s', () => {
     const { fleet, cluster, outage, stored } = beforeRun('ab', 600_000)
     const first = fleet.untilNextCall()
     cluster.advanceBy(5100)
@@ -178,7 +178,7 @@ describe('a lease', () => {
     expect(stored()).toMatchObject({ state: 'started', attempt: 2, interruptions: 1 })
   })
 
-  test("isn't taken over during a total outage, so the runner can still record the outcome", () => {
+  test("isn't taken over while no process can reach the database, so the runner can still record the outcome", () => {
     const { fleet, cluster, outage, stored } = beforeRun('ab', 9000)
     cluster.advanceBy(9500)
     outage(40_000)
@@ -200,7 +200,7 @@ describe('a lease', () => {
   test.each([
     { watcher: 'a peer', options: { seeds: ['a'] } },
     { watcher: 'a separate process', options: alone },
-  ])("survives the runner's calls waiting 3 s for a connection while $watcher saves the lease's age", ({ options }) => {
+  ])("stays with a runner whose store calls take 3 s, even while $watcher records the lease's age", ({ options }) => {
     const { fleet, cluster, database } = beforeRun('a', 40_000)
     fleet.untilNextCall()
     fleet.start('b', options)
@@ -209,7 +209,7 @@ describe('a lease', () => {
     expect(kindsOf(fleet.events)).toEqual(['started', 'completed'])
   })
 
-  test('is taken over in time to finish when processes live for 12 s and every tenth call fails', () => {
+  test('is taken over and the job completes, even if processes only live 12 s and every tenth store call fails', () => {
     const { fleet, cluster, database } = withDatabase(({ jobs, work }) =>
       jobs.once('migration', work(5000)).catch(nothing),
     )
@@ -225,7 +225,7 @@ describe('a lease', () => {
     expect(kindsOf(fleet.events)).toContain('completed')
   })
 
-  test('aborts even the fifth attempt at a once job, because a later process may repeat it [slow]', () => {
+  test("lapses in an outage and aborts even a once job's fifth attempt, since a later process may rerun it [slow]", () => {
     const { fleet, outage } = withDatabase(({ jobs, work }) => jobs.once('migration', work(600_000)).catch(nothing))
     for (const host of 'abcde') fleet.start(host, alone)
     for (let i = 0; i < 4; i++) fleet.crash(fleet.untilNextCall().node)
@@ -276,7 +276,7 @@ describe('a lease', () => {
     expect(fleet.nowMs).toBeLessThan(3000)
   })
 
-  test("isn't polled while peers hear of renewals, and is taken over within 45 s of losing the machine [slow]", () => {
+  test("isn't polled by peers that hear of its renewals, and is taken over within 45 s if its machine is lost [slow]", () => {
     const { fleet, cluster, database } = withDatabase(({ jobs, work }) =>
       jobs.schedule('report', '2 0 * * * *', work(600_000)),
     )
@@ -292,7 +292,7 @@ describe('a lease', () => {
 })
 
 describe("an attempt that can't be repeated", () => {
-  test('keeps running during a total outage', () => {
+  test('keeps running while no process can reach the database', () => {
     const { fleet, cluster, outage, stored } = beforeRun('a', 30_000, { maxAttempts: 1 })
     fleet.untilNextCall()
     outage(25_000)
@@ -300,7 +300,7 @@ describe("an attempt that can't be repeated", () => {
     expect([kindsOf(fleet.events), stored().state]).toEqual([['started', 'completed'], 'completed'])
   })
 
-  test('overwrites an "interrupted" outcome when it succeeds, and resolves for its own caller', async () => {
+  test('overwrites an "interrupted" outcome if it succeeds, and once() resolves on the node that ran it', async () => {
     const { fleet, cluster, outage, stored } = withDatabase()
     const call = ({ jobs, work }: Member) => jobs.once('import', work(45_000), { maxAttempts: 1 }).catch(String)
     const ownResult = call(fleet.start('a'))
@@ -366,7 +366,7 @@ describe('when every process stops,', () => {
     expect([fleet.seconds, kindsOf(fleet.diagnostics)]).toEqual([[2, 8, 10], ['job-skipped']])
   })
 
-  test('once repeats killed work, remembers completed and failed work, and honors keepMs', async () => {
+  test('once() later repeats killed work, remembers completed and failed work, and honors keepMs', async () => {
     const { fleet, cluster } = withDatabase()
     const a = fleet.start('a')
     void Promise.allSettled([
@@ -395,7 +395,7 @@ describe('when every process stops,', () => {
     ])
   })
 
-  test('once makes a completion that it finds in the store durable before resolving', async () => {
+  test('once() doesn\'t resolve until a "completed" record that it finds in the store is durable', async () => {
     const { fleet, cluster, database, stored, onSave } = withDatabase()
     onSave('completed', 'not durable', () => cluster.pause('a'))
     void fleet.start('a').jobs.once('import', nothing)
@@ -406,7 +406,7 @@ describe('when every process stops,', () => {
   })
 })
 
-describe('a deploy that adds a store', () => {
+describe('when a deploy adds a store,', () => {
   const withOldProcess = (main?: (member: Member) => unknown) => {
     const parts = withDatabase(main)
     parts.fleet.storeFor = undefined
@@ -415,7 +415,7 @@ describe('a deploy that adds a store', () => {
     return { ...parts, old }
   }
 
-  test('copies finished records to the store, and once() waits for its record to be copied', async () => {
+  test('the new process copies finished records to the store, and once() waits for its record to be copied', async () => {
     const { fleet, cluster, stored, old } = withOldProcess()
     void old.jobs.once('running', old.work(60_000))
     await cluster.settle(Promise.all(['called', 'unknown'].map((name) => old.jobs.once(name, old.work()))))
@@ -425,7 +425,7 @@ describe('a deploy that adds a store', () => {
     expect([stored('once:unknown').state, stored('once:running'), fleet.calls.length]).toEqual(['completed', {}, 3])
   })
 
-  test('yields a run to an old process that claims it during a slow save, and repeats it after a crash', () => {
+  test('the new process yields a run that an old one claims during a slow save, and repeats it if the old one crashes', () => {
     const { fleet, cluster, old, onSave } = withOldProcess()
     const schedule = ({ jobs, work }: Member) => void jobs.schedule('report', '2 0 * * * *', work(60_000))
     schedule(fleet.start('new'))
@@ -437,7 +437,7 @@ describe('a deploy that adds a store', () => {
     expect(fleet.calls[1]).toMatchObject({ node: 'new', attempt: 2 })
   })
 
-  test('neither skips nor repeats a run, even if every process is then killed [slow]', async () => {
+  test('no run is skipped or repeated, even if every process is then killed [slow]', async () => {
     const { fleet, cluster, storeFor } = withDatabase(({ jobs, work }) =>
       jobs.schedule('report', '* * * * * *', work(300)),
     )
@@ -466,7 +466,7 @@ describe('a store is rejected', () => {
     expect(() => createJobs(gossip, { store: memoryStore(), file: 'jobs.json' })).toThrow('either "file" or "store"')
   })
 
-  test('if it proves to be the wrong one after an outage, and the node drains without claiming a run', () => {
+  test("if it turns out after an outage to differ from the peers' store, and the node drains without claiming a run", () => {
     const { fleet, cluster } = withDatabase()
     const other = new SimulatedDatabase(cluster.scheduler)
     other.fateOf = () => 'refused'

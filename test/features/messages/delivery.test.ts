@@ -31,7 +31,7 @@ describe('broadcasts are delayed but not lost by 30 s of disruption:', () => {
   })
 })
 
-test('a minute of messages with some always unacknowledged causes no loss or disconnect [slow]', async () => {
+test('a minute of steady traffic causes no loss or disconnect, even though some messages are always unacknowledged [slow]', async () => {
   const { cluster, a, b } = startThree({}, { link: { latencyMs: 100 } })
   const disconnected = jest.spyOn(cluster.gossip('a'), 'suspect')
   for (const i of numbers(600)) {
@@ -75,7 +75,7 @@ test.each([
   { namespaces: ['one', 'two'], withinMs: 9000 },
   { namespaces: ['one', undefined], withinMs: 5000 },
 ])(
-  'messages in $namespaces arrive within $withinMs ms if the port is blocked right after accepting [slow]',
+  'messages arrive within $withinMs ms if the port is blocked just after it accepts a connection ($namespaces) [slow]',
   ({ namespaces, withinMs }) => {
     // This latency pushes the handshake timeout above 10 s.
     const cluster = new SimulatedCluster({ seed: 7, link: { latencyMs: 300 } })
@@ -231,7 +231,7 @@ describe('queue limits', () => {
     expect([b.received.at(-1), receiver!.received]).toEqual([{ peer: a.name, count: 16 }, ['unharmed']])
   })
 
-  test('only a paused peer misses messages beyond an eighth of the limit, and it sees a gap in their place', () => {
+  test('a paused peer sees a gap once its queue exceeds an eighth of the limit, while a healthy peer gets everything', () => {
     const { cluster, a, b, c } = startThree({ maxUnackedBytes: 8 * 4096 })
     cluster.pause('b')
     a.send(b.name, 'unconfirmed')

@@ -33,7 +33,7 @@ test.each([1, 80, 300])(
   },
 )
 
-describe('a receiver that leaves before a new sender has reached it', () => {
+describe('if a receiver leaves before a new sender has connected to it,', () => {
   const leaveAfterBroadcast = (fault: (network: SimulatedCluster['network']) => void) => {
     const { cluster, b } = startThree()
     cluster.start('d')
@@ -50,13 +50,16 @@ describe('a receiver that leaves before a new sender has reached it', () => {
   const isBroadcaster = (cluster: SimulatedCluster, host: string, peer: string): boolean =>
     JSON.stringify(cluster.gossip(host).namespace('messages').value(peer, endpointKey)).includes('"broadcasts":null')
 
-  test.each(['drop', 'reject'] as const)('waits for the broadcast if its port is set to %s connections', (how) => {
-    const { received, leaveMs } = leaveAfterBroadcast((network) => network.blockInbound('b', how))
-    expect(received).toEqual([0])
-    expect(leaveMs).toBeLessThan(3000)
-  })
+  test.each(['drop', 'reject'] as const)(
+    'it waits for the pending broadcast, even if its port is set to %s connections',
+    (how) => {
+      const { received, leaveMs } = leaveAfterBroadcast((network) => network.blockInbound('b', how))
+      expect(received).toEqual([0])
+      expect(leaveMs).toBeLessThan(3000)
+    },
+  )
 
-  test("sees a gap after 5 s if the broadcast can't be delivered", () => {
+  test("it sees a gap after 5 s if the pending broadcast can't be delivered", () => {
     const { received, sender, leaveMs } = leaveAfterBroadcast((network) => {
       const { connections } = network.transportAt({ host: 'd', port: 7000 })!
       jest.spyOn(connections!, 'dial$').mockReturnValue(NEVER)
@@ -67,7 +70,7 @@ describe('a receiver that leaves before a new sender has reached it', () => {
   })
 })
 
-describe('a sender that starts while the receiver is paused', () => {
+describe('if a sender starts and broadcasts while the receiver is paused,', () => {
   const broadcastDuringPause = () => {
     const { cluster, b } = startThree()
     cluster.pause('b')
@@ -86,24 +89,24 @@ describe('a sender that starts while the receiver is paused', () => {
     return { cluster, d, resumeAfter }
   }
 
-  test('either delivers its broadcasts or reports how many were missed [slow]', () => {
+  test('the receiver gets either the broadcasts or a gap with their count [slow]', () => {
     const { d, resumeAfter } = broadcastDuringPause()
     expect([numbers(3), [{ peer: d.name, count: 3 }]]).toContainEqual(resumeAfter(1000))
   })
 
-  test('reports how many broadcasts were missed when it leaves [slow]', () => {
+  test('the receiver sees a gap with the exact count if the sender leaves [slow]', () => {
     const { cluster, d, resumeAfter } = broadcastDuringPause()
     cluster.leave('d')
     expect(resumeAfter(5000)).toEqual([{ peer: d.name, count: 3 }])
   })
 
-  test('causes a gap with an unknown count if it crashes', () => {
+  test('the receiver sees a gap with an unknown count if the sender crashes', () => {
     const { cluster, d, resumeAfter } = broadcastDuringPause()
     cluster.crash('d')
     expect(resumeAfter(5000)).toEqual([possibleGap(d.name)])
   })
 
-  test("causes a gap with an unknown peer if it's forgotten before the receiver resumes [slow]", () => {
+  test('the receiver sees a gap from an unknown peer if the sender has left and been forgotten [slow]', () => {
     const { cluster, resumeAfter } = broadcastDuringPause()
     cluster.leave('d')
     expect(resumeAfter(70_000)).toEqual([possibleGap(undefined)])
@@ -135,7 +138,7 @@ test("a sender that called close() before the receiver started doesn't cause a g
   expect([d.received, d.diagnostics]).toEqual([[], []])
 })
 
-test('a gap is still reported if the sender reopens and closes its messages in the meantime [slow]', () => {
+test('a gap is still reported if the sender closes, reopens and closes messaging before the receiver learns of it [slow]', () => {
   const { cluster, a, b } = startThree()
   cluster.network.partition(['b'])
   cluster.advanceBy(8000)

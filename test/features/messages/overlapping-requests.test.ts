@@ -54,7 +54,7 @@ describe('under a constant flow of overlapping requests,', () => {
     ['other work', 'a', false],
     ['other work', 'b', false],
     ['a handover', 'a', true],
-  ])("none are rejected while %s is delaying node %s's leave", (_, host, isHandover) => {
+  ])("no request is rejected while %s is delaying node %s's leave", (_, host, isHandover) => {
     const { cluster, seen, after$ } = busy()
     cluster.gossip(host).delayLeave('upload', after$(2000), { isHandover })
     cluster.leave(host)
@@ -71,7 +71,7 @@ describe('under a constant flow of overlapping requests,', () => {
     expect(responses).toEqual([seen.accepted])
   })
 
-  test('a caller can leave once its hung server is declared failed', () => {
+  test('a caller whose server hangs can leave after the server is declared failed', () => {
     const { cluster, leave } = busy()
     cluster.pause('b')
     expect(leave('a')).toBeLessThan(12_000)

@@ -34,10 +34,10 @@ const costOf = (size: number, ms: number, act: (nodes: ReturnType<typeof startQu
   return Math.round(inputsOf(act) - inputsOf(() => undefined))
 }
 
-describe('a slow link', () => {
+describe('on a slow link,', () => {
   const text = 'x'.repeat(600_000)
 
-  test('delivers a message that takes a minute to send, without reconnecting', () => {
+  test('a message that takes a minute to send arrives without a reconnect', () => {
     const { cluster, a, b } = startThree()
     cluster.network.setLink('a', 'b', { bytesPerSecond: 10_000 })
     const dials = watchDials(cluster)
@@ -46,7 +46,7 @@ describe('a slow link', () => {
     expect([b.received.length, a.lost, a.diagnostics, dials()]).toEqual([1, [], [], 0])
   })
 
-  test('to a relay also delivers a large message [slow]', () => {
+  test('a large message also arrives through a relay [slow]', () => {
     const { cluster, a, b } = startThree()
     cluster.network.cut('a', 'b')
     a.send(b.name, 'x', 'first')
@@ -57,7 +57,7 @@ describe('a slow link', () => {
     expect([b.received.length, a.lost]).toEqual([2, []])
   })
 
-  test("is replaced by a relay if it's cut in the middle of a message", () => {
+  test('the sender switches to a relay if the link is cut in the middle of a message', () => {
     const { cluster, a, b } = startThree()
     cluster.network.setLink('a', 'b', { bytesPerSecond: 10_000 })
     a.send(b.name, 'x', text)
@@ -68,8 +68,8 @@ describe('a slow link', () => {
   })
 })
 
-describe('a slow dial', () => {
-  test('to a busy peer triggers one probe, but no search for a relay', () => {
+describe('when a dial is slow,', () => {
+  test("the sender probes the busy peer once, but doesn't look for a relay", () => {
     const { cluster, first, second } = startQuiet(3)
     const dials = watchDials(cluster)
     const suspect = jest.spyOn(cluster.gossip('n0'), 'suspect')
@@ -81,7 +81,7 @@ describe('a slow dial', () => {
     expect([second.received, dials(), suspect.mock.calls.length]).toEqual([[1], 1, 1])
   })
 
-  test("isn't retried when the whole machine is busy", () => {
+  test("the sender doesn't redial if all nodes were paused at the same time", () => {
     const { cluster, first, second } = startQuiet(3)
     const dials = watchDials(cluster)
     first.send(second.name, 'x', 1)

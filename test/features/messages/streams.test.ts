@@ -143,7 +143,7 @@ const silenceConnectionsOf = (cluster: Three['cluster'], host: string) => {
   return link
 }
 
-test("an idle stream stays open, but errors with UNAVAILABLE if its live source's replies stop arriving [slow]", () => {
+test('an idle stream stays open, but errors with UNAVAILABLE if a live peer stops answering liveness checks [slow]', () => {
   const { cluster, a } = startThree()
   const link = silenceConnectionsOf(cluster, 'd')
   const d = attach(cluster, 'd')

@@ -22,7 +22,7 @@ const idsThat = (kind: 'joined' | 'left', presence: Presence): string[] =>
   )
 
 describe.each([1, 2, 3])(
-  'a peer that recovers within graceMs while its writes saturate its links (seed %i)',
+  'if a failed peer recovers within graceMs while its writes saturate its links (seed %i),',
   (seed) => {
     const start = () => {
       const cluster = new SimulatedCluster({ seed, link: { bytesPerSecond: 100_000, latencyMs: 2 } })
@@ -48,7 +48,7 @@ describe.each([1, 2, 3])(
       return { cluster, bob, load, left, runUntilStatus }
     }
 
-    test('keeps its users listed until it removes one itself', () => {
+    test('its users stay listed until the peer removes one', () => {
       const { cluster, bob, load, left } = start()
       cluster.advanceBy(graceMs + 2000)
       expect(left).toEqual([])
@@ -58,7 +58,7 @@ describe.each([1, 2, 3])(
       expect(left).toEqual(['bob'])
     })
 
-    test('gives its users a fresh grace period if it fails again', () => {
+    test('its users get a fresh grace period if it fails again', () => {
       const { cluster, left, runUntilStatus } = start()
       cluster.crash('busy')
       runUntilStatus('failed')
@@ -71,13 +71,13 @@ describe.each([1, 2, 3])(
 )
 
 // A short `tombstoneGraceMs` simulates a ten-minute absence.
-describe('a node that stops waiting to resync with a busy peer', () => {
+describe('when a resync with a busy peer is slow, the node', () => {
   const isolateReader = (cluster: SimulatedCluster): void => {
     cluster.network.partition(['reader'])
     cluster.resetConnections('reader')
   }
 
-  test("doesn't bring back users who left while it was away", () => {
+  test("doesn't bring back users who left while it was partitioned", () => {
     const cluster = new SimulatedCluster({ seed: 3, options: { tuning: { tombstoneGraceMs: 5000 } } })
     const [, busy, reader] = cluster.startMany(['seed', 'busy', 'reader'])
     const atBusy = createPresence(busy, { graceMs })
@@ -98,7 +98,7 @@ describe('a node that stops waiting to resync with a busy peer', () => {
     expect([joined, idsOf(atReader.list('room'))]).toEqual([['ada'], ['ada']])
   })
 
-  test.each([2, 4, 5])("eventually lists users that a second resync hadn't reached yet (seed %i)", (seed) => {
+  test.each([2, 4, 5])("eventually lists the peer's users, even if it has to resync twice (seed %i)", (seed) => {
     const cluster = new SimulatedCluster({ seed, options: { tuning: { tombstoneGraceMs: 8000 } } })
     const [busy, reader] = cluster.startMany(['busy', 'reader'])
     const atBusy = createPresence(busy, { graceMs })

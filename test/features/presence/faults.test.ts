@@ -29,7 +29,7 @@ const announcements = (presence: Presence): string[] => {
   return told
 }
 
-describe.each([1, 2, 3])("users who have already left aren't announced (seed %i)", (seed) => {
+describe.each([1, 2, 3])("users who have already left aren't announced as joining (seed %i)", (seed) => {
   test('after a partition heals [slow]', () => {
     const { cluster, a, c } = startThree({}, seed)
     const gone = trackMany(c, 300)
@@ -110,7 +110,7 @@ test("ready() waits for a silent peer until it's declared failed, and rejects af
   await expect(early.ready()).rejects.toThrow(LifecycleError)
 })
 
-test('a peer with too many entries only delays list$ until its lag is reported [slow]', () => {
+test('a peer with too many entries delays list$, but only until its replication lag is reported [slow]', () => {
   const { cluster, b, c } = startThree()
   b.track('room', 'ada', {})
   trackMany(c, 50)
@@ -143,7 +143,7 @@ describe('a new node lists the entries of a peer whose port is blocked', () => {
   })
 })
 
-test("a peer that's unreachable in both directions only delays list$ until its lag is reported [slow]", () => {
+test("a peer that's unreachable in both directions delays list$, but only until its replication lag is reported [slow]", () => {
   const { cluster, b, c } = startThree()
   b.track('room', 'ada', {})
   c.track('room', 'bob', {})
@@ -169,7 +169,7 @@ test("an observer lists the members' entries", () => {
   expect(observer.list('room').size).toBe(0)
 })
 
-test("a large peer's entries leave and rejoin 1,000 per turn, and list$ only emits the result [slow]", () => {
+test("a peer's 2,500 entries leave and rejoin at 1,000 per event loop turn, and list$ skips the partial lists [slow]", () => {
   const { cluster, a, c } = startThree()
   trackMany(c, 2500)
   cluster.advanceBy(3000)
@@ -239,7 +239,7 @@ describe('with graceMs,', () => {
     expect(c.list('lobby').has('eve')).toBe(false)
   })
 
-  test('an unsubscribed entry leaves after the grace period, even on a node that starts during it', () => {
+  test('an unsubscribed entry is removed when its grace period ends, even on a node that started in the meantime', () => {
     const { cluster, a, c } = startThree(grace)
     c.track('room', 'ada', {}).unsubscribe()
     cluster.advanceBy(2000)

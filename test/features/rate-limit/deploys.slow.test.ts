@@ -169,7 +169,7 @@ describe('counter placement', () => {
     expect(await hitAll('a')).toEqual([2])
   })
 
-  test("falls back to an unready process if the last ready one leaves, and to a draining one if it's alone", async () => {
+  test('falls back to an unready process if the last ready one drains, and to a draining one if no other is left', async () => {
     const { deployment, cluster, hitAll } = setUp()
     deployment.start('a')
     cluster.prepare('b').delayReady('the application', NEVER)
@@ -241,7 +241,7 @@ describe('counter placement', () => {
   })
 })
 
-test("flooding a client's slot with keys doesn't lift its limit, even if every counter then moves", async () => {
+test('keeps a client blocked after a flood of other keys, even if a deploy then moves every counter', async () => {
   const limited = new LimitedCluster('express', { limit: 5, windowMs: 3_600_000 }, 1)
   const neighbors = Array.from({ length: 20_000 }, (_, i) => `u${i}`).filter((key) => slotOf(key) === slotOf('ben'))
   for (const key of neighbors) await limited.send('a', key)

@@ -22,7 +22,7 @@ describe.each(kinds)('the %s store', (kind) => {
     expect(Math.max(...limited.requests.slice(keys.length).map(({ waitedMs }) => waitedMs))).toBe(10)
   })
 
-  test('only delays requests on an isolated node until the first ones time out [slow]', async () => {
+  test('stops delaying requests on an isolated node after the first ones time out [slow]', async () => {
     const limited = new LimitedCluster(kind, ten)
     limited.cluster.network.partition(['a'], ['b', 'c'])
     for (let i = 0; i < 300; i++) await limited.send('a', `client-${i}`, 100)
@@ -81,17 +81,20 @@ describe.each(kinds)('the %s store', (kind) => {
     expect(lastHits(limited)).toEqual([5])
   })
 
-  test.each([0, 2500])('warns when an owner answers on its own %i ms after being isolated [slow]', async (afterMs) => {
-    const limited = new LimitedCluster(kind, ten)
-    await sendAll(limited, 'a', 1000)
-    await sendAll(limited, 'a', 1000)
-    // Pick a key that this node owns. It needs no round trip, so its requests can't time out.
-    const { key } = limited.requests.find(({ waitedMs }) => waitedMs < 5)!
-    limited.cluster.network.partition(['a'], ['b', 'c'])
-    await limited.send('', '', afterMs)
-    await limited.send('a', key, 3500)
-    expect(limited.reports).toEqual(['rate-limit-local'])
-  })
+  test.each([0, 2500])(
+    'warns if an isolated owner answers a request %i ms after being cut off from its peers [slow]',
+    async (afterMs) => {
+      const limited = new LimitedCluster(kind, ten)
+      await sendAll(limited, 'a', 1000)
+      await sendAll(limited, 'a', 1000)
+      // Pick a key that this node owns. It needs no round trip, so its requests can't time out.
+      const { key } = limited.requests.find(({ waitedMs }) => waitedMs < 5)!
+      limited.cluster.network.partition(['a'], ['b', 'c'])
+      await limited.send('', '', afterMs)
+      await limited.send('a', key, 3500)
+      expect(limited.reports).toEqual(['rate-limit-local'])
+    },
+  )
 
   test("doesn't use the stale count of an owner that was replaced while paused [slow]", async () => {
     const limited = new LimitedCluster(kind, ten)

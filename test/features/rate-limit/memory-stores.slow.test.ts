@@ -63,7 +63,8 @@ describe('the @nestjs/throttler storage', () => {
       for (const pauseMs of pauses) {
         cluster.advanceBy(pauseMs)
         const expected = await memory.increment(...call)
-        // When the client isn't blocked, the memory storage returns minus the time since 1970, which the guard ignores.
+        // When the client isn't blocked, the memory storage returns a large negative `timeToBlockExpire`, which the
+        // guard ignores.
         const timeToBlockExpire = expected.isBlocked ? expected.timeToBlockExpire : 0
         expect(await settle(storage.increment(...call))).toEqual({ ...expected, timeToBlockExpire })
       }

@@ -125,7 +125,7 @@ describe('counter replication', () => {
     expect(p.replicate.mock.lastCall?.[0][0]?.counter).toMatch(/,2$/)
   })
 
-  test("forwards a copy once, and again if a new store takes the peer's place", async () => {
+  test('forwards a duplicate copy only once, but resends it if the peer registers a new store', async () => {
     const { cluster, p, q, remote } = await startWithPeers()
     for (let i = 0; i < 2; i++) {
       await q.ask('replicate', [copyOf(remote, 5)])
@@ -161,7 +161,7 @@ describe('counter replication', () => {
     expect([p.replicate.mock.calls.flat(2).length, warnings]).toEqual([2000, []])
   })
 
-  test('delays leave() for 5 s without an acknowledgement, and tells senders that the process is leaving', async () => {
+  test('delays leave() for 5 s if no staying peer acknowledges, and tells senders that the process is leaving', async () => {
     const { cluster, gossip, p, own, hit, warnings } = await startWithPeers()
     p.replicate.mockReturnValue({ isLeaving: true })
     await hit(own)

@@ -55,7 +55,7 @@ export const startWithPeers = async (options: RateLimitOptions = {}) => {
   cluster.advanceBy(1000)
 
   const names = cluster.names.map((host) => cluster.gossip(host).name)
-  /** Finds a client whose slot ranks these hosts as its top candidates, in order. */
+  /** Finds a client whose slot has these hosts as its top-ranked candidates, in order. */
   const clientOf = (hosts: string): string => {
     const wanted = Array.from(hosts, (host) => cluster.gossip(host).name)
     for (let i = 0; ; i++) {

@@ -102,7 +102,7 @@ test("additional idle maps on a node don't schedule additional timers", () => {
 test.each([
   ['one pull if no bucket differs', 0, 1],
   ['eight parallel pulls if all buckets differ', 1, 8],
-])('copying a whole map takes %s', (_, hashByte, pulls) => {
+])('a new replica copies the map with %s', (_, hashByte, pulls) => {
   const deployment = new MapDeployment()
   const seed = deployment.cluster.start('seed')
   const messages = createMessages(seed, { namespace: 'map:flags' })
@@ -115,7 +115,7 @@ test.each([
   expect(pull).toHaveBeenCalledTimes(pulls)
 })
 
-describe("on a link that's too slow for the usual request timeout", () => {
+describe("on a link that's too slow for the usual request timeout,", () => {
   test('a writer pushes its entries only once and gets them acknowledged', async () => {
     const deployment = new MapDeployment()
     const { cluster } = deployment
@@ -127,7 +127,7 @@ describe("on a link that's too slow for the usual request timeout", () => {
     expect(push$).toHaveBeenCalledTimes(1)
   })
 
-  test('every job runs and sends its claim only once [slow]', () => {
+  test('every job still runs, and each claim is sent only once [slow]', () => {
     const cluster = new SimulatedCluster()
     const jobs = createJobs(cluster.start('a'))
     createJobs(cluster.start('b'))
@@ -176,7 +176,7 @@ test('a new replica resumes copying the map where it left off after a pause [slo
   expect(put.mock.calls.length).toBeLessThan(1.5 * size)
 })
 
-test("two replicas that resume from a pause don't assume that the other is up to date", async () => {
+test("two replicas that resume from a pause together don't assume that each other's copy is up to date", async () => {
   const deployment = new MapDeployment()
   const { cluster } = deployment
   cluster.start('seed')

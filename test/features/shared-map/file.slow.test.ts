@@ -213,7 +213,7 @@ describe('a shared map with a file', () => {
 describe('a shared map with a file, in a real process,', () => {
   const writer = (): string[] => [...sourceFlags, join(__dirname, 'fixtures/writer.ts'), fileOf('a').file]
 
-  it('keeps the file intact and every confirmed write after a SIGKILL during a save', async () => {
+  it('stays intact and keeps every confirmed write if the process gets a SIGKILL during a save', async () => {
     let safe = 0
     for (let kills = 0; kills < 5; kills++) {
       const { child, exited } = startNode(writer(), { stdio: ['ignore', 'pipe', 'inherit'] })

@@ -50,7 +50,7 @@ describe("a value with a TTL that's set while a replica is paused", () => {
   })
 })
 
-it('a value set after a pause keeps its full TTL despite a slow writer clock and an unfinished catch-up', () => {
+it("a value set while a replica is catching up after a pause keeps its full TTL, even if the writer's clock is behind", () => {
   const deployment = new MapDeployment({ options: { pauseToleranceMs: 30_000 } })
   const { cluster } = deployment
   const writer = deployment.join('writer', {}, { clockOffsetMs: -30_000 })

@@ -37,8 +37,8 @@ const atExpiry = <T>(flags: SharedMap, act: () => T): T => {
   return results[0]!
 }
 
-describe('a shared map subscription', () => {
-  it('made inside a subscriber starts with the current state and gets only later changes', () => {
+describe('shared map streams:', () => {
+  it('a subscription made inside another subscriber starts with the current state and gets only later changes', () => {
     const a = deployment.join('a')
     let seen: ReturnType<typeof follow> | undefined
     a.entries$.subscribe()
@@ -52,7 +52,7 @@ describe('a shared map subscription', () => {
     expect(seen).toEqual({ value$: [3, 4], entries$: [3, 4], changes$: [{ kind: 'set', value: 4, previous: 3 }] })
   })
 
-  it('to entries$ made inside a subscriber sees the triggering change, even if entries$ is already in use', () => {
+  it('subscribing to entries$ inside another subscriber shows the triggering change, even if entries$ is already in use', () => {
     const a = deployment.join('a')
     a.entries$.subscribe()
     const load$ = a.entries$.pipe(take(1))
@@ -66,7 +66,7 @@ describe('a shared map subscription', () => {
     expect(loaded.map((all) => all.get('x'))).toEqual([1, 2])
   })
 
-  it('that writes from its first callback gets that write after the callback returns', () => {
+  it('a subscriber that writes from its first callback gets that write after the callback returns', () => {
     const a = deployment.join('a')
     const seen: unknown[] = []
     a.value$('x').subscribe((value) => {
@@ -77,8 +77,8 @@ describe('a shared map subscription', () => {
   })
 })
 
-describe.each([0, 1500])('in a map with %i other keys', (keyCount) => {
-  it('withLatestFrom sees the same change on both streams, whichever two are combined', () => {
+describe.each([0, 1500])('in a map with %i other keys,', (keyCount) => {
+  it('withLatestFrom sees the same change on both streams, whichever two map streams are combined', () => {
     const a = deployment.join('a')
     for (let i = 0; i < keyCount; i++) a.set(`k${i}`, 0)
     const states: Observable<unknown>[] = [a.value$('x'), a.entries$.pipe(map((all) => all.get('x')))]

@@ -106,7 +106,7 @@ describe('expired values', () => {
   }
 
   it.each([50, 3000, 5000])(
-    'of %i bytes count toward maxMapBytes for an hour, even with a deploy every 20 minutes',
+    'count toward maxMapBytes for an hour, even with a deploy every 20 minutes (%i bytes each)',
     async (valueBytes) => {
       let maps = ['a0', 'b0'].map((host) => joinWith(host, limit))
       const room = fill(maps[0]!, 'a', valueBytes)
@@ -123,7 +123,7 @@ describe('expired values', () => {
     },
   )
 
-  it('that are loaded from a file an hour later no longer count toward maxMapBytes once the map is ready', async () => {
+  it("don't count toward maxMapBytes if they're loaded from a file an hour later", async () => {
     const folder = mkdtempSync(join(tmpdir(), 'shared-map-'))
     const options = { ...limit, file: join(folder, 'map.json') }
     const first = joinWith('a', options)
@@ -137,7 +137,7 @@ describe('expired values', () => {
     rmSync(folder, { recursive: true })
   })
 
-  it("that are past the horizon don't free up space a second time when they're overwritten", () => {
+  it("don't free up their space a second time if they're overwritten an hour later", () => {
     const map = joinWith('a', limit)
     map.set('old', 'x'.repeat(3000), { ttlMs: 1000 })
     skipMinutes(62)

@@ -114,8 +114,8 @@ describe.each(drivers)('PostgreSQL failover with the %s driver', (driver) => {
     expect(starts.toSorted()).toEqual([...names].sort())
   })
 
-  describe('after a primary restart exposes a save that the standby lacks', () => {
-    test('confirms the write only once the new primary has it', async () => {
+  describe('if a primary restart exposes a save that the standby lacks,', () => {
+    test("the node doesn't confirm the write until the new primary has it", async () => {
       const node = await startNode(driver)
       await node.write('first')
       const { reaction, result } = await revealUnreplicatedSave(() => node.write('second'))
@@ -124,7 +124,7 @@ describe.each(drivers)('PostgreSQL failover with the %s driver', (driver) => {
       expect([reaction, (await replaceNodes(driver)).keys()]).toEqual(['saves again', ['first', 'second']])
     })
 
-    test('starts the job once, and only after the new primary has its claim', async () => {
+    test('the node starts the job once, and not until the new primary has its claim', async () => {
       const node = await startNode(driver)
       await node.runOnce('first')
       const { reaction, result } = await revealUnreplicatedSave(() => node.runOnce('second'))

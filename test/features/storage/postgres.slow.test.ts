@@ -217,7 +217,7 @@ describe('PostgreSQL reads only a few pages per row in load and save', () => {
   const pagesPerRow = async (call: (store: Store) => unknown): Promise<number> =>
     pagesOf(await planOf(call)) / batchSize
 
-  test.each(['analyzed', 'new'])('when the row type is %s', async (type) => {
+  test.each(['analyzed', 'new'])('when the rows\' type is "%s"', async (type) => {
     const store = postgresStore(poolOfGuide('pg', server.connectionString))
     await store.setUp()
     await admin.query('ALTER TABLE grapevine.rows SET (autovacuum_enabled = false)')

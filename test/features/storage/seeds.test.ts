@@ -20,7 +20,7 @@ test.each<Fate | undefined>([undefined, 'reply lost', 'resent', 'not durable'])(
   },
 )
 
-test('a node bootstraps immediately on an empty store, after restarting in place, and after all members left', async () => {
+test('a node bootstraps immediately if the store is empty, if it restarts as the sole member, or if all members have left', async () => {
   const shop = new SeededCluster()
   await shop.cluster.settle(shop.start('a').namespace('test').membersKnown$, 100)
   shop.cluster.crash('a')
@@ -77,7 +77,7 @@ describe("a node joins members that don't accept inbound connections", () => {
   })
 
   test.each(['drop', 'reject'] as const)(
-    'because of a firewall %s rule, and receives their large values [slow]',
+    'because of a firewall "%s" rule, and receives their large values [slow]',
     async (how) => {
       const shop = await new SeededCluster(1, 80).form(['closed'])
       const keys = hostsOf('key', 20)
@@ -101,7 +101,7 @@ describe("a node joins members that don't accept inbound connections", () => {
     }
   })
 
-  test('through an unlisted member, if its own port is blocked too [slow]', async () => {
+  test("through a member that isn't on the seed list, if the node's own port is blocked too [slow]", async () => {
     const shop = await new SeededCluster().form(hostsOf('a', 6))
     for (const host of [...shop.listedHosts, 'late']) shop.cluster.network.blockInbound(host)
     await shop.joinAll(['late'], 35_000)
@@ -121,7 +121,7 @@ test("a killed node's seed entry expires even if its successors each live only 1
   expect(shop.founders).toEqual(['old', 'second'])
 })
 
-test("40 waiting nodes cap the seed list at 32 entries and don't make an entry expire early [slow]", async () => {
+test('with 40 nodes waiting to join, the seed list is capped at 32 entries and no entry expires early [slow]', async () => {
   const shop = await new SeededCluster().form(['old'])
   shop.crash('old')
   for (const host of hostsOf('new', 40)) shop.start(host)
@@ -243,11 +243,11 @@ test('passing a pool as a store, or a store as seeds, throws an error that sugge
   expect(() => createGossip({ cluster: 'shop', seeds: memoryStore() as never })).toThrow('storeSeeds(store)')
 })
 
-describe.each([1, 2, 3])('eight nodes using storeSeeds (random seed %i) [slow]', (seed) => {
+describe.each([1, 2, 3])('with eight nodes using storeSeeds (random seed %i) [slow],', (seed) => {
   const setUp = () => new SeededCluster(seed).form(hostsOf('a', 8))
 
   test.each(['leave', 'crash', 'restart', 'lose their machines', 'leave during an outage'])(
-    'remain one cluster if all listed members %s while new nodes start',
+    "the cluster doesn't split if all members on the seed list %s while new nodes start",
     async (fault) => {
       const shop = await setUp()
       const listed = shop.listedHosts
@@ -264,7 +264,7 @@ describe.each([1, 2, 3])('eight nodes using storeSeeds (random seed %i) [slow]',
   )
 
   test.each(['a', 'b'])(
-    'are replaced within 20 s by nodes on the "%s" hosts after all machines are lost',
+    'new nodes form a cluster within 20 s after all machines are lost (host prefix: %s)',
     async (prefix) => {
       const shop = await setUp()
       for (const host of shop.cluster.names) shop.cluster.switchOff(`machine-${host}`)
@@ -275,7 +275,7 @@ describe.each([1, 2, 3])('eight nodes using storeSeeds (random seed %i) [slow]',
     },
   )
 
-  test('merge with a cluster that formed while they were cut off, and list five members again', async () => {
+  test('the cluster merges with one that formed while it was cut off, and the seed list returns to five entries', async () => {
     const shop = await setUp()
     shop.cluster.network.partition(shop.cluster.names)
     shop.database.fateOf = ({ host }) => (host.startsWith('a') ? 'refused' : undefined)
@@ -290,7 +290,7 @@ describe.each([1, 2, 3])('eight nodes using storeSeeds (random seed %i) [slow]',
     expect(shop.listedHosts).toHaveLength(5)
   })
 
-  test('keep their membership during a database outage, while a new node waits to join', async () => {
+  test("membership doesn't change during a database outage, and a new node waits to join", async () => {
     const shop = await setUp()
     const events = jest.fn()
     for (const host of shop.cluster.names) shop.cluster.gossip(host).membership$.subscribe(events)

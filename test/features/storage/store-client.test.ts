@@ -107,7 +107,7 @@ describe('a store that belongs to a cluster', () => {
   beforeEach(() => setIdentity(golden))
 
   test.each([{}, { shareWith: 'other' }, { adoptFrom: 'other' }])(
-    'rejects a different cluster that has the options %j',
+    'rejects a client from a different cluster (options: %j)',
     async (options) => {
       const client = clientOf('staging', options)
       expect(await resultOf(client.save$('notes', [write]))).toMatchObject({ kind: 'store-failed' })
@@ -116,13 +116,13 @@ describe('a store that belongs to a cluster', () => {
     },
   )
 
-  test('accepts that cluster, and one that names it in shareWith, without writing anything', async () => {
+  test('accepts clients from that cluster, and from one that names it in shareWith, without writing anything', async () => {
     database.fateOf = ({ method }) => (method === 'save' ? 'refused' : undefined)
     expect(await verdictOf(clientOf('batch', { shareWith: 'production' }))).toBe(golden.storeId)
     expect(await verdictOf(clientOf('production'))).toBe(golden.storeId)
   })
 
-  test('gets a new id only once when another cluster takes it over with adoptFrom', async () => {
+  test('gets a new id when another cluster adopts it with adoptFrom, and keeps that id afterwards', async () => {
     const storeId = await verdictOf(clientOf('staging', { adoptFrom: 'production' }))
     expect(storeId).not.toBe(golden.storeId)
     expect(await verdictOf(clientOf('staging', { adoptFrom: 'production' }))).toBe(storeId)

@@ -103,7 +103,7 @@ describe('isWithinDepth', () => {
     [{ a: { b: 1 } }, 2, true],
     [[1, [2, [3]]], 3, true],
     [[1, [2, [3]]], 2, false],
-  ])('given %j and a maximum depth of %i returns %p', (value, depth, within) => {
+  ])('given %j and a maximum depth of %i, returns %p', (value, depth, within) => {
     expect(isWithinDepth(value, depth)).toBe(within)
   })
 
