@@ -495,7 +495,7 @@ describe('a store is rejected', () => {
   })
 })
 
-test('processes with different stores that meet later report that, and share no record [slow]', async () => {
+test("if processes with different stores meet, they report store-mismatch and don't share job records [slow]", async () => {
   const fleet = new JobFleet(nothing)
   const { cluster } = fleet
   fleet.storeFor = () => memoryStore()
