@@ -101,7 +101,7 @@ test('FeedQueue runs up to 20 ms of snapshots per second immediately, and defers
   expect(turns).toEqual(['s'])
 })
 
-test('while a client connects on every turn, FeedQueue alternates between yielding and working for 50 ms', async () => {
+test('if a client connects on every turn, FeedQueue alternates between yielding and working for 50 ms', async () => {
   const { queue, turns, hooks, tasks, block, advanceBy } = start()
   const waiting = tasks(13, 's', 20)
   const accept = (): void => {

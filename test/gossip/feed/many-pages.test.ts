@@ -78,7 +78,7 @@ describe('a feed for a busy presence topic', () => {
   })
 
   test.each(['a presence instance', 'a wrapper with its own lists'])(
-    'filters the first 32 changes of a burst immediately and defers the rest, given %s',
+    'filters only the first 32 changes of a burst immediately, if "from" is %s',
     (source) => {
       const { cluster, gossip, presence } = startServer()
       const list = (topic: string) => {
@@ -192,7 +192,7 @@ test.each([
   { waitedMs: 20_000, snapshotMs: 30_000, snapshotSize: 0, isWhole: false },
   { waitedMs: 65_000, snapshotMs: 30_000, snapshotSize: 0, isWhole: false },
   { waitedMs: 65_001, snapshotMs: 30_000, snapshotSize: 0, isWhole: true },
-])("Backlog resends the whole map only if 1,001 changed keys are late and outnumber the snapshot's: %j", (row) => {
+])('Backlog resends a whole map only if its changes are too old and too many: %j', (row) => {
   const now = { monotonicMs: 0, wallMs: 0 }
   const backlog = new Backlog(
     () => now,

@@ -39,31 +39,31 @@ const startOn = async (addresses: readonly string[], peerHost = '192.168.1.1') =
   }
 }
 
-test("a node doesn't move to Docker's bridge during an outage, even if Docker started after it", async () => {
+test("a node doesn't advertise Docker's bridge during an outage, even if the bridge appeared after the node started", async () => {
   const hostAfter = await startOn([original])
   expect(await hostAfter([original, bridge], original)).toBe(original)
   expect(await hostAfter([bridge])).toBe(original)
 })
 
-test('a node on a machine with a Docker bridge moves to a new address once the route to its peer uses it', async () => {
+test('on a machine with a Docker bridge, a node advertises a new address only once the route to its peer uses it', async () => {
   const hostAfter = await startOn([original, bridge])
   expect(await hostAfter([renewed, bridge])).toBe(original)
   expect(await hostAfter([renewed, bridge], renewed)).toBe(renewed)
 })
 
-test('a node that followed the default route to another address moves back when the route does', async () => {
+test('after a failover to another address, a node switches back once the route to its peer uses the original again', async () => {
   const hostAfter = await startOn([original, publicIp])
   expect(await hostAfter([publicIp], publicIp)).toBe(publicIp)
   expect(await hostAfter([original, publicIp], publicIp)).toBe(publicIp)
   expect(await hostAfter([original, publicIp], original)).toBe(original)
 })
 
-test('a node with several other addresses keeps its advertised address during an outage', async () => {
+test("if a node's address disappears and several existing ones remain, the node keeps advertising the old one", async () => {
   const hostAfter = await startOn([original, publicIp, bridge])
   expect(await hostAfter([publicIp, bridge], publicIp)).toBe(original)
 })
 
-test('a node with several other addresses moves back to one that it advertised before', async () => {
+test('on a machine with several addresses, a node switches back to an earlier one once the route to its peer uses it', async () => {
   const hostAfter = await startOn([original, bridge])
   expect(await hostAfter([renewed, bridge], renewed)).toBe(renewed)
   expect(await hostAfter([original, renewed, bridge], renewed)).toBe(renewed)
@@ -71,22 +71,22 @@ test('a node with several other addresses moves back to one that it advertised b
   expect(await hostAfter([original, bridge], original)).toBe(original)
 })
 
-test('a node keeps its original address while the machine has it, regardless of the route', async () => {
+test('a node keeps advertising its original address while the machine has it, even if the route changes', async () => {
   const hostAfter = await startOn([original])
   expect(await hostAfter([original, renewed], renewed)).toBe(original)
 })
 
-test('a node whose peers advertise host names moves to the only remaining address', async () => {
+test('if its peers advertise host names, a node that loses its address switches to the only one left', async () => {
   const hostAfter = await startOn([original, renewed], 'peer.internal')
   expect(await hostAfter([renewed])).toBe(renewed)
 })
 
-test('a node whose only peer is on the same machine moves to the only remaining address', async () => {
+test('if its only peer is on the same machine, a node that loses its address switches to the only one left', async () => {
   const hostAfter = await startOn([original, bridge], original)
   expect(await hostAfter([bridge])).toBe(bridge)
 })
 
-test("a node doesn't move to an address with a different IP version", async () => {
+test("a node that loses its IPv4 address doesn't switch to an IPv6 one", async () => {
   const hostAfter = await startOn([original])
   expect(await hostAfter(['fd12::7'], 'fd12::7')).toBe(original)
 })

@@ -49,7 +49,7 @@ test.each([
   ['no name', []],
   ['c, d', ['c', 'd']],
 ])(
-  'a sender is rejected if its certificate lists %s instead of its own, even if "admit" accepts it',
+  'a sender is rejected if its certificate doesn\'t list its name (found: %s), even if "admit" accepts it',
   (issuedFor, names) => {
     const refusal = {
       reason: 'certificate',

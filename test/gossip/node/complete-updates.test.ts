@@ -27,7 +27,7 @@ describe('updates$ initial values', () => {
   })
 
   test.each(['b', 'c'])(
-    'include the values that c receives while joining, but not later ones (seed node %s)',
+    'include values that a restarted node c receives while joining, but not later ones (seed: %s)',
     (seed) => {
       const cluster = new SimulatedCluster()
       const [b] = cluster.startMany(['b', 'c'], { seeds: [seed] })
@@ -54,7 +54,7 @@ describe('updates$ initial values', () => {
     expect(subscriptions[0]).toEqual(['next job'])
   })
 
-  test("are followed by an expiry that the subscriber's own call triggers while it receives them", () => {
+  test('are followed by "expired" if the subscriber\'s own write makes the node notice an overdue value', () => {
     const { cluster, a } = withLease()
     const [expiresAt] = record(a.updates$, (update) => update.expiresAt)
     cluster.advanceBy(expiresAt! - cluster.now() - 10)

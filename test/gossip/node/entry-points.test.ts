@@ -41,7 +41,7 @@ describe.each(Object.entries(factories))('%s', (_, create) => {
     await cluster.settle(ready)
   })
 
-  it('throws on a second call until the first instance is disposed, which leaves the node running', async () => {
+  it("throws on a second call until the first instance is disposed, and disposing it doesn't stop the node", async () => {
     const { cluster, gossip } = prepare()
     cluster.run('a')
     const first = create(gossip)

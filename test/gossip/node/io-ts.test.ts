@@ -58,7 +58,7 @@ describe('an io-ts record', () => {
     ['in a union', t.union([t.null, byNumber]), lags],
     ['in an intersection', t.intersection([t.type({}), t.partial({ lags: byNumber })]), { lags }],
     ['in a recursive record', t.recursion('Lags', () => t.record(t.string, byNumber)), { lags }],
-  ])('that would drop a key makes set throw (%s)', (_, codec, value) => {
+  ])('makes set throw if encoding would drop one of its keys (%s)', (_, codec, value) => {
     const gossip = createGossip({ cluster: 'test', schema: { lags: codec } })
     expect(() => gossip.set('lags', value)).toThrow(/would drop the key "0".*use t\.record\(t\.string/)
     expect(gossip.get('lags')).toBeUndefined()

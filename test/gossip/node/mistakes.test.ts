@@ -72,8 +72,8 @@ describe('set', () => {
   })
 })
 
-describe('a key', () => {
-  test("that isn't in the schema causes an UnknownKeyError listing the valid keys", async () => {
+describe('a node', () => {
+  test("throws an UnknownKeyError listing the valid keys if a key isn't in the schema", async () => {
     const a = (await cluster.start('a', { schema: { load: t.number, role: t.string } })) as unknown as Untyped
     for (const act of [
       () => a.set('laod', 1),
@@ -90,13 +90,13 @@ describe('a key', () => {
     }
   })
 
-  test("is rejected if it isn't a string", async () => {
+  test("rejects a key that isn't a string", async () => {
     const a = (await cluster.start('a')) as unknown as Untyped
     expect(() => a.set(5 as never, 1)).toThrow('a key must be a string, not number')
     expect(() => a.get(Object.create(null) as never)).toThrow('a key must be a string, not object')
   })
 
-  test('causes a ValueError if it is too long', async () => {
+  test('throws a ValueError if a key is too long', async () => {
     const a = (await cluster.start('a')) as unknown as Untyped
     expect(() => a.set('ü'.repeat(257), 1)).toThrow(
       'key is too long (514 bytes, limit 512); shorten it or raise limits.maxKeyBytes',
@@ -104,7 +104,7 @@ describe('a key', () => {
     expect(() => a.set('ü'.repeat(257), 1)).toThrow(ValueError)
   })
 
-  test('is rejected if adding it would exceed maxKeysPerPeer', async () => {
+  test('rejects a new key that would exceed maxKeysPerPeer', async () => {
     const a = await cluster.start('a', { limits: { maxKeysPerPeer: 2 } })
     a.set('x', 1)
     a.set('y', 1)
@@ -114,7 +114,7 @@ describe('a key', () => {
     expect([a.get('x'), a.get('z')]).toEqual([2, undefined])
   })
 
-  test('such as __proto__ works like any other when there is no schema', async () => {
+  test('treats keys such as __proto__ like any other if there is no schema', async () => {
     const { a, b } = await cluster.pair()
     for (const key of ['__proto__', 'constructor', 'hasOwnProperty', '']) a.set(key, key)
     cluster.run(5000)
@@ -122,12 +122,12 @@ describe('a key', () => {
   })
 })
 
-describe('set with an expiry', () => {
+describe('set with an invalid expiry', () => {
   test.each([
     ['NaN', NaN],
     ['infinite', Infinity],
     ['out of range', 1e300],
-  ])('that is %s throws a ValueError listing the valid forms', async (_, inMs) => {
+  ])('throws a ValueError listing the valid forms if the time is %s', async (_, inMs) => {
     const a = await cluster.start('a')
     const act = () => a.set('lease', 'me', cluster.nowMs + inMs)
     expect(act).toThrow(ValueError)
@@ -142,7 +142,7 @@ describe('set with an expiry', () => {
     ['null', () => null],
     ['an invalid Date', () => new Date(NaN)],
     ['{ ttl } instead of { ttlMs }', () => ({ ttl: 10 })],
-  ])('given as %s throws a ValueError', async (_, at) => {
+  ])('throws a ValueError when given %s', async (_, at) => {
     const a = await cluster.start('a')
     const act = () => a.set('lease', 'me', at(cluster.nowMs) as number)
     expect(act).toThrow(ValueError)

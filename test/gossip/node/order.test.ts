@@ -13,7 +13,7 @@ const eventsWithStatus$ = ({ updates$, membership$, peers$ }: Gossip): Observabl
   )
 
 describe('state streams emit before events in the same step:', () => {
-  test('a joining node lists a peer, then emits its values, then becomes "ready" and has an owner', () =>
+  test('a joining node lists a peer, then emits the peer\'s values, then becomes "ready", then emits on owner$', () =>
     withCluster(pair, ({ cluster, timeline, expectStream }) => {
       const node = cluster.prepare('new', { seeds: ['a'] })
       const joined$ = node.status$.pipe(filter((status) => status === 'ready'))

@@ -22,7 +22,7 @@ describe('a worker that blocks and then renews its lease', () => {
     ['lease:report', 0],
     ['lease:*', 0],
     ['lease:*', 2500],
-  ])('sees the expiry in values$(%j), with %i other overdue values', async (key, otherLeases) => {
+  ])('sees the lease expire in values$(%j), with %i other overdue values', async (key, otherLeases) => {
     const { worker, renew, block } = await leasing(otherLeases)
     const sizes = record(worker.values$(key), ({ size }) => size)
     block(3000)
@@ -30,7 +30,7 @@ describe('a worker that blocks and then renews its lease', () => {
     expect(sizes).toEqual([1, 0, 1])
   })
 
-  test("doesn't see an expiry if it renews in time", async () => {
+  test("doesn't see the lease expire if it renews in time", async () => {
     const { worker, renew, block } = await leasing(1)
     const sizes = record(worker.values$('lease:report'), ({ size }) => size)
     block(2999)
@@ -38,7 +38,7 @@ describe('a worker that blocks and then renews its lease', () => {
     expect(sizes).toEqual([1])
   })
 
-  test('sees the expiry even if it blocks inside a subscriber', async () => {
+  test('sees the lease expire even if it blocks inside a subscriber', async () => {
     const { worker, renew, block } = await leasing()
     const sizes = record(worker.values$('lease:report'), ({ size }) => size)
     worker.members$.pipe(take(1)).subscribe(() => {
@@ -48,7 +48,7 @@ describe('a worker that blocks and then renews its lease', () => {
     expect(sizes).toEqual([1, 0, 1])
   })
 
-  test('can delete the late renewal when it sees the expiry', async () => {
+  test('can delete the renewed lease from the subscriber that sees it expire', async () => {
     const { worker, renew, block } = await leasing()
     const ended$ = worker.values$('lease:report').pipe(
       filter(({ size }) => size === 0),

@@ -20,7 +20,7 @@ describe('rendezvous hashing', () => {
     )
   })
 
-  test('ranks names so that each one wins once those before it are removed', () => {
+  test('ranks names in the order in which they would take over a key', () => {
     fc.assert(
       fc.property(fc.string(), names, (key, some) => {
         const ranked = rankedByScore(key, some)
@@ -99,7 +99,7 @@ describe('owner', () => {
     expect([a.owner('job'), owners]).toEqual([undefined, ['a', undefined, 'end']])
   })
 
-  test('is tracked by owner$, which emits the current owner and each change, and completes on stop', async () => {
+  test('has a stream, owner$, that emits the current owner and each change, and completes on stop', async () => {
     const { a, b } = await cluster.trio()
     const key = keys.find((candidate) => a.owner(candidate) === 'b') as string
     const owners = record(a.owner$(key))
@@ -132,7 +132,7 @@ describe('owner', () => {
     }
   })
 
-  test("moves a draining node's keys to the next in owners(), and still works on that node", async () => {
+  test("reassigns a draining node's keys to the next name in owners(), on that node as well as its peers", async () => {
     const { a, b, c } = await cluster.trio()
     const successors = keys.map((key) => a.owners(key).find((name) => name !== 'b'))
     const drained = b.drain()
@@ -179,7 +179,7 @@ describe('suspect', () => {
     expect(sent).toEqual(['b', 'b'])
   })
 
-  test("doesn't fail a responsive peer, no matter how often it's called", async () => {
+  test("doesn't mark a responsive peer as failed, no matter how often it's called", async () => {
     const { a } = await cluster.pair()
     const failures = record(a.failures$)
     for (let i = 0; i < 100; i++) {

@@ -46,7 +46,7 @@ test('a repeated diagnostic is printed once a minute, without suppressing other 
   ])
 })
 
-test('the count of suppressed messages says how old they are, since it can be printed days later', () => {
+test('the note about suppressed messages includes their age, since it may be printed days later', () => {
   const { time, library } = setUp()
   for (let run = 0; run < 20; run++) library.report({ kind: 'job-failed', key: 'often', message: `run ${run}` })
   time.monotonicMs = 3 * 86_400_000

@@ -28,7 +28,7 @@ describe('a recording', () => {
     [[], []],
     ['all', ['lease:1', 'token', 'lease:1', 'token']],
     [['*'], ['lease:1', 'token', 'lease:1', 'token']],
-  ] as const)('with keys %j excludes all other keys, including namespace keys', (keys, recorded) => {
+  ] as const)('includes only the keys selected by %j, and no namespace keys', (keys, recorded) => {
     const { ada, bob, write } = twoNodes()
     const writeAll = (value: string): void => {
       bob.namespace('feature').set('lease:1', value)
@@ -84,7 +84,7 @@ describe('a recording', () => {
     expect(events()).toContainEqual(expect.objectContaining({ value: 'high' }))
   })
 
-  it("doesn't duplicate the step in which it starts", () => {
+  it('includes an update only once if it starts while that update is being emitted', () => {
     const { ada, write } = twoNodes()
     const { events } = collect(ada.updates$.pipe(take(1)).pipe(concatMap(() => record(ada, { keys: 'all' }))))
     write('load', 'high')

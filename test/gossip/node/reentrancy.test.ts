@@ -40,7 +40,7 @@ describe('a subscriber that calls the node during an emission', () => {
   test.each<[string, ('set' | 'delete')[], string[]]>([
     ['set', ['set'], ['held', 'k0', 'k1', 'k2', 'k3']],
     ['set twice', ['set', 'set'], ['held', 'k0', 'k1', 'k2', 'k3']],
-  ])("can't exceed maxKeysPerPeer by calling %s", async (_, writes, published) => {
+  ])("can't exceed maxKeysPerPeer by calling %s for each new key", async (_, writes, published) => {
     const { a, b } = await cluster.pair({ limits: { maxKeysPerPeer: 5 } })
     a.set('held', 0)
     const refused: unknown[] = []
@@ -160,7 +160,7 @@ describe('a phi$ subscriber that calls the node during an emission', () => {
     expect(seen).toEqual([['b'], 'end'])
   })
 
-  test('causes effects only after every subscriber has received the sample', async () => {
+  test("doesn't trigger other emissions until every subscriber has received the sample", async () => {
     const { a } = await cluster.pair()
     const seen: string[] = []
     a.diagnostics$.subscribe(({ kind }) => seen.push(kind))
@@ -171,7 +171,7 @@ describe('a phi$ subscriber that calls the node during an emission', () => {
   })
 })
 
-describe('a subscriber that causes a change while receiving the current state', () => {
+describe('if a subscriber causes a change while receiving the current state,', () => {
   /** Starts two connected nodes, where `b` holds a lease that expires in one second. */
   const withLeaseThatEnds = async () => {
     const { a, b } = await cluster.pair()
@@ -180,7 +180,7 @@ describe('a subscriber that causes a change while receiving the current state', 
     return { a, b }
   }
 
-  test('of values$ receives that change next', async () => {
+  test('values$ emits that change next', async () => {
     const { a } = await withLeaseThatEnds()
     const seen: unknown[] = []
     a.values$('lease').subscribe((having) => {
@@ -191,7 +191,7 @@ describe('a subscriber that causes a change while receiving the current state', 
     expect(seen).toEqual([{ b: 'mine' }, 'told', {}, 'told'])
   })
 
-  test('of peers$ receives that change next', async () => {
+  test('peers$ emits that change next', async () => {
     const { a, b } = await cluster.pair()
     const seen: unknown[] = []
     a.peers$.subscribe((peers) => {
@@ -203,7 +203,7 @@ describe('a subscriber that causes a change while receiving the current state', 
     expect(seen).toEqual(['alive', 'left'])
   })
 
-  test('of pressure$ is then told that its writes are queued', async () => {
+  test('pressure$ then reports the queued writes', async () => {
     const { a } = await cluster.pair()
     cluster.network.setLinks({ bytesPerSecond: 50_000 })
     for (let i = 0; i < 300; i++) a.set(`large-${i}`, 'x'.repeat(1000))
@@ -216,7 +216,7 @@ describe('a subscriber that causes a change while receiving the current state', 
     expect(seen).toEqual([0, 1])
   })
 
-  test('by calling stop sees the stream complete', async () => {
+  test('the stream completes if that change is a call to stop', async () => {
     const { a } = await cluster.pair()
     const seen: unknown[] = []
     a.peers$.subscribe({ next: () => seen.push(a.stop()), complete: () => seen.push('end') })

@@ -118,7 +118,7 @@ describe("a peer's value that fails validation", () => {
     expect(account).toEqual(new Map())
   })
 
-  test("doesn't emit a deletion or appear as the previous value of a later update", async () => {
+  test('causes no "deleted" update when it\'s deleted, and isn\'t the "previous" of a later update', async () => {
     const { a, b } = await disagreeing()
     const updates = record(a.updates$)
     b.set('load', 'high')

@@ -45,7 +45,7 @@ describe.each(['a DNS name', 'a load balancer'])('nodes whose only seed is %s', 
     starts * 30_000,
   )
 
-  test('merge from two groups into one once the seed leads to both', async () => {
+  test('start as two groups, and merge once the seed leads to both', async () => {
     let showsAll = false
     const nodes = await start(4, (hosts, index) => hosts.filter((_, i) => showsAll || i % 2 === index % 2))
     await allKnow(nodes, 1)
@@ -76,7 +76,7 @@ describe('behind a single DNS name,', () => {
   }
 
   test(
-    'pods that start together join together, and later pods know all of them when they join',
+    'pods that start together all know each other on joining, and later pods know all of them',
     async () => {
       const names = hosts.slice(0, 3).map((host) => `${host}:${port}`)
       expect(await Promise.all(hosts.slice(0, 3).map((host) => membersAtJoin(pod(host))))).toEqual([

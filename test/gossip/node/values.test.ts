@@ -72,7 +72,7 @@ describe('values$', () => {
     expect([...validated]).toEqual([7])
   })
 
-  test("uses a renewed value's new property order in the next map", () => {
+  test("includes a value's new property order in the next map if a renewal only reorders the properties", () => {
     const simulated = new SimulatedCluster()
     const [a, b] = simulated.startMany(['a', 'b'])
     const seen = record(a.values$('scores'), (map) => JSON.stringify([...map.values()]))

@@ -25,7 +25,7 @@ test('HttpConnections tracks only the latest 1,000 responses whose clients have 
 test.each([
   ['GET', 2000],
   ['POST', 10_100],
-])('shutdown waits for an abandoned %s request for just under %i ms', async (method, limitMs) => {
+])('shutdown stops waiting for an abandoned %s request after about %i ms', async (method, limitMs) => {
   jest.useFakeTimers()
   const server = createServer().removeAllListeners('connection')
   const connections = HttpConnections.of(server)!

@@ -27,7 +27,7 @@ test.each([
   ['no exit', 0, cleanedUp],
   ['second node', 0, cleanedUp],
 ])(
-  '%s: a lone process on loopback skips the shutdown delay and exits with code %i',
+  'in the "%s" scenario, a lone process on loopback skips the shutdown delay and exits with code %i',
   async (scenario, exitCode, text) => {
     const { output, ...end } = await terminate(scenario)
     expect(output).toContain(text)
@@ -53,7 +53,7 @@ test.each([
   ['worker', 'endless cleanup', 'the cleanup failed'],
   ['nest-worker', 'endless work', 'work still running: export'],
   ['nest-worker', 'endless hook', 'raise --kill-timeout'],
-])("under PM2, the %s with %s leaves the cluster before it's killed", async (program, scenario, report) => {
+])("under PM2, a process (%s, %s) leaves the cluster before it's killed", async (program, scenario, report) => {
   const peer = createGossip({ cluster: 'test' })
   cleanUp(() => peer.stop())
   await peer.start()

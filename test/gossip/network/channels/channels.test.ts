@@ -153,7 +153,7 @@ test("an error in the receiver closes only that channel, and its message isn't s
   expect(await second.ask('hello')).toBe('hello')
 })
 
-test('a failing channel rejects a write made while its diagnostic is being emitted', async () => {
+test('a channel that is closing with an error rejects writes from a diagnostics$ subscriber', async () => {
   const a = await start('a')
   const { channel } = await dial(a, await start('b'))
   const written: boolean[] = []
@@ -209,15 +209,18 @@ test('a node rejects a channel meant for the previous owner of its address', asy
 test.each([
   [[1, 2], ['a']],
   [[2, 3], []],
-])('a hello with versions %j and an unknown property results in accepted channels %j', async (versions, accepted) => {
-  const b = await start('b')
-  const { socket, closed } = await rawClient(b.address)
-  const hello = JSON.stringify({ cluster: 'test', from: 'a', to: 'b', service: 'echo', versions, later: true })
-  socket.write(binaryFrame([Buffer.alloc(17)]))
-  socket.end(binaryFrame([Buffer.of(1), Buffer.from(hello)]))
-  await closed
-  expect(b.accepted).toEqual(accepted)
-})
+])(
+  'if a hello offers versions %j and has an unknown property, the node accepts channels from %j',
+  async (versions, accepted) => {
+    const b = await start('b')
+    const { socket, closed } = await rawClient(b.address)
+    const hello = JSON.stringify({ cluster: 'test', from: 'a', to: 'b', service: 'echo', versions, later: true })
+    socket.write(binaryFrame([Buffer.alloc(17)]))
+    socket.end(binaryFrame([Buffer.of(1), Buffer.from(hello)]))
+    await closed
+    expect(b.accepted).toEqual(accepted)
+  },
+)
 
 test.each([
   ['contains a line break', 'a\nb'],
@@ -257,7 +260,7 @@ test('a replayed connection is rejected by the original receiver, a restarted on
   }
 })
 
-test('a channel survives enabling encryption and rotating the key, and is only readable before encryption', async () => {
+test('a channel stays open while nodes enable encryption and rotate keys, and sends no plaintext once encrypted', async () => {
   const first = generateKey()
   const second = generateKey()
   const keys = new BehaviorSubject(['plain', first])
@@ -303,7 +306,7 @@ test("a node with certificates rejects a channel that doesn't use TLS", async ()
   expect(await b.reported('transport')).toContain('(does that node use certificates from the same authority?)')
 })
 
-test("opening channels without encryptionKeys fails if they would bypass the transport's own encryption", async () => {
+test('if only the transport encrypts traffic and channels would bypass it, opening them requires encryptionKeys', async () => {
   await expect(start('a', {}, { ...nssocketTransport(), isProtected: true })).rejects.toThrow('pass "encryptionKeys"')
 })
 

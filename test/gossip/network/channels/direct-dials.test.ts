@@ -77,7 +77,7 @@ test('a dial attempt reuses the queued connection of an attempt that timed out',
   expect({ gotConnection: results, states: states() }).toEqual({ gotConnection: [0], states: ['open'] })
 })
 
-test("new dial attempts wait behind an overdue connection, and only dial once it's answered", async () => {
+test('while a connection is overdue, new dial attempts wait for the peer to answer it before they dial', async () => {
   const { queue, attempt, timeOut, answer, scheduler } = await make()
   timeOut(1)
   const attempts = [attempt(), attempt(), attempt()]
@@ -91,7 +91,7 @@ test("new dial attempts wait behind an overdue connection, and only dial once it
   ])
 })
 
-test('DirectDials redials a live peer after 10, 20 and 40 s, and an answer closes older stuck connections', async () => {
+test('DirectDials redials a live peer after 10, 20 and 40 s, and closes older connections once one is answered', async () => {
   const { scheduler, queue, attempt, timeOut, answer, states } = await make()
   const queuedAfter = (attempts: number) => {
     timeOut(attempts)
@@ -124,7 +124,7 @@ test('DirectDials opens only one connection to a failed peer, and closes it afte
   expect(peer.emptied).toHaveBeenCalled()
 })
 
-test('a connection answered between two dial attempts goes to the next attempt, asynchronously', async () => {
+test('if the peer answers a connection between two dial attempts, the next attempt gets it asynchronously', async () => {
   const { scheduler, peer, attempt, timeOut, answer, states } = await make()
   timeOut(1)
   answer(0)
@@ -156,7 +156,7 @@ test("a dial attempt isn't given an answered connection that the peer has since 
   expect(results).toEqual([1])
 })
 
-test('a dial attempt fails if the connection it took over is reset', async () => {
+test('a dial attempt fails if the queued connection that it reuses is reset', async () => {
   const { scheduler, queue, attempt, timeOut } = await make()
   timeOut(1)
   const { results } = attempt()

@@ -70,23 +70,26 @@ describe.each([1, 80])('with %i ms of latency,', (latencyMs) => {
     ['a blocked port in a two-node cluster', ['a', 'b'], (net) => net.blockInbound('b'), 'that the peer opens'],
     ['a port that refuses connections', ['a', 'b'], (net) => net.blockInbound('b', 'reject'), 'that the peer opens'],
     ['a blocked port and a cut link', ['a', 'b', 'c'], cutAndBlock, 'through c'],
-  ])('a channel routes around %s, reports it, and later goes direct again [slow]', (_, names, fault, way) => {
-    const { cluster, network, a, reach, reported } = startCluster(names, { link: { latencyMs } })
-    fault(network)
-    const { events } = reach(9000)
-    cluster.advanceBy(25_000)
-    expect(events).toEqual([])
-    expect(reported('relayed')).toContainEqual(expect.stringContaining(way))
-    expect(a.traffic.relayedPeers).toEqual([cluster.gossip('b').name])
-    reach(2500)
+  ])(
+    "a channel works around %s, the node reports it, and channels go direct once it's fixed [slow]",
+    (_, names, fault, way) => {
+      const { cluster, network, a, reach, reported } = startCluster(names, { link: { latencyMs } })
+      fault(network)
+      const { events } = reach(9000)
+      cluster.advanceBy(25_000)
+      expect(events).toEqual([])
+      expect(reported('relayed')).toContainEqual(expect.stringContaining(way))
+      expect(a.traffic.relayedPeers).toEqual([cluster.gossip('b').name])
+      reach(2500)
 
-    network.heal()
-    cluster.advanceBy(8000)
-    expect(events).toEqual([expect.stringMatching(/^closed/)])
-    expect(a.traffic.relayedPeers).toEqual([])
-    expect(a.namespace('relay').get('unreachable')).toBeUndefined()
-    reach(6 * latencyMs + 10)
-  })
+      network.heal()
+      cluster.advanceBy(8000)
+      expect(events).toEqual([expect.stringMatching(/^closed/)])
+      expect(a.traffic.relayedPeers).toEqual([])
+      expect(a.namespace('relay').get('unreachable')).toBeUndefined()
+      reach(6 * latencyMs + 10)
+    },
+  )
 
   test.each<[string, (cluster: SimulatedCluster, relay: string) => void]>([
     ['crashes', (cluster, relay) => cluster.crash(relay)],

@@ -62,28 +62,25 @@ describe.each(attacks)('an attacker on the network who %s', (_, attack) => {
 test.each([
   ['succeeds without keys (control case)', undefined, false],
   ['fails with a key', [generateKey()], true],
-])(
-  'an attacker who claims a newer generation of every node to force a name conflict %s [slow]',
-  (_, keys, isUnharmed) => {
-    const scene = new Scene(keys)
-    const claimed = names.map((host) => {
-      const { name, generation } = scene.sender(host)
-      return { name, address: attacker, generation: generation + 60_000 * 1024 }
-    })
-    const cluster = 'simulation'
-    const refusal = { type: 'refusal', cluster, reason: 'name', expected: 'attacker', received: 'node' } as const
-    scene.answerAs((exchange) => claimed.map((sender) => ({ ...refusal, sender, exchange })))
-    for (const sender of claimed) scene.forge('a', { ...sender, heartbeat: 1 }, sender)
-    for (let i = 0; i < 30 && scene.cluster.names.length === 3; i++) {
-      for (const sender of claimed) {
-        const { name, generation } = sender
-        const versions = { maxVersion: 0, gcVersion: 0, ageMs: 0 }
-        const rows = [{ name, generation, heartbeat: i + 1, status: 'alive', ...versions }] as const
-        scene.say({ type: 'digest', cluster, sender, exchange: i + 1, to: 'node:7000', complete: false, rows })
-      }
-      scene.cluster.advanceBy(500)
+])('forcing a name conflict by claiming a newer generation of every node %s [slow]', (_, keys, isUnharmed) => {
+  const scene = new Scene(keys)
+  const claimed = names.map((host) => {
+    const { name, generation } = scene.sender(host)
+    return { name, address: attacker, generation: generation + 60_000 * 1024 }
+  })
+  const cluster = 'simulation'
+  const refusal = { type: 'refusal', cluster, reason: 'name', expected: 'attacker', received: 'node' } as const
+  scene.answerAs((exchange) => claimed.map((sender) => ({ ...refusal, sender, exchange })))
+  for (const sender of claimed) scene.forge('a', { ...sender, heartbeat: 1 }, sender)
+  for (let i = 0; i < 30 && scene.cluster.names.length === 3; i++) {
+    for (const sender of claimed) {
+      const { name, generation } = sender
+      const versions = { maxVersion: 0, gcVersion: 0, ageMs: 0 }
+      const rows = [{ name, generation, heartbeat: i + 1, status: 'alive', ...versions }] as const
+      scene.say({ type: 'digest', cluster, sender, exchange: i + 1, to: 'node:7000', complete: false, rows })
     }
-    expect(scene.cluster.names.length === 3).toBe(isUnharmed)
-    if (isUnharmed) expect(scene.isUnharmed).toBe(true)
-  },
-)
+    scene.cluster.advanceBy(500)
+  }
+  expect(scene.cluster.names.length === 3).toBe(isUnharmed)
+  if (isUnharmed) expect(scene.isUnharmed).toBe(true)
+})

@@ -63,7 +63,7 @@ describe('an attacker who replays recorded connections', () => {
   })
 })
 
-test("an attacker who reflects a duplicate process's probes can't make it take over a live node's name", () => {
+test("a duplicate process can't take over a live node's name, even if an attacker reflects its probes back", () => {
   const scene = new Scene([key])
   const { cluster } = scene
   cluster.network.setLink('copy', 'b', { latencyMs: 100 })
@@ -78,8 +78,8 @@ test("an attacker who reflects a duplicate process's probes can't make it take o
 describe.each([
   ['succeeds without keys (control case)', undefined, true],
   ['fails with a key', [key], false],
-])("redirecting a peer's traffic to an isolated node with the same cluster name %s", (_, keys, isReached) => {
-  test.each(['is running', 'has crashed', 'has failed'])('while the peer %s [slow]', (state) => {
+])("redirecting a peer's traffic to an unrelated node with the same cluster name %s", (_, keys, isReached) => {
+  test.each(['is running', 'has crashed', 'has failed'])('if the peer %s [slow]', (state) => {
     const { cluster } = new Scene(keys)
     // Even without keys, nodes ignore a different name at a crashed peer's address, so reuse the peer's name.
     const name = nameOf(state === 'is running' ? 'z' : 'b')

@@ -37,10 +37,10 @@ describe.each<[string, Options, Options, RegExp]>([
   ['no key', { encryptionKeys: [key] }, {}, /the same "encryptionKeys"/],
   ['a key (ours has none)', {}, { encryptionKeys: [key] }, /the same "encryptionKeys"/],
   ['an "admit" that rejects everyone', {}, { admit: () => false }, /check the "admit" option/],
-])('a foreign cluster with %s', (_, ours, theirs, advice) => {
+])('if another cluster has %s,', (_, ours, theirs, advice) => {
   const billing = { seeds: [], options: { cluster: 'billing', encryptionKeys: undefined, ...theirs } }
 
-  test("causes no errors on either side when it reuses a crashed peer's address [slow]", () => {
+  test("neither side reports errors when one of its nodes reuses our crashed peer's address [slow]", () => {
     const { cluster, nodes } = orders(ours)
     cluster.crash('c')
     cluster.advanceBy(3000)
@@ -51,7 +51,7 @@ describe.each<[string, Options, Options, RegExp]>([
     expect(errors).toEqual([])
   })
 
-  test('is reported with advice by a node that lists it as a seed by mistake [slow]', () => {
+  test('a node that mistakenly uses it as a seed reports an error with advice [slow]', () => {
     const { cluster } = orders(ours)
     cluster.start('z', billing)
     const misled = cluster.start('d', { seeds: ['a', 'z'] })
@@ -61,7 +61,7 @@ describe.each<[string, Options, Options, RegExp]>([
   })
 })
 
-test('the new owner of an address reports no errors when the old cluster\'s "admit" rejects it', () => {
+test("a node that reuses a crashed node's address reports no errors if that node's cluster doesn't admit it", () => {
   const { cluster } = orders({ admit: ({ name }) => name.startsWith('pod-') })
   cluster.crash('c')
   const errors = errorsOf([cluster.start('c', { seeds: [], options: { cluster: 'billing', admit: undefined } })])
@@ -69,7 +69,7 @@ test('the new owner of an address reports no errors when the old cluster\'s "adm
   expect(errors).toEqual([])
 })
 
-test('a node that missed a key rotation during a partition reports it, even though all its peers have failed [slow]', () => {
+test('a node that missed a key rotation while partitioned reports the mismatch, even with no live peers [slow]', () => {
   const keys = new BehaviorSubject([key])
   const cluster = new SimulatedCluster({ options: { encryptionKeys: keys } })
   const behind = cluster.start('a', { options: { encryptionKeys: [key] } })

@@ -33,28 +33,25 @@ describe('in a running cluster,', () => {
     ['enabling encryption', ['plain'], ['plain', oldKey], [oldKey, 'plain'], [oldKey]],
     ['rotating a key', [oldKey], [oldKey, newKey], [newKey, oldKey], [newKey]],
     ['disabling encryption', [oldKey], [oldKey, 'plain'], ['plain', oldKey], ['plain']],
-  ])(
-    '%s causes no rejected messages or failures when nodes apply each step one at a time [slow]',
-    (_, first, ...steps) => {
-      const { cluster, keysOf, gossips, diagnostics, events } = start(first)
-      let written = 0
-      for (const step of steps) {
-        for (const name of cluster.random() < 0.5 ? names : names.toReversed()) {
-          keysOf.get(name)!.next(step)
-          for (let i = 0; i < 5; i++) {
-            for (const gossip of gossips) gossip.set('count', ++written)
-            cluster.advanceBy(100)
-          }
+  ])('%s causes no rejected messages or failures if the nodes apply each step in turn [slow]', (_, first, ...steps) => {
+    const { cluster, keysOf, gossips, diagnostics, events } = start(first)
+    let written = 0
+    for (const step of steps) {
+      for (const name of cluster.random() < 0.5 ? names : names.toReversed()) {
+        keysOf.get(name)!.next(step)
+        for (let i = 0; i < 5; i++) {
+          for (const gossip of gossips) gossip.set('count', ++written)
+          cluster.advanceBy(100)
         }
-        expect(cluster.runUntil(() => gossips.every((node) => othersOf(node).size === 0), 10_000)).toBeDefined()
       }
-      const isInStep = (): boolean =>
-        gossips.every((a) => gossips.every((b) => a === b || b.value(a.name, 'count') === a.get('count')))
-      expect(cluster.runUntil(isInStep, 1000)).toBeDefined()
-      expect(diagnostics).toEqual([])
-      expect(events.filter(({ kind }) => kind !== 'joined')).toEqual([])
-    },
-  )
+      expect(cluster.runUntil(() => gossips.every((node) => othersOf(node).size === 0), 10_000)).toBeDefined()
+    }
+    const isInStep = (): boolean =>
+      gossips.every((a) => gossips.every((b) => a === b || b.value(a.name, 'count') === a.get('count')))
+    expect(cluster.runUntil(isInStep, 1000)).toBeDefined()
+    expect(diagnostics).toEqual([])
+    expect(events.filter(({ kind }) => kind !== 'joined')).toEqual([])
+  })
 
   test("otherKeys$ lists the live peers whose keys differ from the node's own", () => {
     const { cluster, keysOf, gossips } = start([oldKey])

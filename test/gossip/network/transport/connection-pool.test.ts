@@ -30,12 +30,12 @@ describe('an answered connection in the pool', () => {
     expect(pool.isKept(answered('a', 'new'), false, 6000)).toBe(false)
   })
 
-  test('closes when a later message goes unanswered', () => {
+  test('is closed if a later message gets no answer', () => {
     const { pool, answered } = make()
     expect(pool.isKept(answered('a', 'any'), true, 6000)).toBe(false)
   })
 
-  test("is watched for 6 s after its last message, or while it's among the eight most recently used", () => {
+  test("is watched for disconnects for 6 s after its last use, or while it's among the eight most recently used", () => {
     const { pool, answered } = make()
     const connections = Array.from({ length: 10 }, (_, i) => answered(`peer-${i}`, 'any'))
     const unwatchedAt = (nowMs: number) =>
@@ -66,8 +66,8 @@ describe('a pooled connection that has never been answered', () => {
   })
 })
 
-describe('"new" routes to an unresponsive address', () => {
-  test('are dialed after delays of 0, 1, 4 and then 10 s, and share the oldest connection in between', () => {
+describe('when messages on the "new" route go to an unresponsive address, the pool', () => {
+  test('redials after 0, 1, 4 and then every 10 s, and reuses the oldest connection in between', () => {
     const { pool, queued } = make()
     queued('a', 'any')
     const oldest = queued('a', 'new')
@@ -80,7 +80,7 @@ describe('"new" routes to an unresponsive address', () => {
     expect(openedMs).toEqual([0, 1000, 5000, 15_000, 25_000])
   })
 
-  test("don't delay dials to other addresses, or to the same address once it answers", () => {
+  test("doesn't delay dials to other addresses, or to that address once it answers", () => {
     const { pool, queued } = make()
     queued('a', 'new')
     const last = queued('a', 'new')
@@ -91,7 +91,7 @@ describe('"new" routes to an unresponsive address', () => {
 })
 
 describe('a full connection pool', () => {
-  test('evicts closing connections, then idle ones, then "new" routes, then overdue ones (newest first)', () => {
+  test('evicts closing connections first, then idle ones, then those on the "new" route, then overdue ones', () => {
     const { pool, destroyed, dial, queued, answered } = make(5)
     const first = queued('hung-1', 'any')
     const second = queued('hung-2', 'any')

@@ -82,8 +82,8 @@ describe('when dialing a host, the transport', () => {
   })
 })
 
-describe('an unreachable peer', () => {
-  test('is reported with refused: true if its port is closed', async () => {
+describe('when a peer is unreachable, the transport', () => {
+  test('reports refused: true if the port is closed', async () => {
     const unused = await unusedAddress()
     const node = await listening()
     const told = problem(node, 'unreachable')
@@ -100,25 +100,22 @@ describe('an unreachable peer', () => {
   test.each([
     [['127.0.0.1', 'ff0e::1'], true],
     [['ff0e::1'], false],
-  ])(
-    'at %j, where the last address has no route, is reported with refused: %s [needs Linux]',
-    async (addresses, refused) => {
-      const { port } = await unusedAddress()
-      const node = await listening({ lookup: async () => addresses })
-      const told = problem(node, 'unreachable')
-      node.transport.send({ host: 'peer.test', port }, message(1))
-      expect(await told).toMatchObject({ refused })
-    },
-  )
+  ])('tries %j, the last of which has no route, and reports refused: %s [needs Linux]', async (addresses, refused) => {
+    const { port } = await unusedAddress()
+    const node = await listening({ lookup: async () => addresses })
+    const told = problem(node, 'unreachable')
+    node.transport.send({ host: 'peer.test', port }, message(1))
+    expect(await told).toMatchObject({ refused })
+  })
 
-  test("is reported if its name doesn't resolve", async () => {
+  test("reports a host name that doesn't resolve", async () => {
     const node = await listening({ lookup: () => Promise.reject(new Error('ENOTFOUND')) })
     const told = problem(node, 'unreachable')
     node.transport.send({ host: 'nowhere.test', port: 9000 }, message(1))
     expect(await told).toMatchObject({ address: 'nowhere.test:9000', refused: false, detail: 'ENOTFOUND' })
   })
 
-  test('is reported if the lookup times out', async () => {
+  test('reports a lookup that times out', async () => {
     const node = await listening({ connectTimeoutMs: 20, lookup: () => new Promise(() => undefined) })
     const told = problem(node, 'unreachable')
     node.transport.send({ host: 'slow.test', port: 9000 }, message(1))
@@ -126,14 +123,14 @@ describe('an unreachable peer', () => {
   })
 
   // Linux drops new handshakes while the process's accept queue is full.
-  test('is reported if the TCP handshake times out [needs Linux]', async () => {
+  test('reports a TCP handshake that times out [needs Linux]', async () => {
     const node = await listening({ connectTimeoutMs: 50 })
     const told = problem(node, 'unreachable')
     node.transport.send({ host: '127.0.0.1', port: await silentPort() }, message(1))
     expect(await told).toMatchObject({ refused: false, detail: 'no answer in 50 ms' })
   })
 
-  test('has the connect timeout split across its addresses [needs Linux]', async () => {
+  test("splits the connect timeout across the peer's addresses [needs Linux]", async () => {
     const lookup = async (): Promise<string[]> => ['127.0.0.1', '127.0.0.2', '127.0.0.3']
     const node = await listening({ connectTimeoutMs: 60, lookup })
     const told = problem(node, 'unreachable')
@@ -146,14 +143,14 @@ describe('an unreachable peer', () => {
     ['an out-of-range port', { host: '127.0.0.1', port: 99_999 }],
     ['an invalid host name', { host: 'no host', port: 9000 }],
     ['an empty host', { host: '', port: 9000 }],
-  ])('with %s is reported, and send does not throw', async (_what, address) => {
+  ])('reports %s instead of throwing from send()', async (_what, address) => {
     const node = await listening()
     const told = problem(node, 'unreachable')
     node.transport.send(address, message(1))
     expect(await told).toMatchObject({ outbound: true, refused: false })
   })
 
-  test('receives the next message once it starts listening', async () => {
+  test('delivers the next message once the peer starts listening', async () => {
     const unused = await unusedAddress()
     const node = await listening()
     const told = problem(node, 'unreachable')

@@ -27,7 +27,7 @@ describe('the transport', () => {
 test.each([
   ['never emits', NEVER],
   ['throws in its teardown', new Observable<TlsCredentials>(() => fail)],
-])('close() rejects a pending listen() whose "tls" stream %s', async (_, tls) => {
+])('rejects a pending listen() on close() if the "tls" stream %s', async (_, tls) => {
   const transport = nssocketTransport({ tls })
   const rejected = expect(transport.listen(testSessions(), { host: '127.0.0.1', port: 0 })).rejects.toThrow(BindError)
   await transport.close()

@@ -85,7 +85,7 @@ describe('HostNames.resolve', () => {
 })
 
 describe('host name lookups', () => {
-  it("run one at a time and are shared per name, so they can't exhaust the thread pool", async () => {
+  it("run one at a time and are deduplicated by name, so they can't exhaust the thread pool", async () => {
     const { asked, lookup } = manual()
     const names = make(lookup)
     const results = ['a', 'b', 'a', 'b', 'a'].map((host) => names.resolve(host))
@@ -177,7 +177,7 @@ describe('when the name server only answers for cluster-internal names,', () => 
   }
 
   test.each([ipv4, ipv6])(
-    'a lookup starts if the name has an address of $bytes bytes in a search domain',
+    'a lookup starts if the name resolves to a $bytes-byte address in a search domain',
     async (kind) => {
       await expect(expectResponse('peer', never, domains, await resolverOf(kind, 10_000))).resolves.toBeUndefined()
     },

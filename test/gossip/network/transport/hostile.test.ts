@@ -35,8 +35,8 @@ const hostileLines: readonly (readonly [what: string, line: string, kind: string
   ['deep nesting', `${'['.repeat(50_000)}${']'.repeat(50_000)}`, 'wrong-shape|not-json'],
 ]
 
-describe('an invalid line', () => {
-  test.each(hostileLines)('(%s) is rejected, and other clients are still served', async (_what, line, kind) => {
+describe('when it receives an invalid line, the transport', () => {
+  test.each(hostileLines)('rejects it and keeps serving other clients (%s)', async (_what, line, kind) => {
     const node = await listening()
     const refused = next(node.transport.received$)
     const hostile = await rawClient(node.address)
@@ -54,7 +54,7 @@ describe('an invalid line', () => {
     expect(isRight((await received).content)).toBe(true)
   })
 
-  test("that isn't UTF-8 is rejected", async () => {
+  test("rejects it if it isn't UTF-8", async () => {
     const node = await listening()
     const refused = next(node.transport.received$)
     const hostile = await rawClient(node.address)
@@ -63,7 +63,7 @@ describe('an invalid line', () => {
     await hostile.closed
   })
 
-  test('can be replied to synchronously, and closes the connection', async () => {
+  test("sends a subscriber's synchronous reply, ignores later lines and closes the connection", async () => {
     const node = await listening()
     const hostile = await rawClient(node.address)
     const told: unknown[] = []
@@ -79,7 +79,7 @@ describe('an invalid line', () => {
     expect(told).toHaveLength(1)
   })
 
-  test("isn't parsed as JSON, and neither are thousands more in the same chunk", async () => {
+  test("doesn't parse it as JSON, or scan the thousands of lines after it in the same chunk", async () => {
     const node = await listening()
     const refused = next(node.transport.received$)
     const hostile = await rawClient(node.address)
@@ -97,7 +97,7 @@ describe('an invalid line', () => {
     }
   })
 
-  test('can be replied to even if the sender never stops sending', async () => {
+  test('delivers a reply even if the sender never stops sending', async () => {
     const node = await listening({ lingerMs: 200 })
     const hostile = await rawClient(node.address)
     node.transport.received$.subscribe(({ reply }) => reply(message(7)))
@@ -115,7 +115,7 @@ describe('an invalid line', () => {
     await hostile.closed
   })
 
-  test('can get a large reply even if the sender is slow to read it [slow]', async () => {
+  test('delivers a large reply even if the sender is slow to read it [slow]', async () => {
     const codec = jsonCodec(30_000_000)
     const node = await listening({ lingerMs: 10_000, maxQueuedBytes: 100_000_000 }, codec)
     const answer = message(7, 'x'.repeat(20_000_000))
@@ -129,7 +129,7 @@ describe('an invalid line', () => {
     expect((await hostile.heard) === lineOf(answer)).toBe(true)
   })
 
-  test('makes the node discard all further data on the connection [slow]', async () => {
+  test('discards all further data on that connection [slow]', async () => {
     const node = await listening({ lingerMs: 60_000, stallTimeoutMs: 60_000 })
     const hostile = await rawClient(node.address, { allowHalfOpen: true })
     const chunk = Buffer.alloc(1_048_576, 'x')
@@ -142,7 +142,7 @@ describe('an invalid line', () => {
     expect(bytesInUse() - before).toBeLessThan(30_000_000)
   })
 
-  test('gets the socket destroyed even if the sender never closes it', async () => {
+  test('destroys the socket even if the sender never closes it', async () => {
     const node = await listening({ lingerMs: 20, stallTimeoutMs: 1_000_000 })
     const refused = next(node.transport.received$)
     const hostile = await rawClient(node.address, { allowHalfOpen: true })
@@ -154,7 +154,7 @@ describe('an invalid line', () => {
     clearInterval(writing)
   })
 
-  test('also closes an outbound connection', async () => {
+  test("closes the connection even if it's an outbound one", async () => {
     const server = await rawServer()
     const node = await listening()
     const refused = next(node.transport.received$)
@@ -169,8 +169,8 @@ describe('an invalid line', () => {
   })
 })
 
-describe('an unterminated last line', () => {
-  test('is dropped even if it would parse, and is reported as stalled rather than invalid', async () => {
+describe('when a connection closes, the transport', () => {
+  test('drops an unterminated last line even if it would parse, and reports it as stalled', async () => {
     const node = await listening()
     const told: unknown[] = []
     node.transport.received$.subscribe(({ content }) => told.push(content))
@@ -182,7 +182,7 @@ describe('an unterminated last line', () => {
     expect(told).toMatchObject([{ right: message(1) }])
   })
 
-  test("isn't reported when the connection closes right after a complete line", async () => {
+  test('reports no problem if the last line was complete', async () => {
     const node = await listening()
     const told: unknown[] = []
     node.transport.received$.subscribe((received) => told.push(received))

@@ -58,7 +58,7 @@ describe('jsonSizes', () => {
     return { type: 'digest', cluster: 'c', sender: by, exchange: 1, to: 'a:1', complete: true, rows }
   }
 
-  it('counts a row and its comma exactly when it shares no prefix and the base generation is 1', () => {
+  it('gives the exact size of a row and its comma, if it shares no prefix and the base generation is 1', () => {
     const first: DigestRow = {
       ...{ name: '\u0080', generation: 1, heartbeat: 0, maxVersion: 0, gcVersion: 0 },
       ...{ status: 'alive', ageMs: 0 },
@@ -82,7 +82,7 @@ describe('jsonSizes', () => {
     )
   })
 
-  it('gives a tight upper bound for a message when its parts are summed', () => {
+  it('gives part sizes that add up to a tight upper bound for the whole message', () => {
     fc.assert(
       fc.property(message, (m) => {
         if (m.type === 'refusal') return
@@ -108,7 +108,7 @@ describe('jsonSizes', () => {
     )
   })
 
-  it('counts a suspicion and its comma exactly, for any number of reporters', () => {
+  it('gives the exact size of a suspicion and its comma, for any number of reporters', () => {
     const rumor = (...suspicions: SuspicionReport[]): Message => {
       return { type: 'rumor', cluster: 'c', sender, deltas: [], suspicions }
     }

@@ -59,7 +59,7 @@ describe.each([2, 3, 10, 30])('in a cluster of %d nodes', (size) => {
     expect(settled(size, 60_000).crashDetectionMs()).toBe(byDefaultMs)
   })
 
-  test("a high pauseToleranceMs doesn't apply to a crash just after a refuted suspicion", () => {
+  test("a high pauseToleranceMs doesn't delay detecting a crash just after a refuted suspicion", () => {
     const { cluster, pause, crashDetectionMs } = settled(size, 60_000)
     pause('n1', 10_000)
     cluster.advanceBy(500)
@@ -90,7 +90,7 @@ describe.each([2, 12])('in a cluster of %d machines', (size) => {
     },
   )
 
-  test('a higher pauseToleranceMs delays reporting an unreachable machine, but keeps the evidence', () => {
+  test('a higher pauseToleranceMs delays reporting an unreachable machine, but the failure still includes its evidence', () => {
     const { cluster, log } = settled(size, 8000)
     cluster.pause('n0')
     cluster.network.partition(['n0'])

@@ -100,7 +100,7 @@ describe('lookUpSrv', () => {
   })
 })
 
-test('nodes that start before their SRV records exist report it, then bootstrap a single cluster', async () => {
+test('if nodes start before their SRV records exist, they report the empty lookup and later form a single cluster', async () => {
   await serve([])
   const started = await Promise.all(ports.map((port) => start(port)))
   for (const { node, problem } of started) {
