@@ -22,7 +22,7 @@ test('a write reaches all readers in a single one-way trip, even after 10 s of i
 })
 
 test.each([1, 2, 3])(
-  'writes are fast again 8 s after a partition that interrupted new unencrypted connections (seed %i)',
+  'writes are fast again 8 s after a partition heals, even if it cut new unencrypted connections (seed %i)',
   (seed) => {
     const cluster = new SimulatedCluster({ seed })
     const readers = cluster.startMany(hosts(15))

@@ -41,7 +41,7 @@ test.each<[string, (node: GossipNode) => unknown]>([
   expect(unhandled).toEqual([])
 })
 
-test("waking a fraction of a microsecond early still ends a seed's backoff, and doesn't hang the step", () => {
+test("a seed is still retried, and the step doesn't hang, if the node wakes a fraction of a microsecond early", () => {
   const attempts = (earlyMs: number): number =>
     runUntil(nodeOf(seededRandom(1), ['s']), 9500, earlyMs).filter(({ kind }) => kind === 'send').length
   expect(attempts(0.0005)).toBe(attempts(0))

@@ -47,7 +47,7 @@ describe("HyParView's active view (Leitão et al. 2007): a node's partners", () 
     expect(shareOfStrangers(started(16, { partners: 0 }).roundsWithin(10_000))).toBeGreaterThan(0.6)
   })
 
-  it("don't limit a round to fewer than `fanout` distinct contacts", () => {
+  it("don't stop a round from contacting `fanout` distinct peers, even if there are fewer partners", () => {
     const rounds = started(12, { partners: 2, fanout: 5 }).roundsWithin(3000).flat()
     expect(new Set(rounds.map((contacts) => new Set(contacts).size))).toEqual(new Set([5]))
   })

@@ -31,7 +31,7 @@ describe('normalPhi', () => {
     [1400, 4.7],
     [1600, 10.8],
     [1700, 15.3],
-  ])('after %i ms of silence, with mean 1000 and deviation 100, is about %f', (silentMs, expected) => {
+  ])('with mean 1000 and deviation 100 maps %i ms of silence to about %f', (silentMs, expected) => {
     expect(Math.abs(normalPhi(silentMs, 1000, 100) - expected)).toBeLessThanOrEqual(0.1)
   })
 

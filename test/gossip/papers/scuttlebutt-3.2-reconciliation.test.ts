@@ -84,7 +84,7 @@ describe('Scuttlebutt reconciliation (section 3.2):', () => {
     ['a lower maxVersion but a higher gcVersion', { maxVersion: 9, gcVersion: 9 }, false],
     ['an equal maxVersion and a higher gcVersion', { maxVersion: 10, gcVersion: 7 }, true],
     ['the same versions', { maxVersion: 10, gcVersion: 6 }, false],
-  ])('isBehind handles a digest row with %s', (_, theirs, behind) => {
+  ])('isBehind tells whether the replica is behind a digest row with %s', (_, theirs, behind) => {
     expect(isBehind(holding(), row(theirs))).toBe(behind)
   })
 

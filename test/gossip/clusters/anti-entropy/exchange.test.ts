@@ -97,7 +97,7 @@ test('an exchange is just a digest and a reply, with no deltas, if only heartbea
   expect(a.state.peers.get('c')?.heartbeat).toBeGreaterThan(heartbeat)
 })
 
-test("a peer's self-reported address overrides a relayed one, unless it's from an older generation", () => {
+test("a node prefers a peer's self-reported address to a relayed one, unless an older generation reports it", () => {
   const a = new RecordedCluster().add('a')
   a.tell(delta({ address: addressOf('relayed') }))
   const hostAfter = (host: string, generation: number) => {
@@ -107,7 +107,7 @@ test("a peer's self-reported address overrides a relayed one, unless it's from a
   expect([hostAfter('former', generationAt(-1)), hostAfter('own', generationAt(0))]).toEqual(['relayed', 'own'])
 })
 
-test('a message that introduces two peers makes `peers$` emit once', () => {
+test('`peers$` emits once for a message that introduces two peers', () => {
   const a = new RecordedCluster().add('a')
   const sizes: number[] = []
   a.gossip.peers$.subscribe(({ size }) => sizes.push(size))
@@ -115,7 +115,7 @@ test('a message that introduces two peers makes `peers$` emit once', () => {
   expect(sizes).toEqual([0, 2])
 })
 
-test("a restarted node doesn't reuse exchange numbers, so a late refusal meant for its predecessor can't stop it", () => {
+test("a restarted node doesn't reuse exchange numbers, so it can't mistake its predecessor's replies for its own", () => {
   const cluster = new RecordedCluster()
   const numbers: number[] = []
   cluster.network.tap((message, from) => {

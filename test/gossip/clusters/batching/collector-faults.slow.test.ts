@@ -26,7 +26,7 @@ describe.each<[string, (cluster: SimulatedCluster, name: string) => unknown]>([
   })
 })
 
-test('a writer pushes its last rewrite directly after three collectors fail to echo it back', () => {
+test('a writer pushes its last rewrite directly to readers after three unresponsive collectors time out', () => {
   const { cluster, names, load } = publishing({ nodes: 12, tuning: { roundIntervalMs: 60_000 } })
   const { collectors } = new Ring(
     'n0',
@@ -44,7 +44,7 @@ test('a writer pushes its last rewrite directly after three collectors fail to e
   expect(readValues()).toEqual(new Set(['last']))
 })
 
-test('a worker that renews its lease between blocking steps keeps it when the collector hangs', () => {
+test("a worker that renews its lease between blocking tasks doesn't lose it when the collector hangs", () => {
   const { cluster, collectors } = publishing({ nodes: 8, tuning: { roundIntervalMs: 60_000 } })
   const [worker = '', gateway = ''] = collectors.keys()
   const kinds = new Set<string>()
@@ -61,7 +61,7 @@ test('a worker that renews its lease between blocking steps keeps it when the co
   expect(kinds).toEqual(new Set(['set']))
 })
 
-describe('values that are left to expire', () => {
+describe('when values are left to expire instead of being renewed,', () => {
   const banning = (ttlMs: number) => {
     const scene = publishing({ nodes: 10, writers: 0 })
     const { cluster } = scene
@@ -72,13 +72,13 @@ describe('values that are left to expire', () => {
     return scene
   }
 
-  test('cost less than three times as many messages as long-lived values', () => {
+  test('nodes send less than three times as many messages as they do for long-lived values', () => {
     const ending = banning(3000).observe(4000)
     expect(ending.expiries).toBe(20 * 9)
     expect(ending.messagesPerSecond).toBeLessThan(3 * banning(3_600_000).observe(4000).messagesPerSecond)
   })
 
-  test("don't stop readers from asking the writer when a lease's first renewal is overdue", () => {
+  test('readers still ask the writer about a lease whose first renewal is overdue', () => {
     const { cluster } = banning(3000)
     const askers = new Set<string>()
     cluster.gossip('n0').set('lease', 'mine', { ttlMs: 3000 })

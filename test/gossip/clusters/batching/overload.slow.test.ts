@@ -1,7 +1,7 @@
 import { SimulatedCore } from '../../../../src/tools/testing/node-time.js'
 import { publishing } from './publishing.js'
 
-test('a CPU-limited collector is replaced by several others, and no lease expires', () => {
+test('if the collector runs out of CPU, writers spread across several collectors and no lease expires', () => {
   const { cluster, names, collectors, observe } = publishing({ nodes: 40, keys: 5, ttlMs: 3000 })
   expect(new Set(collectors.values()).size).toBe(1)
   for (const name of names) cluster.time(name).moveTo(new SimulatedCore(cluster.scheduler, 10))

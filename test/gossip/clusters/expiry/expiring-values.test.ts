@@ -134,7 +134,7 @@ describe('a value with a TTL sent to a paused node', () => {
 })
 
 // A pending expiry holds a reference to its map, possibly for years, so the map must be emptied to free its memory.
-describe("a peer's map with a pending expiry is cleared", () => {
+describe("a node clears a peer's map, even with an expiry still pending,", () => {
   const held = () => {
     const cluster = new RecordedCluster({ failedGraceMs: 5000 })
     const [a, b] = cluster.join('a', 'b')
@@ -148,7 +148,7 @@ describe("a peer's map with a pending expiry is cleared", () => {
   it.each([
     ['restarts', 'restart'],
     ['is forgotten', 'crash'],
-  ] as const)('when the peer %s', (_, fault) => {
+  ] as const)('when that peer %s', (_, fault) => {
     const { cluster, map } = held()
     cluster[fault]('a')
     cluster.advanceBy(10_000)
@@ -156,8 +156,8 @@ describe("a peer's map with a pending expiry is cleared", () => {
   })
 })
 
-describe("a lease's expiry", () => {
-  it('reaches a reader that got the write late over a stalled connection', () => {
+describe('when a lease expires,', () => {
+  it('a reader that got the write late over a stalled connection still sees it expire', () => {
     const cluster = new RecordedCluster()
     const [reader, writer] = cluster.join('reader', 'writer')
     cluster.network.partition(['writer'])
@@ -169,7 +169,7 @@ describe("a lease's expiry", () => {
     expect(reader.updatesOf('writer')).toEqual(['set lease@1', 'expired lease@2'])
   })
 
-  it('gets a new version if the lease was written just before a peer failed', () => {
+  it('the writer gives the expiry a new version if it wrote the lease just before a peer failed', () => {
     const cluster = new RecordedCluster()
     const [, writer] = cluster.join('reader', 'writer')
     cluster.network.partition(['writer'])
@@ -182,7 +182,7 @@ describe("a lease's expiry", () => {
     expect(writer.state.own.maxVersion).toBe(maxVersion + 1)
   })
 
-  it('gets a new version if a peer is unresponsive but not yet declared failed', () => {
+  it('the writer gives the expiry a new version if a peer is unresponsive but not yet declared failed', () => {
     const cluster = new RecordedCluster()
     const [, writer] = cluster.join('reader', 'writer')
     cluster.pause('reader')
@@ -191,7 +191,7 @@ describe("a lease's expiry", () => {
     expect([writer.statuses, writer.state.own.maxVersion]).toEqual([{ reader: 'alive' }, 2])
   })
 
-  it("doesn't get a new version if all live peers are responding", () => {
+  it("the writer doesn't give the expiry a new version if all live peers are responding", () => {
     const cluster = new RecordedCluster()
     const [, writer] = cluster.join('reader', 'writer', 'crashed')
     cluster.crash('crashed')

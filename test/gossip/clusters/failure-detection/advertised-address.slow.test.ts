@@ -24,7 +24,7 @@ const run = (peers: number, advertise: string, isSilent = false) => {
   return { failed, reports }
 }
 
-describe.each([1, 2, 5, 30])('a node with an unreachable advertised address and %d peers', (peers) => {
+describe.each([1, 2, 5, 30])('in a cluster with %d peers, a node that advertises an unreachable address', (peers) => {
   it.each([
     ['refuses connections', false],
     ['never responds', true],

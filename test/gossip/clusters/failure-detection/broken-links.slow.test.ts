@@ -26,7 +26,7 @@ const expectWhole = (cluster: SimulatedCluster): void => {
   }
 }
 
-test('no node is declared failed when each one loses its link to the next in a ring', () => {
+test('no node is declared failed when the links between neighbors in a ring are cut', () => {
   const { cluster, failures } = withCuts(names.map((name, i) => [name, names[(i + 1) % names.length]!] as const))
   expect(failures).toEqual([])
   expectWhole(cluster)

@@ -21,12 +21,12 @@ const runWithFarPeer = (seed: number) => {
 }
 
 // For about one seed in ten (2, for example), the crash in the last test takes 1.7 s to detect instead of 0.7 s.
-describe.each([1, 3, 5])('a distant peer that refuses connections (seed %i)', (seed) => {
-  it('is declared failed at most once', () => {
+describe.each([1, 3, 5])('with a distant peer that refuses connections (seed %i),', (seed) => {
+  it('that peer is declared failed at most once', () => {
     expect(runWithFarPeer(seed).failures.length).toBeLessThanOrEqual(1)
   })
 
-  it("doesn't cause a crashed nearby node to get extra time to refute", () => {
+  it("a nearby node's crash is still detected within 2 s", () => {
     const { cluster, failures } = runWithFarPeer(seed)
     cluster.crash('d')
     // The nearby nodes first wait one second for the distant peer's indirect probe.
@@ -34,7 +34,7 @@ describe.each([1, 3, 5])('a distant peer that refuses connections (seed %i)', (s
     expect(failures).toContain('d:7000')
   })
 
-  it('no longer gets extra time to refute once it accepts connections again', () => {
+  it('its crash is detected within a second if it has since become nearby and reachable', () => {
     const { cluster, failures, setLatency } = runWithFarPeer(seed)
     cluster.network.heal()
     setLatency(1)

@@ -79,7 +79,7 @@ test.each([1, 2, 3])(
   },
 )
 
-test("every node pushes the failures that it declares, so throttled nodes needn't wait for a gossip round", () => {
+test("every node pushes the failures it declares, so throttled nodes don't have to wait for a gossip round", () => {
   const cluster = new SimulatedCluster()
   cluster.startMany(['a', 'b', 'c', 'paused'])
   cluster.advanceBy(5000)

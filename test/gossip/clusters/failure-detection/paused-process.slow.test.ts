@@ -48,7 +48,7 @@ describe('a node that was paused until the others forgot a dead peer', () => {
     expect(cluster.runUntil(() => differences(cluster).length === 0, 3000)).toBeDefined()
   })
 
-  it.each([6, 12])('stops causing partial digests once it forgets the dead peer too (%d nodes)', (count) => {
+  it.each([6, 12])('forgets the dead peer too, so digests are complete again (%d nodes)', (count) => {
     const { cluster, still, dead } = afterLong(count)
     cluster.advanceBy(failedGraceMs)
     expect(cluster.gossip(still).peers.has(dead)).toBe(false)

@@ -21,22 +21,25 @@ const atRest = (link: Partial<LinkRule>, far = 0, farLink: Partial<LinkRule> = {
 
 const minuteMs = 60_000
 
-describe('a cluster whose round trips exceed probeTimeoutMs', () => {
+describe('when round trips exceed probeTimeoutMs,', () => {
   const near = messagesWithin(atRest({ latencyMs: 2 }), minuteMs)
 
   test.each([
     { where: 'everywhere', cluster: () => atRest({ latencyMs: 200 }) },
     { where: 'at random', cluster: () => atRest({ latencyMs: 20, jitterMs: 400 }) },
     { where: 'between two regions', cluster: () => atRest({ latencyMs: 2 }, 10, { latencyMs: 150 }) },
-  ])('sends less than 1.6x the messages of a fast cluster when links are slow $where', ({ cluster }) => {
-    expect(messagesWithin(cluster(), minuteMs) / near).toBeLessThan(1.6)
-  })
+  ])(
+    'nodes send less than 1.6x as many messages as on a fast network, with links that are slow $where',
+    ({ cluster }) => {
+      expect(messagesWithin(cluster(), minuteMs) / near).toBeLessThan(1.6)
+    },
+  )
 
-  it("isn't flooded with probes, even if they also exceed exchangeTimeoutMs", () => {
+  it("nodes don't flood each other with probes, even if round trips also exceed exchangeTimeoutMs", () => {
     expect(messagesWithin(atRest({ latencyMs: 1500 }), minuteMs) / near).toBeLessThan(2.5)
   })
 
-  it('detects a crash without false failures', () => {
+  it('nodes detect a crash without false failures', () => {
     const cluster = atRest({ latencyMs: 400 })
     const failed: string[] = []
     for (const name of names) cluster.gossip(name).failures$.subscribe(({ peer }) => failed.push(peer))

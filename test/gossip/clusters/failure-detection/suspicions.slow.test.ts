@@ -35,7 +35,7 @@ describe('a crash', () => {
     expect(log.of('recovered')).toEqual([])
   })
 
-  it('in an idle cluster of 200 raises suspicions that no in-flight heartbeat can refute', () => {
+  it("raises suspicions that the crashed node's last heartbeats can't refute, in an idle cluster of 200", () => {
     const { cluster } = settled(200, {}, 30_000)
     const { heartbeat } = cluster.node('n7').own
     const suspected = new Set<number>()
@@ -76,12 +76,12 @@ describe('a peer paused for 4 s in a cluster of 100', () => {
   })
 })
 
-describe('a partition', () => {
+describe('after a partition heals,', () => {
   it.each([
     ['120 nodes split in half', 120, 60, 25, 3, {}, 15],
     ['20 of 200 nodes cut off', 200, 20, 40, 2, {}, 15],
     ['120 nodes split in half, with 1 KiB digests', 120, 60, 25, 3, { maxDigestBytes: 1024 }, 60],
-  ])('heals in time without further failures: %s', (_, count, few, splitS, seed, settings, withinS) => {
+  ])('all nodes reconnect in time, without further failures: %s', (_, count, few, splitS, seed, settings, withinS) => {
     const { cluster, log } = settled(count, { seed, settings })
     cluster.network.partition(cluster.names.slice(0, few), cluster.names.slice(few))
     cluster.advanceBy(splitS * 1000)
@@ -114,8 +114,8 @@ describe('two nodes with slow heartbeats that cannot reach each other', () => {
   })
 })
 
-describe('an 8-second partition', () => {
-  it('leaves no peer marked as failed 20 s after it heals', () => {
+describe('20 s after an 8-second partition heals,', () => {
+  it('no peer is still marked as failed', () => {
     const { cluster, log } = settled(60, { settings: small })
     cluster.network.partition(hosts(20))
     cluster.advanceBy(8000)
@@ -129,8 +129,8 @@ describe('an 8-second partition', () => {
   })
 })
 
-describe('a restart', () => {
-  it('within half a second emits `restarted` events rather than failures', () => {
+describe('if a node restarts within half a second,', () => {
+  it('its peers emit `restarted` rather than `failed`', () => {
     const { cluster, log } = settled(60, { settings: small })
     for (const name of ['n4', 'n30']) {
       cluster.crash(name)

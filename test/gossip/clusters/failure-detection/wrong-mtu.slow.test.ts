@@ -35,7 +35,7 @@ test.each([
   },
 )
 
-test.each([1, 2, 3])('a single push that is stuck because of a wrong MTU is reported within 30 s (seed %i)', (seed) => {
+test.each([1, 2, 3])('a wrong MTU is reported within 30 s, even if it only blocks a single push (seed %i)', (seed) => {
   const { cluster, of, reports, settlesWithin } = settled(8, seed)
   cluster.network.setLink('n0', 'n1', { mtuBytes: 1400 })
   cluster.gossip('n0').set('k', 'x'.repeat(4000))

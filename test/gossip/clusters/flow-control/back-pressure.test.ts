@@ -44,7 +44,7 @@ describe("maps that exceed the receiver's limits", () => {
   it.each([
     ['at `maxStateBytes`', names, { maxStateBytes: 150_000 }, 142_000],
     ['at `maxKeysPerPeer`', ['a'], { maxKeysPerPeer: 10 }, 29_000],
-  ])('are offered again with increasing backoff %s [slow]', (_, writers, limits, inEachExchange) => {
+  ])('are resent with increasing backoff while the receiver is %s [slow]', (_, writers, limits, inEachExchange) => {
     const cluster = filled(writers, limits)
     expect(held(cluster, 'b', 'a')).toBeLessThan(keys.length)
     expect(traffic(cluster, 64)).toBeLessThan(inEachExchange / 6)

@@ -81,7 +81,7 @@ describe('on an idle network,', () => {
     ])
   })
 
-  test('a paused peer is sent only one window and a few announcements, however much is written', () => {
+  test('a writer sends a paused peer only one window of data and a few announcements, no matter how much it writes', () => {
     const { cluster, write } = start('ab')
     cluster.pause('b')
     const before = cluster.network.traffic.rumorBytes
@@ -233,7 +233,7 @@ describe('a throttled write', () => {
   })
 })
 
-test('rumors about a peer whose state exceeds the local limits trigger only a few pulls', () => {
+test('a node sends only a few pulls in response to rumors about a peer whose state exceeds its limits', () => {
   const { cluster, write } = start('abcd')
   cluster.start('full', { settings: { maxKeysPerPeer: 10 } })
   write(20, { a: 50 })

@@ -118,7 +118,7 @@ const afterMany = (settings: FlatOptions) => {
   return { cluster, nodes }
 }
 
-describe.each([{ maxPeers: 12 }, { maxStateBytes: 30_000 }])('a peer evicted because of the limit %j', (limit) => {
+describe.each([{ maxPeers: 12 }, { maxStateBytes: 30_000 }])('a peer evicted to stay within the limit %j', (limit) => {
   it('is not offered repeatedly by other nodes', () => {
     const { cluster, nodes } = afterMany(limit)
     expect(deltasIn(cluster.messagesWithin(30_000)).map(({ name }) => name)).toEqual([])

@@ -33,7 +33,7 @@ const visitorsOf = (cluster: SimulatedCluster, node: Node, perSecond: number, ex
 }
 
 describe('short-lived keys', () => {
-  it.each(['are deleted', 'expire'])("that %s don't exhaust a key limit that only fits the live ones", (ending) => {
+  it.each(['are deleted', 'expire'])("don't exhaust a key limit sized for the live keys when they %s", (ending) => {
     const cluster = new SimulatedCluster({ options: { limits: { maxKeysPerPeer: 123 } } }) // the writer's share is 110 keys
     const [a, b] = cluster.startMany(['a', 'b', 'c'])
     const problems: string[] = []

@@ -59,7 +59,7 @@ const expectAddressesKnown = (nodes: readonly RecordedNode[], movers: readonly s
 }
 
 test.each([1, 5, 8])(
-  'when %i of 8 nodes change address together, all nodes learn of it without emitting events or updates [slow]',
+  'when %i of 8 nodes move together, all nodes learn the new addresses without emitting events or updates [slow]',
   (count) => {
     const { cluster, nodes, move } = settled({}, count)
     move(hosts(count), 1300)

@@ -59,7 +59,7 @@ test('cold starts of two to six pods never produce duplicate owners (200 runs)',
   expect(secondOwners.flat()).toEqual([])
 })
 
-test("a new node has all of its busy peers' existing values when it's ready, and they don't list it before then", () => {
+test("a new node has all its busy peers' existing values when it becomes ready, and isn't in their `peers` until then", () => {
   const cluster = new SimulatedCluster({ link: { latencyMs: 2, jitterMs: 2 } })
   const old = cluster.startMany(['a', 'b', 'c'])
   for (let i = 0; i < 9000; i++) {
@@ -94,7 +94,7 @@ test.each([
   expect(tookMs && Math.round(tookMs / 10_000) * 10_000).toBe(afterMs)
 })
 
-test('a node that a seed has refused waits 90 s after the seed goes silent before bootstrapping', () => {
+test('if a seed refuses a node and then goes silent, the node waits 90 s before bootstrapping', () => {
   const cluster = new SimulatedCluster()
   cluster.start('other', { options: { cluster: 'other' } })
   const a = cluster.start('a', { seeds: ['a', 'other'] })
@@ -150,7 +150,7 @@ test('nodes that start together and list each other as seeds bootstrap a single 
   expect(states()).toEqual(Array(3).fill('ready 3'))
 })
 
-test('a node that resumes isolated after a long pause owns keys once it has declared all peers failed', () => {
+test('a node that wakes from a long pause into a partition takes ownership of keys after declaring all peers failed', () => {
   const cluster = new SimulatedCluster()
   const [, b] = cluster.startMany(['a', 'b', 'c'])
   cluster.advanceBy(10_000)

@@ -81,7 +81,7 @@ const sizes = [
   { count: 40, settings: { maxDigestBytes: 1024 } },
 ]
 
-describe.each(sizes)('in a cluster of $count, a node that misses a deploy', ({ count, settings }) => {
+describe.each(sizes)('in a cluster of $count, if a node misses a deploy', ({ count, settings }) => {
   /**
    * Pauses or partitions `old1` while `old2` and `old3` leave. Two new nodes start just before it returns, too late to
    * have heard of the nodes that left.
@@ -102,18 +102,21 @@ describe.each(sizes)('in a cluster of $count, a node that misses a deploy', ({ c
     return { cluster, events, eventsOfNew: eventsOfNew.flat() }
   }
 
-  it.each([40_000, 80_000])("during a %d ms pause sees the old peers leave, and doesn't resurrect them", (awayMs) => {
-    for (let seed = 1; seed <= 40 / count; seed++) {
-      const { cluster, events, eventsOfNew } = afterDeploy(seed, awayMs, 'pause')
-      for (const name of ['old2', 'old3']) {
-        expect(kindsAbout(name, events)).toEqual(['left', 'forgotten'])
-        expect(kindsAbout(name, eventsOfNew)).toEqual([])
+  it.each([40_000, 80_000])(
+    "because of a %d ms pause, it sees the old peers leave and doesn't resurrect them",
+    (awayMs) => {
+      for (let seed = 1; seed <= 40 / count; seed++) {
+        const { cluster, events, eventsOfNew } = afterDeploy(seed, awayMs, 'pause')
+        for (const name of ['old2', 'old3']) {
+          expect(kindsAbout(name, events)).toEqual(['left', 'forgotten'])
+          expect(kindsAbout(name, eventsOfNew)).toEqual([])
+        }
+        expect(differences(cluster)).toEqual([])
       }
-      expect(differences(cluster)).toEqual([])
-    }
-  })
+    },
+  )
 
-  it('during a partition later learns that the old peers left', () => {
+  it('because of a partition, it later learns that the old peers left', () => {
     for (let seed = 1; seed <= 40 / count; seed++) {
       const { cluster, events, eventsOfNew } = afterDeploy(seed, 80_000, 'partition')
       for (const name of ['old2', 'old3']) {
@@ -126,7 +129,7 @@ describe.each(sizes)('in a cluster of $count, a node that misses a deploy', ({ c
 })
 
 // A paused process would find the leave messages in its sockets, but a suspended machine receives nothing.
-test('a node with partial digests reports 15 peers that left during its suspension as left, not failed', () => {
+test('if 15 peers leave while a node is suspended, it reports them as left, not failed, even with partial digests', () => {
   const cluster = started(40, 1, { maxDigestBytes: 1024 })
   const events = eventsOf(cluster.gossip('old1'))
   cluster.pause('old1')

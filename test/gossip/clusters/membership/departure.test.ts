@@ -59,7 +59,7 @@ describe("a leaving node's final writes", () => {
     expect(a.updates).toHaveLength(510)
   })
 
-  describe('to a paused reader that missed a garbage-collected tombstone', () => {
+  describe('if a paused reader missed a garbage-collected tombstone,', () => {
     /** Gives the writer `oldKeys` keys and has it leave while the reader is paused. Returns the resumed reader. */
     const readerAfterPause = (oldKeys: number) => {
       const windows = { initialWindowBytes: 300, maxWindowBytes: 300 }
@@ -81,7 +81,7 @@ describe("a leaving node's final writes", () => {
       return a
     }
 
-    it('arrive as a full copy of the map', () => {
+    it('reach it as a full copy of the map', () => {
       expect([...readerAfterPause(20).gossip.entries('b').keys()]).toEqual([
         ...hosts(20, 'k').slice(1),
         'large',
@@ -89,7 +89,7 @@ describe("a leaving node's final writes", () => {
       ])
     })
 
-    it("don't start a resync if the map is too large for it to finish [slow]", () => {
+    it("don't make it start a resync of a map that's too large to finish [slow]", () => {
       expect(readerAfterPause(120).state.peers.get('b')).toMatchObject({ maxVersion: 120, resync: undefined })
     })
   })
@@ -111,16 +111,19 @@ describe('a leave message', () => {
   it.each([
     { maxMessageBytes: 1400, maxEntryBytes: 300, joins: 4 },
     { maxMessageBytes: 65_536, joins: 100 },
-  ])('arrives despite $joins pending joins, with maxMessageBytes set to $maxMessageBytes', ({ joins, ...limits }) => {
-    const cluster = new RecordedCluster({ ...limits, goodbyeFanout: 400 })
-    const [a, b] = cluster.join('a', 'b')
-    a.tell(...hosts(joins).map((name) => delta({ name })))
-    cluster.leave('a')
-    cluster.advanceBy(10)
-    expect(b.statuses.a).toBe('left')
-  })
+  ])(
+    'arrives even with $joins joins waiting to be gossiped and maxMessageBytes set to $maxMessageBytes',
+    ({ joins, ...limits }) => {
+      const cluster = new RecordedCluster({ ...limits, goodbyeFanout: 400 })
+      const [a, b] = cluster.join('a', 'b')
+      a.tell(...hosts(joins).map((name) => delta({ name })))
+      cluster.leave('a')
+      cluster.advanceBy(10)
+      expect(b.statuses.a).toBe('left')
+    },
+  )
 
-  it('also announces a peer whose own leave message has just arrived', () => {
+  it("also passes on another peer's leave that the sender has just heard about", () => {
     const cluster = new RecordedCluster()
     const [a, b, c] = cluster.join('a', 'b', 'c')
     cluster.network.partition(['b'])
@@ -144,14 +147,14 @@ describe('a peer whose leave message overtakes its join', () => {
     expect(kinds).toEqual(expected)
   })
 
-  it("doesn't evict a failed peer if it stays hidden", () => {
+  it("doesn't cause a failed peer to be evicted if it's hidden from the application", () => {
     const a = new RecordedCluster({ ...smallMessages, maxStateBytes: 2048 }).add('a')
     const entries = [1, 2, 3].map((version) => set(version, `k${version}`, 'x'.repeat(400)))
     a.tell(delta({ name: 'f', status: 'failed', entries }), delta({ name: 'l', status: 'left', ageMs: 10, entries }))
     expect(a.statuses).toEqual({ f: 'failed', l: 'left' })
   })
 
-  it('still gets the value that it set in between to every node [slow]', async () => {
+  it('still delivers a value to every node if it set the value just before leaving [slow]', async () => {
     const cluster = new RecordedCluster({}, { link: { latencyMs: 1, jitterMs: 1 } })
     const nodes = cluster.join(...hosts(10))
     for (const name of hosts(3, 'script')) {

@@ -42,7 +42,7 @@ describe('a failed peer', () => {
     expect([newcomer.statuses, newcomer.eventsOf('c')]).toEqual([{ a: 'alive', b: 'alive', c: 'failed' }, []])
   })
 
-  it("keeps its highest reported age, so repeated gossip can't delay forgetting it (see chitchat 123) [slow]", () => {
+  it('is forgotten on time, even if later gossip reports its failure as more recent (see chitchat 123) [slow]', () => {
     const { cluster, a } = withOneFailed()
     const { generation, heartbeat } = a.state.peers.get('c')!
     const report = (ageMs: number): void => {
@@ -108,7 +108,7 @@ const afterDeath = (count: number): { cluster: RecordedCluster; dead: string } =
   return { cluster, dead: `${last}:7000` }
 }
 
-test("a node with a shorter failedGraceMs isn't sent a forgotten peer's map over and over, and sees new nodes [slow]", () => {
+test("a node with a shorter failedGraceMs isn't repeatedly sent a forgotten peer's map, and still sees joins [slow]", () => {
   const { cluster, dead } = afterDeath(6)
   expect(cluster.gossip('n0').peers.get(dead)?.status).toBe('failed')
   const bytes = cluster.messagesWithin(60_000).reduce((sum, { message }) => sum + messageBytes(message), 0)

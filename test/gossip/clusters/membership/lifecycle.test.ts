@@ -47,8 +47,8 @@ describe('a peer that restarts at a new address (see memberlist 157, cortex 2130
   })
 })
 
-describe('a leave message (see scalecube 176)', () => {
-  it('that reaches nobody results in the sender being declared failed', () => {
+describe('if a leave message (see scalecube 176)', () => {
+  it('reaches nobody, its sender is declared failed', () => {
     const cluster = new RecordedCluster()
     const [a] = cluster.join('a', 'b', 'c')
     cluster.network.partition(['c'])
@@ -57,7 +57,7 @@ describe('a leave message (see scalecube 176)', () => {
     expect(a.eventsOf('c')).toEqual(['joined', 'failed'])
   })
 
-  it.each([0, 3])('that reaches one node spreads to all the others (`rumorFanout` %i)', (rumorFanout) => {
+  it.each([0, 3])('reaches only one node, it still spreads to all the others (`rumorFanout` %i)', (rumorFanout) => {
     const cluster = new RecordedCluster({ rumorFanout })
     const [a, b, c, d] = cluster.join('a', 'b', 'c', 'd', 'e')
     cluster.network.partition(['a', 'e'])

@@ -66,7 +66,7 @@ describe('an observer', () => {
     expect(late.traffic.sent.messages).toBe(1)
   })
 
-  it('shows a member that left for as long as a seed with a longer round interval remembers it', () => {
+  it('still shows a member that left if its seed, which has a longer round interval, remembers that member', () => {
     const cluster = new SimulatedCluster({ seed: 3, settings: { maxMessageBytes: 1400, maxEntryBytes: 300 } })
     const options = { tuning: { roundIntervalMs: 5000 } }
     const [, leaving] = ['n0', 'n1', 'n2'].map((name) => cluster.start(name, { options }))
@@ -80,7 +80,7 @@ describe('an observer', () => {
     expect([...late.members.values()].map(({ status }) => status)).toEqual(['alive', 'left', 'alive'])
   })
 
-  it('shows a failed member again after switching back from a node that never knew it', () => {
+  it('shows a failed member again after switching back from a source node that never knew that member', () => {
     const { cluster } = watched(3)
     cluster.crash('n2')
     cluster.advanceBy(45_000)
@@ -166,17 +166,20 @@ describe.each([
   { source: 'its seed', host: 'n0', other: 'n1' },
   { source: 'a non-seed member', host: 'n1', other: 'n0' },
 ])('an observer whose only source is $source', ({ host, other }) => {
-  it.each(['resetConnections', 'restart'] as const)('retries within 3 s if its requests are lost to %s()', (fault) => {
-    const { cluster, observer } = watched(2)
-    cluster.advanceBy(1000)
-    cluster.leave(other)
-    cluster.advanceBy(8000)
-    cluster.pause(host)
-    cluster.advanceBy(4000)
-    cluster[fault](host)
-    cluster.resume(host)
-    const member = cluster.gossip(host)
-    member.set('flag', true)
-    expect(cluster.runUntil(() => observer.value(member.name, 'flag') === true, 3000)).toBeDefined()
-  })
+  it.each(['resetConnections', 'restart'] as const)(
+    'retries within 3 s if %s() causes its requests to be lost',
+    (fault) => {
+      const { cluster, observer } = watched(2)
+      cluster.advanceBy(1000)
+      cluster.leave(other)
+      cluster.advanceBy(8000)
+      cluster.pause(host)
+      cluster.advanceBy(4000)
+      cluster[fault](host)
+      cluster.resume(host)
+      const member = cluster.gossip(host)
+      member.set('flag', true)
+      expect(cluster.runUntil(() => observer.value(member.name, 'flag') === true, 3000)).toBeDefined()
+    },
+  )
 })

@@ -21,7 +21,7 @@ test('a node keeps its generation when peers echo its own state back late and ou
   expect(violations).toEqual([])
 })
 
-describe('a restarted node whose clock was set back', () => {
+describe('a node that restarts with its clock set back', () => {
   it.each([
     ['while peers see it as alive', 0],
     ['after peers declared it failed', 15_000],
@@ -41,7 +41,7 @@ describe('a restarted node whose clock was set back', () => {
     expect(violations).toEqual([])
   })
 
-  it('on every restart rejoins each time, without a name conflict', () => {
+  it('rejoins without a name conflict, even if this happens on every restart', () => {
     const { cluster, of, violations, settlesWithin } = observed()
     cluster.startMany(hosts(4))
     cluster.advanceBy(5000)
@@ -54,7 +54,7 @@ describe('a restarted node whose clock was set back', () => {
     expect(violations).toEqual([])
   })
 
-  it("to its predecessor's exact start time still gets a different generation", () => {
+  it("gets a different generation, even if the clock shows its predecessor's exact start time", () => {
     const { cluster, violations, settlesWithin } = observed()
     cluster.startMany(hosts(4))
     for (let i = 1; i <= 6; i++) {
@@ -67,7 +67,7 @@ describe('a restarted node whose clock was set back', () => {
   })
 })
 
-test('two nodes with the same name resolve the conflict through a new seed after the only seed also loses that name', () => {
+test('two nodes that share a name resolve the conflict through a new seed after their only seed stops over that name', () => {
   const { violations, census } = runSimulation({
     seed: 1,
     family: 'name conflicts',

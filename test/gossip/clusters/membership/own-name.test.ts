@@ -27,7 +27,7 @@ test('a node keeps its generation when old messages about its own state are repl
   expect(nodes.flatMap(({ diagnostics }) => diagnostics)).toEqual([])
 })
 
-test("a node's reply is valid even if the second of two digest rows about it makes it raise its generation", () => {
+test("a node's reply stays valid if it raises its generation partway through processing a digest", () => {
   const { cluster, a, c } = three()
   for (let i = 0; i < 8; i++) c.gossip.set('k', i)
   const { own } = c.state
@@ -86,7 +86,7 @@ describe("a process that starts with a live node's name", () => {
     ['c', 0],
     ['a', -hour],
   ])(
-    'stops, and its peers see only a name-conflict diagnostic (via seed %s, clock offset %i ms)',
+    'stops, and peers report a name-conflict but no membership events (via seed %s, clock offset %i ms)',
     (seed, clockOffsetMs) => {
       const { cluster, a, b, c } = three()
       const double = cluster.add('c', { host: 'other-c', seeds: [seed], clockOffsetMs })
@@ -109,7 +109,7 @@ describe("a process that starts with a live node's name", () => {
     expect(cluster.names).toEqual(['c'])
   })
 
-  it('stops once the live node dials it as a seed, even if it looks older and knows no members', () => {
+  it('stops when the live node dials it as a seed, even if it has an older generation and knows no members', () => {
     const cluster = new RecordedCluster()
     cluster.join('a')
     cluster.add('c', { seeds: ['a', 'other-c'] })
@@ -155,21 +155,24 @@ test.each<[string, number, (cluster: RecordedCluster) => void]>([
   ['refuses connections', 1000, () => undefined],
   ['belongs to another node', 2000, (cluster) => cluster.add('d', { host: 'c' })],
   ['never responds', 6000, (cluster) => cluster.network.partition(['c'])],
-])('a process that moves takes over its name if the old address %s (within %i ms)', (_, withinMs, change) => {
-  const { cluster, a, b } = three()
-  cluster.crash('c')
-  change(cluster)
-  cluster.add('c', { host: 'new-c' }).gossip.set('k', 'later')
-  cluster.advanceBy(withinMs)
-  for (const node of [a, b]) {
-    expect([node.gossip.peers.get('c')?.address.host, node.valuesOf('c'), node.diagnostics]).toEqual([
-      'new-c',
-      { k: 'later' },
-      [],
-    ])
-    expect(node.eventsOf('c').filter((kind) => kind !== 'failed')).toEqual(['joined', 'restarted'])
-  }
-})
+])(
+  'a process that restarts elsewhere reclaims its name if the old address %s (within %i ms)',
+  (_, withinMs, change) => {
+    const { cluster, a, b } = three()
+    cluster.crash('c')
+    change(cluster)
+    cluster.add('c', { host: 'new-c' }).gossip.set('k', 'later')
+    cluster.advanceBy(withinMs)
+    for (const node of [a, b]) {
+      expect([node.gossip.peers.get('c')?.address.host, node.valuesOf('c'), node.diagnostics]).toEqual([
+        'new-c',
+        { k: 'later' },
+        [],
+      ])
+      expect(node.eventsOf('c').filter((kind) => kind !== 'failed')).toEqual(['joined', 'restarted'])
+    }
+  },
+)
 
 describe('a cloned node with the same generation as the original', () => {
   /** Starts c with the same random numbers and wall-clock time on every call, so that it gets the same generation. */
@@ -201,7 +204,7 @@ describe('a cloned node with the same generation as the original', () => {
   })
 
   it.each([20_000, 45_000])(
-    'is seen as alive within 5 s despite its old heartbeat, %i ms after the original crashed',
+    'is seen as alive within 5 s despite its lower heartbeat, if it starts %i ms after the original crashed',
     (goneMs) => {
       const { cluster, a } = original()
       cluster.crash('c')
@@ -225,7 +228,7 @@ describe('a process that moves to a machine whose clock is behind', () => {
     ['immediately if its predecessor left', 'leave', 2000, 100],
     ['immediately if its predecessor left and is no longer gossiped', 'leave', 35_000, 100],
     ['after a wait if its predecessor crashed', 'crash', 2000, 14_000],
-  ] as const)('becomes ready only once a peer accepts it: %s', (_, end, afterMs, withinMs) => {
+  ] as const)('becomes ready when a peer accepts it, which happens %s', (_, end, afterMs, withinMs) => {
     const { cluster, a } = three()
     cluster[end]('c')
     cluster.advanceBy(afterMs)
@@ -236,7 +239,7 @@ describe('a process that moves to a machine whose clock is behind', () => {
   })
 })
 
-test("a node doesn't immediately outrank a newer generation that has left, since a third process may hold the name", () => {
+test("a node doesn't immediately raise its generation above that of a newer process with its name that has left", () => {
   const { c } = three()
   const { generation } = c.sender
   c.tell(c.delta({ generation: generation + 1, address: { host: 'elsewhere', port: 7000 }, status: 'left' }))

@@ -30,21 +30,21 @@ describe('a node that joins through a seed that has just restarted', () => {
   test.each([
     ['a member', {}],
     ['an observer', { observer: true }],
-  ])("has the running members' values when membersKnown$ emits, as %s", (_, options) => {
+  ])("has the running members' values by the time membersKnown$ emits, if it joins as %s", (_, options) => {
     const { cluster } = restarted(2)
     const known = leasesWhenKnown(cluster.start('gateway', { seeds, options }))
     cluster.advanceBy(4200)
     expect(known).toEqual([2, 'end'])
   })
 
-  test('waits longer for the members if the round interval is long, as does the seed', () => {
+  test('waits longer for the running members if the round interval is long, and so does the seed', () => {
     const { cluster, seed } = restarted(1, { tuning: { roundIntervalMs: 10_000 } })
     const known = [seed, cluster.start('gateway', { seeds })].map(leasesWhenKnown)
     cluster.advanceBy(30_100)
     expect(known.flat()).toEqual([1, 'end', 1, 'end'])
   })
 
-  test('waits for a seed that hangs before the members have reached it', () => {
+  test('keeps delaying membersKnown$ if the seed hangs before the running members have reached it', () => {
     const { cluster } = restarted(1)
     cluster.pause('n0')
     const known = leasesWhenKnown(cluster.start('gateway', { seeds }))
@@ -57,7 +57,7 @@ describe('a node that joins through a seed that has just restarted', () => {
     expect(known).toEqual([1, 'end'])
   })
 
-  test('stops waiting within a round of declaring a hung seed failed', () => {
+  test('emits membersKnown$ within a round of declaring a hung seed failed', () => {
     const { cluster } = restarted(0)
     const gateway = cluster.start('gateway')
     const known = leasesWhenKnown(gateway)
@@ -70,7 +70,7 @@ describe('a node that joins through a seed that has just restarted', () => {
     expect(known).toEqual([0, 'end'])
   })
 
-  test('stops waiting if the seed crashes', () => {
+  test('stops delaying membersKnown$ if the seed crashes', () => {
     const { cluster } = restarted(0)
     const known = cluster.startMany(['one', 'other']).map(leasesWhenKnown)
     cluster.advanceBy(500)
@@ -79,7 +79,7 @@ describe('a node that joins through a seed that has just restarted', () => {
     expect(known.flat()).toEqual([0, 'end', 0, 'end'])
   })
 
-  test("doesn't extend the wait for nodes that join through it in turn", () => {
+  test("doesn't prolong the wait for membersKnown$ on nodes that then join through it", () => {
     const { cluster } = restarted(0)
     cluster.advanceBy(2500)
     cluster.start('second')
@@ -108,7 +108,7 @@ describe('seeds on one machine', () => {
     expect(known.flat()).toEqual([1, 'end', 1, 'end'])
   })
 
-  test("don't wait for running members if they're given as a port range", async () => {
+  test("don't delay membersKnown$ for running members if the seeds are given as a port range", async () => {
     const cluster = new VirtualCluster()
     const known = leasesWhenKnown(await cluster.start('one', { host, seeds: `${host}:9000-9003` }))
     cluster.run(500)

@@ -8,22 +8,25 @@ const introducedBy = (node: RecordedNode): string[] =>
     .deltas.map(({ name }) => name)
     .sort()
 
-describe('a node that wakes up', () => {
+describe('when it wakes up, a node', () => {
   it.each([
     [10_000, ['a', 'b']],
     [20_000, ['a']],
-  ])('after %i ms introduces %j at first, and all live peers after their next heartbeat', (pausedMs, expected) => {
-    const cluster = new RecordedCluster()
-    const [a] = cluster.join('a', 'b')
-    cluster.pause('a')
-    cluster.advanceBy(pausedMs)
-    cluster.resume('a')
-    expect(introducedBy(a)).toEqual(expected)
-    cluster.advanceBy(2000)
-    expect(introducedBy(a)).toEqual(['a', 'b'])
-  })
+  ])(
+    'that was paused for %i ms introduces only %j to newcomers, then all live peers after their next heartbeat',
+    (pausedMs, expected) => {
+      const cluster = new RecordedCluster()
+      const [a] = cluster.join('a', 'b')
+      cluster.pause('a')
+      cluster.advanceBy(pausedMs)
+      cluster.resume('a')
+      expect(introducedBy(a)).toEqual(expected)
+      cluster.advanceBy(2000)
+      expect(introducedBy(a)).toEqual(['a', 'b'])
+    },
+  )
 
-  it('from a suspend that froze its monotonic clock gossips a failure, but not a leave that only seems recent', () => {
+  it('whose monotonic clock was frozen gossips a failure, but not an old leave that still looks recent', () => {
     const cluster = new RecordedCluster()
     const [a] = cluster.join('a', 'crashed', 'departed')
     cluster.crash('crashed')

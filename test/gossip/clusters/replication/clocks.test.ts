@@ -30,7 +30,7 @@ test.each([
   ['after they were declared failed', 5000],
   ['after they were forgotten', 25_000],
 ])(
-  'two of three nodes with clocks two years ahead rejoin within 10 s if restarted with correct clocks %s [slow]',
+  'two of three nodes rejoin within 10 s if their clocks are set back two years and they restart %s [slow]',
   (_, awayMs) => {
     const cluster = new RecordedCluster({ failedGraceMs: 20_000 })
     const a = cluster.add('a')
@@ -60,12 +60,12 @@ test.each([2, -2])(
   },
 )
 
-describe('a forged message about a live node', () => {
+describe('if a forged message about a live node', () => {
   it.each([
     ['two years ahead', makeGeneration(simulationEpochMs + 2 * year, () => 0)],
     ['the highest that peers accept', makeGeneration(simulationEpochMs + 5000 + farFutureMs, () => 0.9999)],
     ['the largest safe integer', Number.MAX_SAFE_INTEGER],
-  ])('does not lock the node out if its generation is %s [slow]', (_, generation) => {
+  ])("has a generation that is %s, the node isn't locked out [slow]", (_, generation) => {
     const cluster = new RecordedCluster()
     const [a, b] = cluster.join('a', 'b', 'c')
     const forged = b.delta({ generation, entries: [set(1, 'k')] })
@@ -75,7 +75,7 @@ describe('a forged message about a live node', () => {
     expect([a.statuses, a.valuesOf('b')]).toEqual([{ b: 'alive', c: 'alive' }, { k: 'honest' }])
   })
 
-  it('with the maximum heartbeat makes the node raise its generation and stay alive', () => {
+  it('has the maximum heartbeat, the node raises its generation and stays alive', () => {
     const cluster = new RecordedCluster()
     const [a, b, c] = cluster.join('a', 'b', 'c')
     const forged = row({ name: 'b', generation: b.sender.generation, heartbeat: Number.MAX_SAFE_INTEGER })

@@ -71,8 +71,8 @@ test('a resyncing reader with no old values reports replication-lag only once', 
   expect(reader.reported('replication-lag')).toMatchObject([{ peer: 'writer' }])
 })
 
-describe("a resync that can't catch up with the writer", () => {
-  it('is reported once a minute, until it completes and removes the deleted values', () => {
+describe("if a resync can't catch up with the writer, the reader", () => {
+  it('reports replication-lag once a minute, until the resync completes and removes the deleted values', () => {
     const { reader, tell, trail, beginResync, keys } = behindWriter()
     beginResync()
     trail(4, 100, 3)
@@ -90,7 +90,7 @@ describe("a resync that can't catch up with the writer", () => {
     expect(keys()).toContain('old')
   })
 
-  it('starts sharing its values with peers after 20 rounds, except for unconfirmed old ones', () => {
+  it("starts sharing the writer's values with peers after 20 rounds, except for unconfirmed old ones", () => {
     const { trail, beginResync, passedOn } = behindWriter()
     beginResync()
     trail(4, 18, 3)
@@ -99,7 +99,7 @@ describe("a resync that can't catch up with the writer", () => {
     expect(passedOn().slice(0, 3)).toEqual(['kept', 'k4', 'k5'])
   })
 
-  it('shares its values without reporting replication-lag if the writer crashed before sending the rest', () => {
+  it('shares what it has, without reporting replication-lag, if the writer crashed before sending the rest', () => {
     const { cluster, reader, trail, beginResync, passedOn } = behindWriter()
     beginResync()
     trail(4, 1, 3)
@@ -108,10 +108,10 @@ describe("a resync that can't catch up with the writer", () => {
     expect([passedOn(), reader.reported('replication-lag')]).toEqual([['kept', 'k4', 'k5'], []])
   })
 
-  describe('while another peer needs the space', () => {
+  describe("makes room for another peer's state", () => {
     const other = delta({ name: 'other', entries: [1, 2, 3, 4, 5, 6].map((i) => set(i, `k${i}`, large)) })
 
-    it('drops its unconfirmed values', () => {
+    it('by dropping its unconfirmed old values', () => {
       const { reader, trail, beginResync, keys } = behindWriter()
       beginResync()
       trail(4, 25, 3)
@@ -119,7 +119,7 @@ describe("a resync that can't catch up with the writer", () => {
       expect([keys().slice(0, 2), reader.gossip.entries('other').size]).toEqual([['kept', 'k4'], 6])
     })
 
-    it('keeps the values it has yet to re-read after starting over, since dropping them would be permanent', () => {
+    it("only if it's safe, so it keeps the values that a restarted resync has yet to re-read", () => {
       const { reader, tell, trail, beginResync, keys } = behindWriter()
       beginResync()
       trail(4, 25, 3)

@@ -3,7 +3,7 @@ import { record } from '../../../support/virtual-cluster.js'
 import { RecordedCluster } from '../recorded-cluster.js'
 import { hosts } from '../support.js'
 
-test("a hidden peer that recovers exposes all its values together, so a draining peer doesn't look ready", () => {
+test("when a hidden peer recovers, all its values appear together, so a draining peer doesn't look ready", () => {
   const a = new RecordedCluster().add('a')
   const entries = [...hosts(1000, 'k').map((key, i) => set(i + 1, key)), set(1001, '\0draining', true)]
   a.tell(delta({ status: 'failed', entries }))

@@ -20,8 +20,8 @@ const collect = (cluster: RecordedCluster, owner: RecordedNode): void => {
 /** An upper bound on how many of these small entries fit in one message. */
 const maxPerMessage = 1500
 
-describe("updates per event loop turn are limited to one message's worth plus 1,000", () => {
-  test.each([false, true])('when a node joins through a resync (observer: %s)', async (observer) => {
+describe("a node emits at most one message's worth of updates, plus 1,000, per event loop turn", () => {
+  test.each([false, true])('when it joins through a resync (observer: %s)', async (observer) => {
     const cluster = new RecordedCluster({ tombstoneGraceMs: 500 })
     const [owner] = cluster.join('owner')
     for (const key of keys) owner.gossip.set(key, 1)
@@ -55,7 +55,7 @@ describe("updates per event loop turn are limited to one message's worth plus 1,
     expect(versions).toEqual(versions.toSorted((a, b) => a - b))
   })
 
-  test('when a peer that was already failed when first seen recovers', async () => {
+  test('when a peer that it has only ever known as failed recovers', async () => {
     const cluster = new RecordedCluster()
     const a = cluster.add('a')
     a.tell(delta({ status: 'failed', entries: keys.map((key, i) => set(i + 1, key, 1, 900)) }))
@@ -67,25 +67,28 @@ describe("updates per event loop turn are limited to one message's worth plus 1,
     expect(a.updates.filter(({ kind }) => kind === 'expired')).toHaveLength(keys.length)
   })
 
-  test.each([0, 3000])('when a recovering peer with gcVersion %i sends more writes meanwhile', async (gcVersion) => {
-    const cluster = new RecordedCluster()
-    const a = cluster.add('a')
-    const entries = keys.map((key, i) => set(i + 1, key))
-    a.tell(delta({ status: 'failed', gcVersion, entries }))
-    a.tell(delta({ heartbeat: 100, gcVersion, fromVersion: keys.length }))
-    a.tell(
-      delta({
-        heartbeat: 100,
-        gcVersion,
-        fromVersion: 1000,
-        entries: [...entries.slice(1000, -1), deleted(4000, 'k3499')],
-      }),
-    )
-    await cluster.advanceByAsync(10)
-    expect(a.updates.map(({ key }) => key)).toEqual([...keys, 'k3499'])
-    expect(a.state.peers.get('p')).toMatchObject({ wholeVersion: 4000, resync: undefined })
-    expect(a.state.peers.bytes).toBe(a.state.peers.get('p')!.entries.bytes)
-  })
+  test.each([0, 3000])(
+    'when a peer with gcVersion %i recovers and sends more writes while its values are being emitted',
+    async (gcVersion) => {
+      const cluster = new RecordedCluster()
+      const a = cluster.add('a')
+      const entries = keys.map((key, i) => set(i + 1, key))
+      a.tell(delta({ status: 'failed', gcVersion, entries }))
+      a.tell(delta({ heartbeat: 100, gcVersion, fromVersion: keys.length }))
+      a.tell(
+        delta({
+          heartbeat: 100,
+          gcVersion,
+          fromVersion: 1000,
+          entries: [...entries.slice(1000, -1), deleted(4000, 'k3499')],
+        }),
+      )
+      await cluster.advanceByAsync(10)
+      expect(a.updates.map(({ key }) => key)).toEqual([...keys, 'k3499'])
+      expect(a.state.peers.get('p')).toMatchObject({ wholeVersion: 4000, resync: undefined })
+      expect(a.state.peers.bytes).toBe(a.state.peers.get('p')!.entries.bytes)
+    },
+  )
 
   test('when many values expire together, even if a subscriber reads and writes meanwhile', async () => {
     const cluster = new RecordedCluster()
@@ -136,7 +139,7 @@ test('backpressure on an oversized peer is lifted after a multi-turn resync shri
 })
 
 describe('a node drops a backlog of tombstones 1,000 at a time', () => {
-  test("when a peer's gcVersion jumps, advancing the replica's gcVersion in matching steps", () => {
+  test("when a peer's gcVersion jumps, and advances the replica's gcVersion with each batch", () => {
     const a = new RecordedCluster().add('a')
     a.tell(delta({ entries: keys.map((key, i) => deleted(i + 1, key)) }))
     const steps = Array.from({ length: 4 }, () => {
@@ -179,7 +182,7 @@ describe('a subscriber to a large state', () => {
     expect(kinds).toEqual([...keys.map(() => 'set'), ...keys.map(() => 'expired'), 'set'])
   })
 
-  test('gets a value as it was when it subscribed, and then the change', () => {
+  test('gets the value that a key had at subscription time, followed by its update', () => {
     const { cluster, a } = withState()
     const key = keys.at(-1)!
     const values = record(a.gossip.updates$.pipe(ofKey(key)), ({ value }) => value)

@@ -40,7 +40,7 @@ describe('a node in the middle of a resync', () => {
     return a
   }
 
-  it('keeps the old values until the resync completes, and ignores a deleted key from an outdated node', () => {
+  it('keeps the old values until the resync completes, and ignores a deleted key sent by an outdated node', () => {
     const a = resyncing()
     a.tell(delta({ entries: [set(1, 'kept'), set(2, 'gone'), set(3, 'stale')] }))
     expect(a.updatesOf('p')).toEqual(['set kept@1', 'set gone@2', 'set new@6'])
@@ -48,7 +48,7 @@ describe('a node in the middle of a resync', () => {
     expect(a.valuesOf('p')).toEqual({ kept: 1, new: 6, last: 9 })
   })
 
-  it('introduces the peer to others, without entries', () => {
+  it('introduces the peer being resynced to other nodes, but without its entries', () => {
     const { deltas } = resyncing().replyTo([row({ name: 'teller' })])
     expect(deltas.find(({ name }) => name === 'p')).toMatchObject({ entries: [] })
   })
@@ -120,7 +120,7 @@ describe('a resync near a limit', () => {
     expect(a.valuesOf('p')).toEqual({})
   })
 
-  it("doesn't give its unconfirmed values' space to another peer, because their rewrites will need it", () => {
+  it("doesn't give up its unconfirmed values to make room for another peer, because their rewrites need the space", () => {
     const a = holding('kept', 'b', 'c', 'd', 'e')
     a.tell(delta({ gcVersion: 6, entries: [large(1, 'kept'), large(7, 'new')], toVersion: 7, senderMaxVersion: 9 }))
     a.tell(delta({ name: 'other', entries: [large(1, 'x'), large(2, 'y')] }))

@@ -45,7 +45,7 @@ describe('a writer', () => {
     expect(entriesIn(sent)).toEqual(['load=2'])
   })
 
-  test('leaves a peer to pull the writes that exceed its window', () => {
+  test("doesn't push writes that exceed a peer's window, so the peer pulls them instead", () => {
     const { cluster, gossip, b, sent } = writer()
     for (const key of hosts(10, 'k')) gossip.set(key, 'x'.repeat(8000))
     cluster.advanceBy(100)
@@ -115,7 +115,7 @@ describe("a node that learns it's missing writes", () => {
     expect(pullsIn([...toB, ...further]).map(({ rows }) => rows[0]?.maxVersion)).toEqual([0, 3])
   })
 
-  test("tries a node with fewer writes if the first doesn't respond, then falls back to gossip rounds [slow]", () => {
+  test("pulls from a less up-to-date node if the first doesn't respond, then falls back to gossip rounds [slow]", () => {
     const { cluster, b, d, announce } = lacking()
     const toB = announce(b, 7)
     const toD: Message[][] = []

@@ -71,7 +71,7 @@ test('each pair of nodes uses the highest protocol version that both support', (
   expect(['a', 'b', 'c'].map((host) => releases.versionsSentTo(host))).toEqual([[1], [2], [2]])
 })
 
-test('peers fall back to version 1 for a rolled-back seed, even if it has no seeds to contact', () => {
+test('peers fall back to protocol version 1 for a rolled-back seed, even if that node has no seeds of its own', () => {
   const releases = new MixedReleases()
   for (const host of hosts) releases.deploy(host, [1, 2])
   expect(releases.versionsSentTo('a')).toContain(2)

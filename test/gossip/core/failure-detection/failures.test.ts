@@ -89,7 +89,7 @@ test.each([
 test.each([
   [4999, '3 s', '  ---------------p-'],
   [5000, '0.6 s', '---p-------------'],
-])('a crash reported %i ms after a recent refutation gets a timeout of %s', (agoMs, _, expected) =>
+])('a peer reported as crashed %i ms after the last refutation is declared failed after %s', (agoMs, _, expected) =>
   inFramesOf(200, (scene) => {
     scene.state.peers.refutedMs = -agoMs
     scene.see(failuresAfter(scene, 'U'), expected)

@@ -47,7 +47,7 @@ describe('after a failed probe, probeIndirectly', () => {
     [0, 3],
     [3, 10],
     [8, 12],
-  ])('asks helpers once phi reaches suspectPhi: with %i in 10 exchanges lost, it asks %i', (lost, helpers) =>
+  ])('asks for help once phi reaches suspectPhi (%i in 10 exchanges lost: %i helpers)', (lost, helpers) =>
     inFramesOf(250, (scene) => {
       for (let i = 0; i < 200; i++) scene.state.lossRate.record(i % 10 < lost)
       const evaluations = 'llhhh'
@@ -147,7 +147,7 @@ describe('a helper for an indirect probe', () => {
       see(outcomes$.pipe(map(({ request }) => request.route ?? 'open')), expected, { n: 'new', o: 'open' })
     }))
 
-  test('waits 2 s before asking for indirect probes of the same peer itself', () =>
+  test('waits 2 s before requesting its own indirect probes of the same peer', () =>
     inFramesOf(250, ({ state, scheduler, peers, receive, network, hot, see }) => {
       const { p } = peers('p', 'a')
       failedProbesOf(state, p).unanswered = 1

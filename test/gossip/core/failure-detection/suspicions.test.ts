@@ -153,7 +153,7 @@ describe('refuteSuspicions', () => {
     inFramesOf(25, (scene) => scene.see(refuting(scene, 's', ofMe(scene, heartbeat)), '--')),
   )
 
-  test("replies with a peer's refutation when another node still suspects that peer", () =>
+  test("passes on a peer's refutation to another node that still suspects that peer", () =>
     inFramesOf(25, (scene) => {
       const messages = 's-r-s-'
       const expected = '----r-'

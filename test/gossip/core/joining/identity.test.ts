@@ -100,7 +100,7 @@ describe("a later process using this node's name at another address", () => {
     inFramesOf(3000, (scene) => scene.see(watching(scene, gossip).reports$, expected, reports)),
   )
 
-  test('is replaced if it answers probes without refusing them', () =>
+  test("is replaced if it answers this node's probes instead of refusing them", () =>
     inFramesOf(3000, (scene) => {
       const s = () => deltas({ address: addressOf('other'), generation: generationAt(0), heartbeat: 1 })
       scene.see(hearing(scene, 's', { s }, { other: 'r' }).reports$, '----r-', reports)
@@ -109,7 +109,7 @@ describe("a later process using this node's name at another address", () => {
   test('is ignored if its generation is more than 100 years ahead', () =>
     inFramesOf(3000, (scene) => scene.see(watching(scene, 's', Number.MAX_SAFE_INTEGER).reports$, '------')))
 
-  test("is probed on every heartbeat while it's being watched, once its address is known", () =>
+  test('is probed on every heartbeat while the conflict is unresolved, as soon as its address is known', () =>
     inFramesOf(1000, (scene) => {
       const gossip = '  w--s-----------'
       const expected = '---ooooooooo---'

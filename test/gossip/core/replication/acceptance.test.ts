@@ -40,7 +40,7 @@ describe('gossip about a peer', () => {
     expect(acceptsDelta(node().state, gone, 'p')).toBe(false)
   })
 
-  it('that is unknown and long gone stops this node from asking the sender for unknown peers', () => {
+  it('makes the node stop asking the sender for unknown peers, if that peer is unknown and failed long ago', () => {
     const { state, isOpenToP } = node()
     isLongGone(state, row(failedFor(graceMs)), 'p')
     isLongGone(state, row({ name: 'x', ...failedFor(graceMs - 1) }), 'p')
@@ -51,7 +51,7 @@ describe('gossip about a peer', () => {
 })
 
 describe('an unknown peer', () => {
-  it('is only requested after a later digest if 1,024 requests are already queued', () => {
+  it("isn't requested until a later digest if 1,024 requests are already queued", () => {
     const { state } = node()
     for (let i = 0; i <= 1024; i++) mergeRow(state, row({ name: `x${i}` }), 'p')
     expect(state.peers.takeRequested()).toHaveLength(1024)
@@ -108,13 +108,13 @@ describe("a known peer's generation", () => {
     expect(acceptsDelta(state, delta({ generation }), 'p')).toBe(isTaken)
   })
 
-  it("is still accepted if it's already known, no matter how far in the future it is", () => {
+  it('is accepted if the node has already stored it, no matter how far in the future it is', () => {
     const { state } = node()
     state.peers.add(delta({ name: 'broken', generation: farAhead }))
     expect(acceptsDelta(state, delta({ name: 'broken', generation: farAhead }), 'p')).toBe(true)
   })
 
-  it("is only requested if it's newer and the peer is no longer being gossiped about", () => {
+  it("is requested from a digest's sender only if it's newer and the node has stopped gossiping about the peer", () => {
     const { clock, state, p } = node()
     for (const name of ['q', 'r']) meet(state, name)
     const isWanted = (generation: number): boolean => acceptsRow(state, row({ generation }), 'p')

@@ -73,7 +73,7 @@ describe('announceLeave', () => {
     }))
 })
 
-test('one heartbeat after failed peers recover, a node asks three peers about those that failed long ago', () =>
+test('one heartbeat after failed peers recover, a node asks three peers whether older failures were really leaves', () =>
   inVirtualTime((time) => {
     const recoveries = '-x-y-z----------'
     const requests = '  ------(rrr)-----'

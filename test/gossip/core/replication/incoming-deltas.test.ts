@@ -132,7 +132,7 @@ describe('an unsolicited delta about an unknown peer other than its sender', () 
       })
     }))
 
-  it('is still verified after 1,024 others, by evicting the oldest pending check', () =>
+  it('is still verified if 1,024 checks are pending, and the oldest check is dropped', () =>
     inVirtualTime((time) => {
       const arriving = 'xmyx|'
       const requests = 'xmyx|'

@@ -101,7 +101,7 @@ describe('pullMissingWrites', () => {
       time.expectObservable(node(time, arriving, { ...offers, 1: whole }).pulls$).toBe(expected, firstPulls)
     }))
 
-  it('keeps one pull in flight per source, and serves the peers in it round-robin', () =>
+  it('keeps one pull in flight per source, and rotates the order of the peers that it asks for', () =>
     inVirtualTime((time) => {
       const arriving = 'aq-1--2--3--4|'
       const expected = 'a--x--y--z---|'
@@ -195,7 +195,7 @@ describe('an unanswered pull', () => {
       time.expectObservable(pulls$, '^ 41ms !').toBe(expected, firstPulls)
     }))
 
-  it('lets anti-entropy fetch the writes after its first timeout, even if the source keeps announcing them', () =>
+  it('stops blocking anti-entropy after its first timeout, even if the source keeps announcing the writes', () =>
     inVirtualTime((time) => {
       const arriving = 'a----a----a----a----a-a--|'
       const digests = ' -d-------d-d-----------d-|'

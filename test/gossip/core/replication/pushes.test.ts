@@ -119,7 +119,7 @@ describe('pushLocalWrites', () => {
 describe('a push target that has run out of credit', () => {
   const contents = { A: 'A', B: 'B', E: 'E', 3: 'version 3', 4: 'version 4', 5: 'version 5', 6: 'version 6' }
 
-  it('only gets announcements, which back off but always include the latest version in the end', () =>
+  it('only gets announcements, which back off but eventually report the latest version', () =>
     inVirtualTime((time) => {
       const writes = 'A----B----C----d----e----f-------------'
       const pushed = 'A----B----3----4-------5---------------6'

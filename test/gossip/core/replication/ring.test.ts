@@ -52,7 +52,7 @@ describe('when all nodes know the same members,', () => {
       runs,
     ))
 
-  test('a node only ever sends to its children in its own tree, no matter which member is the root', () =>
+  test('whichever member is the root, a node only sends to peers that are its children in its own tree', () =>
     fc.assert(
       fc.property(clusters, (members) => {
         const [own = ''] = members
@@ -64,7 +64,7 @@ describe('when all nodes know the same members,', () => {
     ))
 })
 
-test('a broadcast reaches all nodes despite differing views, if each knows its successor and at most one dead node', () =>
+test('a broadcast reaches all nodes even if views differ, as long as each has its successor and at most one dead node', () =>
   fc.assert(
     fc.property(clusters, fc.infiniteStream(fc.boolean()), (members, coins) => {
       const [root = ''] = members

@@ -80,7 +80,7 @@ describe('a rumor', () => {
       time.expectObservable(spread$(heard, { topic: 'urgent' }).pipe(names)).toBe(pushed)
     }))
 
-  it('about writes in a small cluster only goes to non-writers with a broken link, once per 12 `rumorDelayMs`', () =>
+  it('is sent at most once per 12 `rumorDelayMs` to other peers with broken links, for writes in a small cluster', () =>
     inVirtualTime((time) => {
       const heard = ' a---a---a---a--------------'
       const pushed = '--b-----------------------b'
@@ -89,7 +89,7 @@ describe('a rumor', () => {
       time.expectObservable(spread$(heard, { topic: 'bridge', pushes: 1 }).pipe(map(({ to }) => to))).toBe(pushed)
     }))
 
-  it('about writes in a small cluster goes to at most `rumorFanout` peers, for 256 rounds after a link breaks', () =>
+  it('is sent to at most `rumorFanout` peers for 256 rounds after a link breaks, for writes in a small cluster', () =>
     inVirtualTime((time) => {
       const heard = ' a----- 248ms a--'
       const pushed = '--(aa) 248ms ---'
@@ -98,7 +98,7 @@ describe('a rumor', () => {
       time.expectObservable(spread$(heard, { topic: 'bridge', pushes: 1 }).pipe(names)).toBe(pushed)
     }))
 
-  it('about a join in a large cluster also goes to the two ring successors', () =>
+  it("is also sent to the two ring successors if it's about a join in a large cluster", () =>
     inVirtualTime((time) => {
       const heard = ' -a----'
       const pushed = '-(r01)'

@@ -74,7 +74,7 @@ describe('an exchange', () => {
       time.expectObservable(node(time, arriving).exchange(requestTo('b')).pipe(kindsOnly)).toBe(outcomes, kinds)
     }))
 
-  it('that probes an address with no known peer ignores an echo and waits for the reply', () =>
+  it('ignores an echo and keeps waiting for the reply when probing an address with no known peer', () =>
     inVirtualTime((time) => {
       const arriving = '-e1   '
       const outcomes = '--(r|)'
@@ -82,7 +82,7 @@ describe('an exchange', () => {
       time.expectObservable(outcomes$.pipe(kindsOnly)).toBe(outcomes, kinds)
     }))
 
-  it('over an inbound connection keeps waiting for the reply even if dialing that address fails', () =>
+  it('keeps waiting for a reply over an inbound connection, even if dialing the same address fails', () =>
     inVirtualTime((time) => {
       const failing = ' -b    '
       const arriving = '--1   '

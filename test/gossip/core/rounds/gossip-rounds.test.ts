@@ -26,7 +26,7 @@ test('the first round starts within the jitter, and later rounds follow at the i
     expectObservable(roundTimes(state, scheduler).pipe(map(() => 'r')), subscribed).toBe(rounds)
   }))
 
-test('a prompt triggers an extra round immediately, without shifting the regular rounds', () =>
+test('an emission from prompts$ starts an extra round immediately, without shifting the regular rounds', () =>
   inVirtualTime(({ hot, scheduler, expectObservable }) => {
     const prompts = ' --p---------pp-------'
     const contacts = 'a-a--a----a-aa-a----a'

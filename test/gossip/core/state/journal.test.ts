@@ -65,7 +65,7 @@ describe('an ongoing problem is reported once a minute', () => {
     ],
   ])('%s', (_, diagnostics, expected) => expect(admitted(diagnostics)).toEqual(expected))
 
-  it('across different addresses, if the caller identifies the problem with `about`', () => {
+  it('even across different addresses, if the caller identifies the problem with `about`', () => {
     const twice = [dropped('10.0.0.1:41000', 'stalled'), dropped('10.0.0.1:41001', 'stalled')]
     expect(admitted(twice)).toEqual([true, true])
     expect(admitted(twice, 1000, '10.0.0.1')).toEqual([true, false])

@@ -25,14 +25,14 @@ const digestOf = (generation: number): DigestMessage => ({
   rows: [],
 })
 
-test('rememberedGeneration tells a sender about a later generation with its name, even if its digest has no rows', () => {
+test("rememberedGeneration returns a forgotten later generation with the sender's name, even for a digest with no rows", () => {
   const { peers } = stateOn(new VirtualTimeScheduler())
   peers.forgotten.remember(life(1000), 0)
   const told = (ms: number) => rememberedGeneration(digestOf(generationAt(ms)), peers)?.generation
   expect([999, 1000, 1001].map(told)).toEqual([generationAt(1000), generationAt(1000), undefined])
 })
 
-test('rememberedGeneration tells a sender about a higher heartbeat recorded under its name', () => {
+test("rememberedGeneration returns the sender's forgotten record if it has a higher heartbeat than the digest", () => {
   const { peers } = stateOn(new VirtualTimeScheduler())
   peers.forgotten.remember(life(1000), 0)
   const told = (heartbeat: number) => {
@@ -42,7 +42,7 @@ test('rememberedGeneration tells a sender about a higher heartbeat recorded unde
   expect([4, 5, 6].map(told)).toEqual([5, undefined, undefined])
 })
 
-test("compare returns a node's latest version to a probe that declines its writes, even if the heartbeat is unchanged", () => {
+test("compare reports a node's latest version even if the digest declines its writes and has the same heartbeat", () => {
   const state = stateOn(new VirtualTimeScheduler())
   const { name, generation, heartbeat } = state.own
   state.own.write({ key: 'k', value: 1, deadlineMs: Infinity, bytes: 10 }, 0)

@@ -69,14 +69,17 @@ describe('a busy peer', () => {
     return roundTrips
   }
 
-  it.each([10, 100])('only extends its own ack timeout, even if no other peer has replied for %i rounds', (rounds) => {
-    const roundTrips = afterBusyRounds(rounds, 2)
-    expect(roundTrips.medianMs).toBe(2)
-    expect(roundTrips.timeoutMsAt('idle:1')).toBe(250)
-    expect(roundTrips.timeoutMsAt('busy:1')).toBe(3000)
-  })
+  it.each([10, 100])(
+    "gets a longer ack timeout without affecting other peers, even if they haven't replied for %i rounds",
+    (rounds) => {
+      const roundTrips = afterBusyRounds(rounds, 2)
+      expect(roundTrips.medianMs).toBe(2)
+      expect(roundTrips.timeoutMsAt('idle:1')).toBe(250)
+      expect(roundTrips.timeoutMsAt('busy:1')).toBe(3000)
+    },
+  )
 
-  it('counts as a slow network if it is the only peer', () => {
+  it("is treated as a slow network if it's the only peer", () => {
     expect(afterBusyRounds(16, 1).medianMs).toBe(1500)
   })
 

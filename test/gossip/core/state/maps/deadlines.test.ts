@@ -55,7 +55,7 @@ describe('ExpiryDeadlines', () => {
     expect([dueAt(deadlines, 10, 2), deadlines.earliestMs]).toEqual([[], Infinity])
   })
 
-  it("holds back an owner's entries while that owner is awaited, without delaying other owners' entries", () => {
+  it('holds back expired entries while the node is waiting to hear from their owner, without delaying other owners', () => {
     const awaited = new Set(['p'])
     const deadlines = new ExpiryDeadlines((owner) => awaited.has(owner))
     deadlines.newMap('p').put(entry(1, 'a', 10))

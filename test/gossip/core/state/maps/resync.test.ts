@@ -61,7 +61,7 @@ describe('a resync', () => {
     ['ignores one from a sender that is behind the goal', { fromVersion: 3, senderMaxVersion: 9 }, false],
     ['ignores one whose GC version is above the goal', { fromVersion: 3, gcVersion: 11, senderMaxVersion: 12 }, false],
     ['ignores one that leaves a gap', { fromVersion: 4, senderMaxVersion: 10 }, false],
-  ])('checks whether a delta continues the new copy: %s', (_, parts, isContinued) => {
+  ])('decides whether to apply each delta: it %s', (_, parts, isContinued) => {
     const replica = behind()
     replica.apply(delta({ gcVersion: 6, entries: [set(3, 'c')], toVersion: 3, senderMaxVersion: 10 }), 100, 0)
     const piece = delta({ gcVersion: 6, toVersion: 9, entries: [set(8, 'x')], ...parts })
@@ -143,7 +143,7 @@ describe('when the peer rewrites keys during a resync, the resync', () => {
   it.each([
     [12, ['set b@20', 'deleted a@20']],
     [13, []],
-  ])('only continues if the copy has seen every collected tombstone (GC version %i)', (gcVersion, changes) => {
+  ])('continues only if the new copy has seen every collected tombstone (GC version %i)', (gcVersion, changes) => {
     expect(told(pastGoal().apply({ ...part(12, 20, 20, 'b'), gcVersion }, 100, 0).changes)).toEqual(changes)
   })
 

@@ -107,7 +107,7 @@ describe("OwnPeer's tombstone collection", () => {
     expect([own.gcVersion, kinds()]).toEqual([2, []])
   })
 
-  it('runs in one batch per half grace period under a steady stream of deletions', () => {
+  it('runs once per half grace period under a steady stream of deletions', () => {
     const { own, write } = make()
     const collections: number[] = []
     for (let nowMs = 0; nowMs < 3 * graceMs; nowMs += 10) {
@@ -137,7 +137,7 @@ describe("OwnPeer's tombstone collection", () => {
   it.each([
     [0, 1024],
     [2000, 2000],
-  ])('leaves a node that has %i values with %i tombstones after ten rounds', (values, tombstones) => {
+  ])('shrinks a backlog after ten rounds, so that a node with %i values keeps %i tombstones', (values, tombstones) => {
     const { own, write } = make()
     for (let i = 0; i < values + 3000; i++) write(`k${i}`, 1)
     for (let i = 0; i < 3000; i++) remove(own, `k${i}`, 0)

@@ -48,7 +48,7 @@ test('pressure is emitted immediately when writes start queuing and when the que
   expect(toldBy(() => flow.release())).toEqual([0])
 })
 
-test('a pull publishes queued writes until they overflow its window', () => {
+test("fillWindow publishes queued writes until they overflow the pull's window", () => {
   const { own, flow, offer } = make()
   for (const key of 'abcdefgh') offer(key)
   flow.fillWindow(0, 35)

@@ -18,7 +18,7 @@ const covering = (forgotten: ForgottenPeers, name: string, generation = 5, heart
 const covers = (...word: Parameters<typeof covering>) => covering(...word) !== undefined
 
 describe('ForgottenPeers', () => {
-  it('matches gossip about a forgotten peer unless the gossip is newer', () => {
+  it('recognizes gossip about a forgotten peer, unless it has a newer generation or heartbeat', () => {
     const forgotten = memoryOf(10)
     forgotten.remember(life('p'), 0)
     const coversP = (generation: number, heartbeat: number) => covers(forgotten, 'p', generation, heartbeat)

@@ -48,7 +48,7 @@ describe('a replica', () => {
     expect(replica.maxVersion).toBe(2)
   })
 
-  it('only drops tombstones when the GC version rises', () => {
+  it('drops tombstones, but keeps values, when the GC version rises', () => {
     const replica = replicaOf(delta({ entries: [set(1, 'a'), deleted(2, 'b'), expired(3, 'c'), deleted(4, 'd')] }))
     expect(replica.entries.size).toBe(4)
     expect(replica.apply(delta({ fromVersion: 4, gcVersion: 3 }), 10, 0)).toMatchObject({ changes: [] })

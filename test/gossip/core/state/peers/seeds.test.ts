@@ -63,7 +63,7 @@ describe('seeds', () => {
     expect(pickAt(0)).toBe('a')
   })
 
-  it('that point back to this node keep being retried at least every 2 s', () => {
+  it('are still retried at least every 2 s if they point back to this node', () => {
     const node = make('service')
     node.seed('service').isSelf = true
     expect(attempts(node, 10_000).map(([ms]) => ms)).toEqual([0, 250, 750, 1750, 3750, 5750, 7750, 9750])

@@ -37,7 +37,7 @@ describe('under any mix of writes, expiry, GC, truncation, loss, duplication and
     )
   })
 
-  it("a copy's version invariants hold, even at its key limit or after it gives up waiting", () => {
+  it("a replica's version invariants hold, even at its key limit or after it stops waiting to catch up", () => {
     const isOrdered = ({ wholeVersion, gcVersion, maxVersion, resync }: Readonly<ReplicaMap>): boolean => {
       if (wholeVersion > maxVersion) return false
       if (resync === undefined) return gcVersion <= maxVersion
