@@ -85,7 +85,7 @@ const failedHandshake = async (): Promise<string> => {
   return (await reported).message
 }
 
-test('nodes that fail to connect report every message quoted in the troubleshooting guide', async () => {
+test('every message quoted in the troubleshooting guide is really reported by a node that fails to connect', async () => {
   const cluster = new SimulatedCluster()
   const nodes = {
     seed: { cluster: 'b', seeds: ['seed:7000'] },

@@ -51,7 +51,7 @@ describe.each([1, 2, 3, 4, 5])("the job board's startup check (seed %i)", (seed)
   })
 })
 
-test('a job offer moves to another worker after a crash, and is withdrawn once the job has a lease', () => {
+test('the gateway offers a job to another worker after a crash, and withdraws the offer once the job has a lease', () => {
   withCluster({ ...setup, nodes: ['gateway'] }, ({ cluster, timeline, expectStream }) => {
     const gateway = cluster.gossip('gateway')
     cluster.start('ada', { options: { roles: ['worker'] } })
@@ -68,7 +68,7 @@ test('a job offer moves to another worker after a crash, and is withdrawn once t
   })
 })
 
-test('a worker keeps receiving an offer until the gateway sees a lease', () => {
+test('the gateway keeps repeating a job offer while no worker has a lease on the job', () => {
   withCluster({ ...setup, nodes: ['gateway'] }, ({ cluster, expectStream }) => {
     const gateway = cluster.gossip('gateway')
     const ada = cluster.start('ada', { options: { roles: ['worker'] } })

@@ -117,7 +117,7 @@ const underPm2 = async (flags: string[], run: (port: number, reload: () => Promi
   }
 }
 
-test('PM2 recipe: a reload drops no requests, closes no idle connections early, and old processes leave', async () => {
+test('PM2 recipe: on a reload, the old processes leave without dropping requests or closing idle connections early', async () => {
   const [, flags = ''] = /`pm2 start app.mjs -i 8 (.*?)`/.exec(read('docs/guides/networks.md')) ?? []
   const ends = await underPm2(flags.split(' '), async (port, reload) => {
     const load = startLoad(port)

@@ -66,7 +66,7 @@ describe('the wire format in docs/internals/protocol.md', () => {
     expect([read('x'.repeat(bytes)), read('x'.repeat(bytes + 1)), read('\u2028')]).toEqual(['Right', 'Left', 'Left'])
   })
 
-  it('is illustrated by a frame in how-a-write-travels.md that decodes correctly', () => {
+  it('is followed by the sample frame in how-a-write-travels.md', () => {
     const line = /```text\n(\["grapevine".*)\n```/.exec(read('docs/internals/how-a-write-travels.md'))?.[1] ?? ''
     const message = pipe(fromLine(line), chain(jsonCodec().decode))
     expect(message).toMatchObject({ _tag: 'Right', right: { type: 'rumor', deltas: [{ name: 'ada', toVersion: 7 }] } })
@@ -95,7 +95,7 @@ describe('docs/internals/protocol.md', () => {
     ['src/lib/pure/pacing.ts', 'maxRemembered', /remembered as reported\s*\| (\d+);/],
   ]
 
-  it.each(constants)('matches the constant in %s named %s', (file, name, words) => {
+  it.each(constants)('quotes the correct value for a constant in %s: %s', (file, name, words) => {
     const value = new RegExp(`const ${name} = ([\\d._]+)`).exec(read(file))?.[1]
     expect(value).toBeDefined()
     expect(words.exec(page)?.[1]).toBe(value)

@@ -85,7 +85,7 @@ test('browser guide: the feed drops a silent user within about a minute, but kee
   }
 })
 
-test('browser guide: the feed lists its user, ignores odd URLs, and cleans up if a room is rejected', async () => {
+test('browser guide: the feed shows its user as online, ignores odd URLs, and cleans up if a room name is invalid', async () => {
   const { presence, controller } = feedController(0)
   const { server, port } = await listen()
   const firstMessage = async (url: string, rooms = ['lobby']) => {
@@ -152,7 +152,7 @@ test('the example chat gateway disconnects clients that have invalid credentials
   }
 })
 
-test('ownership guide: cursors share one owner, split during a partition, and recover after a crash', async () => {
+test("ownership guide: one owner tracks a board's cursors, except in a partition, and another takes over if it crashes", async () => {
   const { createCursors } = load(blockWith('docs/guides/ownership.md', 'createCursors'), {
     'grapevine-rx/messages': messages,
   }) as {

@@ -12,13 +12,13 @@ describe('data in an unreadable format', () => {
       `claims to be version 1 of the "notes" format, but does not match this release's definition of that version`,
     ],
     [null, 'uses an unspecified version of the "notes" format, but this release reads only version 1'],
-  ])('gets an explanation of the version problem: %j', (json, problem) => {
+  ])('is explained in terms of its format version: %j', (json, problem) => {
     expect(format.explain({ ...unreadable, version: versionOf(json) })).toBe(
       `the note of b ${problem}, so this node hides it; run a release that can read it`,
     )
   })
 
-  it('is reported as an error, at most once a minute for the same problem', () => {
+  it('is reported as an error, at most once a minute per problem', () => {
     const cluster = new SimulatedCluster()
     const gossip = cluster.start('a')
     const reports: unknown[] = []

@@ -95,7 +95,7 @@ describe.each([
     expect(a.received).toEqual([{ peer, count: undefined }])
   })
 
-  test.each([0, 3000])('causes requests and sends to fail as incompatible, %i ms after it starts', (ms) => {
+  test.each([0, 3000])('makes requests and sends to it fail as incompatible, %i ms after it starts', (ms) => {
     const { cluster, a, peer } = startPeer()
     cluster.advanceBy(ms)
     const error = jest.fn()

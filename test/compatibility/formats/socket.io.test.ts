@@ -86,7 +86,7 @@ test('a server answers the golden requests with the golden responses', async () 
   expect(parts).toEqual([positions, event, { ...session, remainingMs: expect.closeTo(120_000, -3) as number }])
 })
 
-test("a server doesn't recover a client's session after the golden sync response that lists a missing server", async () => {
+test("a server doesn't recover a client's session if it gets the golden sync response with a missing server", async () => {
   const { a, client } = await start({}, golden['sync response with a missing server and a departure'])
   client.drop()
   expect(await site.reconnect(client, a)).toBe(false)
@@ -105,7 +105,7 @@ test('the room, server list and long name hashes match the golden examples', asy
   expect(rooms).toEqual({ ...(golden['rooms response'] as object), added: expect.arrayContaining(added) as number[] })
 })
 
-test('a server with an unknown format version is reported, blocks recovery, and its events disconnect clients', async () => {
+test('if a server uses an unknown format version, its peer reports it, denies recovery and disconnects clients', async () => {
   const { a, b, client, ask, example } = await start({}, { format: 2 })
   const reports: Diagnostic[] = []
   a.gossip.diagnostics$.subscribe((diagnostic) => reports.push(diagnostic))
@@ -118,7 +118,7 @@ test('a server with an unknown format version is reported, blocks recovery, and 
   expect([client.heard, reports]).toMatchObject([[], [{ kind: 'unknown-format', peer: 'b:7000' }]])
 })
 
-test('a control message of an unknown kind disconnects the clients', async () => {
+test('a server disconnects its clients if it receives a control message of an unknown kind', async () => {
   const { b, client } = await start()
   b.broadcast('control', { kind: 'later' })
   await site.advance(100)

@@ -54,7 +54,7 @@ const startNginx = async (port: number, serverPort: number): Promise<void> => {
 }
 
 test.concurrent.each(['Express', 'Fastify'])(
-  'on %s behind nginx, the README\'s controller serves a browser through idling, page loads, "back" and a restart',
+  "the README's controller on %s keeps a page updated behind nginx across idle time, navigation and a restart",
   async (platform) => {
     await using worker = createGossip({ cluster: 'nginx' })
     for (const key of ['lease:a', 'lease:b']) worker.set(key, 1)

@@ -57,7 +57,7 @@ describe.each(watchers)('$title', (watcher) => {
   )
 })
 
-test("the development guide's tests pass in parallel while a dev server offers the same product", async () => {
+test("the development guide's tests pass in parallel while a dev server is running", async () => {
   const port = await reservePorts()
   save('main.mjs', codeOf('main.mjs').replace('3000', `${port}`))
   const server = startWithSqlite('main.mjs')

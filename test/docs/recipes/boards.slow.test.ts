@@ -55,19 +55,19 @@ const deployTwice = async (code: string) => {
   return run
 }
 
-test("two rolling deploys don't lose any strokes or fail any requests", async () => {
+test("boards recipe: two rolling deploys don't lose any strokes or fail any requests", async () => {
   const { replicas, confirmed, errors, lostStrokes } = await deployTwice(recipe)
   expect([await lostStrokes(), errors]).toEqual([[], []])
   expect(confirmed.length).toBeGreaterThan(1000)
   expect(replicas.diagnostics.filter(({ severity }) => severity !== 'info')).toEqual([])
 })
 
-test('rolling deploys lose strokes if the handover is removed from the recipe', async () => {
+test('boards recipe: rolling deploys lose strokes if the handover code is removed', async () => {
   const { lostStrokes } = await deployTwice(recipe.replace(/gossip\.delayLeave.*/, ''))
   expect(await lostStrokes()).not.toEqual([])
 })
 
-test("a crash loses only the strokes on the crashed process's boards", async () => {
+test("boards recipe: a crash loses only the strokes on the crashed process's boards", async () => {
   const { replicas, cluster, confirmed, lostStrokes, boardsOf } = await start()
   const owned = boardsOf('a')
   const before = confirmed.filter(({ board }) => owned.includes(board))
@@ -81,7 +81,7 @@ test("a crash loses only the strokes on the crashed process's boards", async () 
   expect(confirmed.filter(({ board }) => owned.includes(board)).length).toBeGreaterThan(onCrashed.length + 10)
 })
 
-test('no strokes are lost when a process pauses long enough for peers to take over its boards', async () => {
+test('boards recipe: no strokes are lost if a process pauses long enough for peers to take over its boards', async () => {
   const { replicas, cluster, hanging, lostStrokes, boardsOf } = await start()
   const owned = boardsOf('a')
   hanging.add('a')
@@ -93,7 +93,7 @@ test('no strokes are lost when a process pauses long enough for peers to take ov
   expect(boardsOf('a')).toEqual(owned)
 })
 
-test('strokes from both sides of a partition are merged after it heals', async () => {
+test('boards recipe: strokes from both sides of a partition are merged after it heals', async () => {
   const { cluster, lostStrokes, boardsOf } = await start()
   cluster.network.partition(['a'])
   await cluster.advanceByAsync(12_000)
@@ -103,7 +103,7 @@ test('strokes from both sides of a partition are merged after it heals', async (
   expect(await lostStrokes()).toEqual([])
 })
 
-test('a leaving node hands its boards to the next owner in line if the new owner hangs', async () => {
+test('boards recipe: a leaving node hands its boards to the next owner in line if the new owner hangs', async () => {
   const { replicas, cluster, hanging, lostStrokes } = await start()
   hanging.add('b')
   cluster.pause('b')

@@ -37,7 +37,7 @@ const start = async () => {
   return { replicas, cluster, database, raisePriceOn, pricesAfter }
 }
 
-test('each replica reads a record from the database once, and again after it is invalidated', async () => {
+test('cache recipe: each replica queries the database once per record, and again after an invalidation', async () => {
   const { database, raisePriceOn, pricesAfter } = await start()
   await pricesAfter(0)
   expect([await pricesAfter(1000), database.reads]).toEqual([[1, 1, 1], 3])
@@ -45,7 +45,7 @@ test('each replica reads a record from the database once, and again after it is 
   expect([await pricesAfter(100), database.reads]).toEqual([[2, 2, 2], 6])
 })
 
-test("a slow read that started before an invalidation isn't cached", async () => {
+test("cache recipe: a slow read that started before an invalidation isn't cached", async () => {
   const { replicas, cluster, raisePriceOn, pricesAfter } = await start()
   const slowRead = replicas.on('b').get('tea')
   await cluster.advanceByAsync(5)
@@ -54,7 +54,7 @@ test("a slow read that started before an invalidation isn't cached", async () =>
   expect(await pricesAfter(0)).toEqual([2, 2, 2])
 })
 
-test("a failed read isn't cached", async () => {
+test("cache recipe: a failed read isn't cached", async () => {
   const { database, pricesAfter } = await start()
   database.isDown = true
   await expect(pricesAfter(0)).rejects.toThrow('down')
@@ -62,7 +62,7 @@ test("a failed read isn't cached", async () => {
   expect(await pricesAfter(100)).toEqual([1, 1, 1])
 })
 
-test('no invalidations are missed during a deploy, even by a starting replica or from a leaving one', async () => {
+test('cache recipe: during a deploy, invalidations reach starting replicas and get through from leaving ones', async () => {
   const { replicas, cluster, database, raisePriceOn, pricesAfter } = await start()
   for (const old of ['a', 'b', 'c']) {
     const firstRead = replicas.start(`after-${old}`).get('tea')
@@ -75,14 +75,14 @@ test('no invalidations are missed during a deploy, even by a starting replica or
   }
 })
 
-test('a paused replica drops its stale entry when it resumes', async () => {
+test('cache recipe: a paused replica drops its stale entry when it resumes', async () => {
   const { replicas, raisePriceOn, pricesAfter } = await start()
   await pricesAfter(0)
   await pause(replicas, 'c', 15_000, () => raisePriceOn('a'))
   expect(await pricesAfter(1000)).toEqual([2, 2, 2])
 })
 
-test('the gap reported after a crash evicts entries whose invalidation was lost', async () => {
+test('cache recipe: if an invalidation is lost in a crash, replicas evict the entry once the gap is reported', async () => {
   const { replicas, cluster, raisePriceOn, pricesAfter } = await start()
   await pricesAfter(0)
   cluster.network.partition(['a'])
@@ -92,7 +92,7 @@ test('the gap reported after a crash evicts entries whose invalidation was lost'
   expect(await pricesAfter(35_000)).toEqual([2, 2])
 })
 
-test('a stale entry expires within a minute if it is never invalidated', async () => {
+test('cache recipe: a stale entry expires within a minute even without an invalidation', async () => {
   const { database, pricesAfter } = await start()
   await pricesAfter(0)
   database.price = 2
@@ -100,7 +100,7 @@ test('a stale entry expires within a minute if it is never invalidated', async (
   expect(await pricesAfter(5000)).toEqual([2, 2, 2])
 })
 
-test("a process doesn't serve stale entries after its node has stopped", async () => {
+test("cache recipe: a process doesn't serve stale entries after its node has stopped", async () => {
   const { replicas, cluster, raisePriceOn, pricesAfter } = await start()
   await pricesAfter(0)
   await cluster.settle(cluster.gossip('c').stop())

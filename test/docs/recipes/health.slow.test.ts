@@ -21,7 +21,7 @@ const start = async (code = recipe('health.mts')) => {
   return { replicas, cluster: replicas.cluster, alarms }
 }
 
-test("a deploy doesn't raise an alarm, even if a process comes back under the same name", async () => {
+test("health recipe: a deploy doesn't raise an alarm, even if a process comes back under the same name", async () => {
   const { replicas, cluster, alarms } = await start()
   await replicas.leave('b')
   replicas.start('b')
@@ -32,14 +32,14 @@ test("a deploy doesn't raise an alarm, even if a process comes back under the sa
   expect((await cluster.settle(cluster.gossip(cluster.names[0]!).values$('health'))).size).toBe(3)
 })
 
-test("a deploy raises an alarm for every replica if the recipe doesn't delete its lease", async () => {
+test('health recipe: without the code that deletes the lease, a deploy raises an alarm for every replica', async () => {
   const { replicas, cluster, alarms } = await start(recipe('health.mts').replace(/endWith\(.*/, ''))
   await replicas.deploy('new')
   await cluster.advanceByAsync(15_000)
   expect(new Set(alarms)).toEqual(new Set(['a:7000', 'b:7000', 'c:7000']))
 })
 
-test('a crash raises an alarm on both other replicas within 10 s, and stops the renewal timer', async () => {
+test('health recipe: when a replica crashes, its renewal timer stops and both peers raise an alarm within 10 s', async () => {
   const { replicas, cluster, alarms } = await start()
   const renewals = replicas.on('a')
   replicas.crash('a')
@@ -47,7 +47,7 @@ test('a crash raises an alarm on both other replicas within 10 s, and stops the 
   expect([alarms, renewals.closed]).toEqual([['a:7000', 'a:7000'], true])
 })
 
-test('a crash while draining marks the node as failed without raising an alarm', async () => {
+test("health recipe: if a replica crashes while draining, it's marked as failed but no alarm is raised", async () => {
   const { replicas, cluster, alarms } = await start()
   cluster.gossip('a').delayLeave('upload', NEVER)
   cluster.leave('a')
@@ -57,7 +57,7 @@ test('a crash while draining marks the node as failed without raising an alarm',
   expect([alarms, cluster.gossip('b').peers.get('a:7000')?.status]).toEqual([[], 'failed'])
 })
 
-test("a 7 s pause doesn't raise an alarm", async () => {
+test("health recipe: a 7 s pause doesn't raise an alarm", async () => {
   const { replicas, cluster, alarms } = await start()
   await pause(replicas, 'a', 7000)
   await cluster.advanceByAsync(15_000)

@@ -29,7 +29,7 @@ const start = async () => {
   return { replicas, cluster: replicas.cluster, ends, results, reporters: () => reporters.toSorted() }
 }
 
-test('during a deploy, each replica finishes its job before leaving and no jobs are lost', async () => {
+test('lease recipe: during a deploy, each replica finishes its job before leaving and no jobs are lost', async () => {
   const { replicas, cluster, ends, results, reporters } = await start()
   await replicas.deploy('new', undefined, () => replicas.on(cluster.names[0]!)(3, 8000))
   await cluster.advanceByAsync(15_000)
@@ -37,7 +37,7 @@ test('during a deploy, each replica finishes its job before leaving and no jobs 
   expect(results).toEqual(['done', 'done', 'done'])
 })
 
-test("both other replicas report a crashed worker's job 10 s after its last progress update", async () => {
+test("lease recipe: both peers report a crashed worker's job as lost 10 s after its last progress update", async () => {
   const { replicas, cluster, reporters } = await start()
   replicas.on('a')(3, 1000, NEVER)
   await cluster.advanceByAsync(3500)
@@ -52,7 +52,7 @@ test.each([
   ['is stuck', NEVER, ['stopped'], 'abandoned'],
   ['fails', throwError(() => new Error('no paper')), [], 'Error: no paper'],
 ])(
-  "when a job %s, its lease expires and doesn't keep the worker from leaving",
+  'lease recipe: if a job %s, its lease expires and the worker can still leave',
   async (_, after$, expectedEnds, result) => {
     const { replicas, cluster, ends, results, reporters } = await start()
     replicas.on('a')(1, 1000, after$)
@@ -63,7 +63,7 @@ test.each([
   },
 )
 
-test('a job survives a 7 s pause', async () => {
+test('lease recipe: a job survives a 7 s pause', async () => {
   const { replicas, cluster, ends, reporters } = await start()
   replicas.on('a')(10, 1000)
   await cluster.advanceByAsync(1500)
@@ -72,7 +72,7 @@ test('a job survives a 7 s pause', async () => {
   expect([ends, reporters()]).toEqual([['completed'], []])
 })
 
-test('a worker paused for longer than its lease abandons the job, and each peer reports it at most twice', async () => {
+test('lease recipe: if a pause outlasts the lease, the worker abandons the job and each peer reports it at most twice', async () => {
   const { replicas, cluster, ends, results, reporters } = await start()
   replicas.on('a')(100, 1000)
   await cluster.advanceByAsync(1500)

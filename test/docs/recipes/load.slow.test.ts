@@ -20,28 +20,28 @@ const start = async () => {
   return { replicas, cluster: replicas.cluster, sums: () => appsOf(replicas).map(({ sum$ }) => sum$.value) }
 }
 
-test("the sum reflects a change in one replica's load within about a second", async () => {
+test("load recipe: the sum reflects a change in one replica's load within about a second", async () => {
   const { replicas, cluster, sums } = await start()
   replicas.on('b').load = 100
   cluster.advanceBy(1010)
   expect(sums()).toEqual([120, 120, 120])
 })
 
-test('during a deploy, the sum includes exactly the running replicas', async () => {
+test('load recipe: during a deploy, the sum includes exactly the running replicas', async () => {
   const { replicas, cluster, sums } = await start()
   await replicas.deploy('new', undefined, () => expect(sums()).toEqual([40, 40, 40, 40]))
   cluster.advanceBy(50)
   expect(sums()).toEqual([30, 30, 30])
 })
 
-test("the sum drops a crashed replica's load within 1.5 s", async () => {
+test("load recipe: the sum drops a crashed replica's load within 1.5 s", async () => {
   const { replicas, cluster, sums } = await start()
   replicas.crash('a')
   cluster.advanceBy(1500)
   expect(sums()).toEqual([20, 20])
 })
 
-test('the sum includes a hung replica until it is marked as failed, and again once it resumes', async () => {
+test("load recipe: the sum includes a hung replica until it's marked as failed, and again once it resumes", async () => {
   const { cluster, sums } = await start()
   cluster.pause('a')
   cluster.advanceBy(3000)
@@ -53,7 +53,7 @@ test('the sum includes a hung replica until it is marked as failed, and again on
   expect(sums()).toEqual([30, 30, 30])
 })
 
-test('if readLoad throws, the node reports the error and its last load drops out of the sum within 10 s', async () => {
+test('load recipe: if readLoad throws, the node reports the error and its load drops out of the sum within 10 s', async () => {
   const { replicas, cluster, sums } = await start()
   replicas.on('b').isBroken = true
   cluster.advanceBy(10_100)

@@ -22,13 +22,13 @@ const start = async (code = recipe('total.mts')) => {
   return { replicas, cluster: replicas.cluster, addOnAll, totalsAfter }
 }
 
-test("two deploys don't lose any increments, even if each replica adds just before leaving", async () => {
+test('daily total recipe: two deploys lose no increments, even if each replica increments just before leaving', async () => {
   const { replicas, addOnAll, totalsAfter } = await start()
   for (const prefix of ['second', 'third']) await replicas.deploy(prefix, undefined, addOnAll)
   expect(await totalsAfter(100)).toEqual([24, 24, 24])
 })
 
-test("a deploy doesn't lose orders from a consumer that takes a second to close", async () => {
+test("daily total recipe: a deploy doesn't lose orders from a consumer that takes a second to close", async () => {
   const code = recipe('total.mts') + recipe('count-orders.mts').replace(/^import \{ createTotal .*/m, '')
   const consumers: { close(): Promise<void> }[] = []
   let orders = 0
@@ -49,7 +49,7 @@ test("a deploy doesn't lose orders from a consumer that takes a second to close"
   expect(appsOf(replicas).map((total) => total.read())).toEqual([orders, orders, orders])
 })
 
-test('a process that leaves while all its peers are hung reports not-handed-over', async () => {
+test('daily total recipe: a process reports not-handed-over if it leaves while all its peers are hung', async () => {
   const { replicas, cluster } = await start()
   for (const host of ['b', 'c']) cluster.pause(host)
   replicas.on('a').add(1)
@@ -57,7 +57,7 @@ test('a process that leaves while all its peers are hung reports not-handed-over
   expect(replicas.diagnosticsOf('not-handed-over')).toMatchObject([{ host: 'a' }])
 })
 
-test('increments that reached a peer survive a crash, even if the process restarts and adds immediately', async () => {
+test('daily total recipe: replicated increments survive a crash, even if the process restarts and increments right away', async () => {
   const { replicas, addOnAll, totalsAfter } = await start()
   addOnAll()
   addOnAll()
@@ -67,7 +67,7 @@ test('increments that reached a peer survive a crash, even if the process restar
   expect(await totalsAfter(5000)).toEqual([7, 7, 7])
 })
 
-test('a crash loses the increments that a replica made while it was partitioned', async () => {
+test('daily total recipe: a crash loses the increments that a replica made while it was partitioned', async () => {
   const { replicas, cluster, addOnAll, totalsAfter } = await start()
   addOnAll()
   await totalsAfter(100)
@@ -78,7 +78,7 @@ test('a crash loses the increments that a replica made while it was partitioned'
   expect(await totalsAfter(5000)).toEqual([5, 5])
 })
 
-test("a pause doesn't lose any increments", async () => {
+test("daily total recipe: a pause doesn't lose any increments", async () => {
   const { replicas, addOnAll, totalsAfter } = await start()
   addOnAll()
   await pause(replicas, 'c', 20_000, () => replicas.on('a').add(10))
@@ -86,7 +86,7 @@ test("a pause doesn't lose any increments", async () => {
   expect(await totalsAfter(3000)).toEqual([16, 16, 16])
 })
 
-test("each day's total starts at zero, and the keys of replaced processes expire", async () => {
+test('daily total recipe: each day starts at zero, and the keys of replaced processes expire', async () => {
   // Shorten the TTL, because simulating two days would take too long.
   const code = recipe('total.mts').replace('48 * 3_600_000', '60_000')
   const { replicas, cluster, addOnAll, totalsAfter } = await start(code)

@@ -47,7 +47,7 @@ test.each([5000, 11_000])('a Gossiper keeps waiting for its seed if its only pee
   expect(statusesAfter(cluster, 30_000, [a])).toEqual(['joining'])
 })
 
-test("a Gossiper doesn't bootstrap while its seed rejects it, even if it has another peer", () => {
+test("a Gossiper that's rejected by its seed doesn't bootstrap a cluster, even if it has another peer", () => {
   const cluster = new SimulatedCluster()
   cluster.start('seed', { options: { cluster: 'other' } })
   const a = start(cluster, 'a', 'seed')

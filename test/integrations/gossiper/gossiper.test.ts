@@ -170,7 +170,7 @@ test('a restarted Gossiper keeps its local state, and its peers emit peer_failed
   expect(seed.livePeers()).toEqual([name])
 })
 
-test('a gossip round emits "gossip start", and a "gossip" event with the peer it contacts', async () => {
+test('in each gossip round, a Gossiper emits "gossip start", and "gossip" with the peer it contacts', async () => {
   const [seed, other] = await pair({ tuning: { roundIntervalMs: 50 } })
   const began = once(seed, 'gossip start')
   const [peer] = (await once(seed, 'gossip')) as [PeerState]
@@ -235,7 +235,7 @@ describe('a Gossiper with the "legacy" option', () => {
 test.each<[string, () => unknown]>([
   ['throws', () => JSON.parse('') as unknown],
   ['rejects', async () => JSON.parse('') as unknown],
-])('a Gossiper listener that %s emits a warning instead of crashing the process', async (_, listener) => {
+])('if a listener %s, the Gossiper emits a warning instead of crashing the process', async (_, listener) => {
   const gossiper = await create()
   const emitWarning = jest.spyOn(process, 'emitWarning')
   const warning = new Promise((resolve) => emitWarning.mockImplementation(resolve))

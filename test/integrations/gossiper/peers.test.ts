@@ -47,7 +47,7 @@ test.each<[string, (setup: Setup) => unknown]>([
       restartGateway(1000)
     },
   ],
-])('a lease emits "expire" once, at its expiry time, if %s', (_, lose) => {
+])('a Gossiper emits "expire" for a lease exactly once, at its expiry time, even if %s', (_, lose) => {
   const setup = start(15_000)
   const { cluster, worker, peers, expired, expiresAt } = setup
   lose(setup)
@@ -59,14 +59,14 @@ test.each<[string, (setup: Setup) => unknown]>([
   expect(expired).toHaveLength(1)
 })
 
-test('a lease doesn\'t emit "expire" at its old expiry time if the restarted peer sets it again', () => {
+test('a Gossiper doesn\'t emit "expire" at a lease\'s old expiry time if the restarted peer sets the lease again', () => {
   const { cluster, worker, peers, expired } = start(5000)
   cluster.restart('worker').set('lease', 'job-2', { ttlMs: 60_000 })
   cluster.advanceBy(6000)
   expect([peers.value(worker.name, 'lease'), expired]).toEqual(['job-2', []])
 })
 
-test('a lease doesn\'t emit "expire" if it was renewed while this process was stopped', () => {
+test('a Gossiper doesn\'t emit "expire" for a lease that was renewed while the Gossiper was stopped', () => {
   const { cluster, worker, peers, expired, restartGateway } = start(2000)
   timer(0, 300, cluster.time('worker')).subscribe(() => worker.set('lease', 'job-1', { ttlMs: 2000 }))
   restartGateway(3000)
@@ -99,7 +99,7 @@ describe('peer_failed and peer_alive', () => {
     expect(changes).toEqual([met])
   })
 
-  test('are emitted for a peer that is still missing 20 s after this process restarts, and later returns', () => {
+  test('are emitted if a peer is still missing 20 s after this process restarts, and then returns', () => {
     const { cluster, changes, restartGateway } = start(1000)
     timer(1000, cluster.scheduler).subscribe(() => void cluster.gossip('worker').leave())
     restartGateway(5000)
@@ -122,7 +122,7 @@ describe('peer_failed and peer_alive', () => {
   })
 })
 
-test('only the last 16,384 forgotten peers get peer_alive when they return, and older ones get new_peer', () => {
+test('a Gossiper emits peer_alive if one of the last 16,384 forgotten peers returns, and new_peer for older ones', () => {
   const membership$ = new Subject<{ kind: string; peer: string }>()
   const gateway = Object.defineProperty(new SimulatedCluster().start('gateway'), 'membership$', { value: membership$ })
   const events: string[] = []

@@ -70,7 +70,7 @@ test.each([
   ['loss', ['MISSED_EVENTS']],
   ['never', []],
 ] as const)(
-  "with failsOn %s, an unreadable event makes its trigger's iterator yield %j and doesn't affect other triggers",
+  'with failsOn "%s", an unreadable event affects at most its own trigger\'s iterator (expected output: %j)',
   async (failsOn, own) => {
     const { cluster, a, b } = startTwo({ failsOn, reviver: (_, value) => new URL(value as string).host })
     const seen = ['x', 'y'].map((trigger) => collect(b.asyncIterableIterator(trigger)))
@@ -108,7 +108,7 @@ test('next() calls made before the first event resolve with the events in order'
   expect((await cluster.settle(results)).map(({ value }) => value as unknown)).toEqual([1, 2, 3])
 })
 
-test('an iterator throws when the PubSub closes if withFilter drops every event, including the final error event', async () => {
+test('closing the PubSub makes an iterator throw, even if withFilter drops every event, including the final error', async () => {
   const { cluster, a } = startTwo()
   const dropAll = jest.fn(() => false)
   const filtered = withFilter(() => a.asyncIterableIterator('x'), dropAll)
@@ -138,7 +138,7 @@ test.each([
   [{ failsOn: 'possible-loss' }, ['before', 'MISSED_EVENTS']],
   [{ failsOn: 'never' }, ['before', 'after']],
 ] as const)(
-  'with options %j, an iterator that misses an event during a long partition yields %j [slow]',
+  'if an iterator misses an event during a long partition, options %j result in %j [slow]',
   async (options, expected) => {
     const { cluster, a, b } = startTwo(options)
     const seen = collect(b.asyncIterableIterator('x'))
@@ -161,17 +161,20 @@ test.each([
 test.each([
   [{}, ['before', 'after']],
   [{ failsOn: 'possible-loss' }, ['before', 'MISSED_EVENTS']],
-] as const)('with options %j, an iterator yields %j when another process crashes', async (options, expected) => {
-  const { cluster, a, b } = startTwo(options)
-  const seen = collect(b.asyncIterableIterator('x'))
-  await a.publish('x', 'before')
-  cluster.advanceBy(100)
-  cluster.crash('a')
-  cluster.advanceBy(60_000)
-  await b.publish('x', 'after')
-  await cluster.advanceByAsync(100)
-  expect(seen).toEqual(expected)
-})
+] as const)(
+  'if another process crashes while an iterator is open, options %j result in %j',
+  async (options, expected) => {
+    const { cluster, a, b } = startTwo(options)
+    const seen = collect(b.asyncIterableIterator('x'))
+    await a.publish('x', 'before')
+    cluster.advanceBy(100)
+    cluster.crash('a')
+    cluster.advanceBy(60_000)
+    await b.publish('x', 'after')
+    await cluster.advanceByAsync(100)
+    expect(seen).toEqual(expected)
+  },
+)
 
 test("close makes both existing and future iterators throw, so clients don't hang", async () => {
   const { cluster, a } = startTwo()

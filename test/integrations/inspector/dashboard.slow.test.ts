@@ -219,7 +219,7 @@ it("a dashboard opened after an incident shows what happened, both in the overvi
   await inspector.close()
 }, 240_000)
 
-it("the dashboard links to another node's inspector once its own node has left", async () => {
+it("when the inspected node leaves, the dashboard links to another node's inspector", async () => {
   await using ada = createGossip({ cluster: 'dashboard', name: 'ada' })
   await ada.start()
   await using bob = createGossip({ cluster: 'dashboard', name: 'bob', seeds: [`127.0.0.1:${ada.address.port}`] })

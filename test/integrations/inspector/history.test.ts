@@ -163,7 +163,7 @@ describe("the inspector's History", () => {
     expect(messages[2]!.events.set[0]!.id).toBe(messages[1]!.events.set[0]!.id)
   })
 
-  it('keeps a failure event and stays small during a flood of diagnostics [slow]', () => {
+  it('stays small during a flood of diagnostics, without dropping an earlier failure event [slow]', () => {
     const { cluster, history, reporter } = inspected()
     cluster.crash('bob')
     cluster.advanceBy(5000)

@@ -49,14 +49,14 @@ test('GossipTestingModule closes with a cluster wrapper that exposes only the me
   expect(replica.get(GossipService).status).toBe('stopped')
 })
 
-test("fake timers don't affect the handover if the cluster doesn't follow them", async () => {
+test("Jest's fake timers don't affect the handover if cluster.follow() isn't called", async () => {
   jest.useFakeTimers()
   const { ada, outcome } = await start()
   await ada.close()
   expect(outcome()).toEqual(handedOver)
 })
 
-test('fake timers drive the handover, including its RxJS delay, if the cluster follows them', async () => {
+test("after cluster.follow(), Jest's fake timers drive the handover, including its RxJS delay", async () => {
   const { cluster, ada, outcome } = await start({}, range(20).pipe(delay(2000)))
   jest.useFakeTimers({ now: cluster.now() })
   cluster.follow(asyncScheduler, Infinity)

@@ -134,7 +134,7 @@ describe('with two Next.js builds running during a deploy', () => {
     ['revalidateTag for the fetch cache', 'classic', '/fetched', revalidate('tag=fetched')],
     ['revalidatePath for a page', 'components', '/prerendered', revalidate('path=/prerendered')],
     ['revalidatePath for a route handler', 'classic', '/static-route', revalidate('path=/static-route')],
-  ])('%s propagates to the %s build from the other build', async (_, variant, path, act) => {
+  ])('%s also takes effect in the "%s" build when it\'s called in the other build', async (_, variant, path, act) => {
     const reader = running[variant]
     const writer = running[variant === 'classic' ? 'components' : 'classic']
     const before = await priceAt(reader, path)

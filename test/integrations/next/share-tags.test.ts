@@ -97,7 +97,7 @@ describe('when SharedTags exceeds its tag limit', () => {
     expect((await start('new', builtAt)).atStart).toEqual([everything])
   })
 
-  it('a partitioned instance expires everything, and its own revalidation survives the eviction', async () => {
+  it('a partitioned instance expires everything after the heal, and its own revalidation still reaches its peer', async () => {
     const b = await start('b', builtAt)
     await revalidate(b, ['price'], undefined)
     cluster.network.partition(['b'])
@@ -130,7 +130,7 @@ describe('when SharedTags exceeds its tag limit', () => {
   })
 })
 
-test('after a partition, two instances exchange their revalidations of a tag, with the remaining stale time', async () => {
+test("after a partition, two instances each receive the other's revalidation of a tag, with its remaining stale time", async () => {
   const b = await start('b', builtAt)
   cluster.network.partition(['b'])
   await revalidate(a, ['price'], { expire: undefined })

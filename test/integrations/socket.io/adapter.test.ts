@@ -109,7 +109,7 @@ describe('Socket.IO broadcasts with acknowledgements', () => {
     expect(await ioOf(a).to('nowhere').timeout(5000).emitWithAck('ask')).toEqual([])
   })
 
-  test("emit times out with the other clients' responses if one client doesn't respond [slow]", async () => {
+  test("if one client doesn't respond, emit times out and passes the other responses to its callback [slow]", async () => {
     clients.slice(1).forEach((client, i) => client.on('ask', (answer: (value: unknown) => void) => answer(i)))
     const [error, answers] = await new Promise<[Error | null, number[]]>((resolve) =>
       ioOf(a)

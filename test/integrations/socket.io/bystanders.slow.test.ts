@@ -31,7 +31,7 @@ test.each(excesses)(
   },
 )
 
-test("an overly nested event for a single-server room doesn't stop its clients from recovering on another server", async () => {
+test('clients can still recover on another server after a too deeply nested event is sent to their single-server room', async () => {
   const [a, b] = await start({ routeByRoom: true })
   const client = await site.connect(a, ['room'])
   client.drop()

@@ -17,7 +17,7 @@ describe.each([
   ['with routeByRoom', true],
 ])('Socket.IO recovery %s:', (_, routeByRoom) => {
   test.each(['a', 'b'] as const)(
-    'a client of server a keeps its ID, rooms and data and gets missed events when it reconnects to %s',
+    'when a client of server a reconnects to server %s, it keeps its ID, rooms and data and gets missed events',
     async (name) => {
       const { client, ...servers } = await start({ routeByRoom })
       const { id } = client.socket
@@ -46,7 +46,7 @@ describe.each([
   )
 
   test.each(['a', 'b'] as const)(
-    'a client that reconnects to server %s before server a notices the drop ends up with one socket',
+    'if a client reconnects to server %s before its old server (a) notices the drop, only one socket remains',
     async (name) => {
       const { client, ...servers } = await start({ routeByRoom })
       client.cut()
@@ -73,21 +73,24 @@ describe.each([
   test.each([
     ['old', 'a'],
     ['new', 'b'],
-  ])("events that reach the client's %s server late are delivered once and in order", async (_, slow) => {
-    const { client, b, c } = await start({ routeByRoom })
-    site.cluster.network.cut('c', slow)
-    c.to('room').emit('x', 1)
-    await site.advance(20)
-    client.drop()
-    client.reconnect(b)
-    for (const value of [2, 3, 4]) {
-      c.to('room').emit('x', value)
-      await site.advance(50)
-    }
-    site.cluster.network.heal()
-    await site.advance(500)
-    expect([client.socket.recovered, client.heard]).toEqual([true, [1, 2, 3, 4]])
-  })
+  ])(
+    "events that are delayed on their way to the client's %s server are delivered once and in order",
+    async (_, slow) => {
+      const { client, b, c } = await start({ routeByRoom })
+      site.cluster.network.cut('c', slow)
+      c.to('room').emit('x', 1)
+      await site.advance(20)
+      client.drop()
+      client.reconnect(b)
+      for (const value of [2, 3, 4]) {
+        c.to('room').emit('x', value)
+        await site.advance(50)
+      }
+      site.cluster.network.heal()
+      await site.advance(500)
+      expect([client.socket.recovered, client.heard]).toEqual([true, [1, 2, 3, 4]])
+    },
+  )
 
   test.each([
     ['c', 'new'],
@@ -138,7 +141,7 @@ describe.each([
   })
 
   test.each([12_000, 60_000])(
-    'a server started %i ms into a partition disconnects its client on learning of lost events',
+    'if a server starts %i ms into a partition, it disconnects its client once it learns that events were lost',
     async (ms) => {
       const { c } = await start({ routeByRoom })
       site.cluster.network.partition(['c'])
@@ -167,7 +170,7 @@ describe.each([
     expect([await site.reconnect(client, b), client.heard]).toEqual([true, [1, 2]])
   })
 
-  test("a server that missed a peer's leave while paused doesn't stop other servers' clients from recovering", async () => {
+  test("if a paused server misses a peer's leave, clients of the other servers can still recover", async () => {
     const { client, a, b } = await start({ routeByRoom })
     site.cluster.pause('c')
     await site.advance(8000)
@@ -181,7 +184,7 @@ describe.each([
   })
 
   test.each(['a', 'c'])(
-    'a client moving from server a to b waits out a 15 s pause of server %s, then recovers',
+    'if server %s pauses for 15 s while a client moves from a to b, the client waits and then recovers',
     async (paused) => {
       const { client, b } = await start({ routeByRoom })
       client.drop()
@@ -226,7 +229,7 @@ describe.each([
     ['left', 1000],
     ['crashed', 0],
   ])(
-    "a client doesn't recover if a new server emitted and %s during a cluster-wide pause that ended %i ms ago",
+    "a client doesn't recover if a new server emitted and %s while all the others were paused (%i ms later)",
     async (end, delayMs) => {
       const { client, a } = await start({ routeByRoom })
       site.cluster.start('seed', { seeds: ['a'] })
@@ -292,7 +295,7 @@ describe.each([
     expect(client.heard).toEqual([])
   })
 
-  test('a client is disconnected if an event was lost after partitioned servers had forgotten each other', async () => {
+  test('a client is disconnected if it missed an event during a partition so long that the servers forgot each other', async () => {
     const { client, c } = await start({ routeByRoom, failedGraceMs: 60_000 })
     site.cluster.network.partition(['a'])
     await site.advance(80_000)
@@ -414,7 +417,7 @@ test.each([
   [999, false],
   [1000, true],
 ])(
-  'when a long-failed server returns after %i others have failed, a client that may have missed events stays connected: %s',
+  'if a long-failed server returns after %i other failures, whether clients stay connected is %s',
   async (count, stays) => {
     site = new Site({ recovery: {}, routeByRoom: true })
     const a = site.start('a')
@@ -472,7 +475,7 @@ describe('a Socket.IO client recovers its session', () => {
     expect([await site.reconnect(client, b), client.heard]).toEqual([true, ['typing']])
   })
 
-  test('along with 600 other clients after their server leaves', async () => {
+  test('even if 600 other clients reconnect at the same time after their server leaves', async () => {
     const { a, b, c } = await start()
     const clients = Array.from({ length: 601 }, () => site.client(a))
     await site.advance(20)
@@ -490,7 +493,7 @@ describe('a Socket.IO client recovers its session', () => {
     expect(await site.reconnect(client, b)).toBe(true)
   })
 
-  test('with only the events that were sent to a room while it was in that room', async () => {
+  test('and receives only the events that were sent to a room while the client was in it', async () => {
     const { client, a, b } = await start()
     client.cut()
     a.to('later').emit('x', 'too early')
@@ -500,7 +503,7 @@ describe('a Socket.IO client recovers its session', () => {
     expect([await site.reconnect(client, b), client.heard]).toEqual([true, ['in time']])
   })
 
-  test('on another server if its own leaves without closing Socket.IO and rejects the reconnect', async () => {
+  test('on another server, if its old one left the cluster without closing Socket.IO and rejects the reconnect', async () => {
     const { client, a, b } = await start()
     await site.settle(a.gossip.leave())
     b.to('room').emit('x', 1)
@@ -516,7 +519,7 @@ describe('a Socket.IO client recovers its session', () => {
     expect(await site.reconnect(client, c)).toBe(true)
   })
 
-  test('if its server leaves while another session is moving, without slowing the handover', async () => {
+  test("if its server leaves while another client is switching servers, and the handover isn't delayed", async () => {
     const { client: moving, a, b, c } = await start()
     await site.settle(site.shutDown(c))
     const client = await site.connect(a)
@@ -563,7 +566,7 @@ describe('a Socket.IO client recovers its session', () => {
     }
   })
 
-  test('including a room that its old socket joins at any point during the move', async () => {
+  test('and keeps a room that its old socket joins at any point while it switches servers', async () => {
     const { client, a, b, c } = await start()
     for (let joinMs = 0; joinMs < 20; joinMs++) {
       const old = client.onServer()
@@ -597,7 +600,7 @@ describe('a Socket.IO client recovers its session', () => {
     expect([client.heard, await site.settle(answers)]).toEqual([[1, 2, 3], [4]])
   })
 
-  test('including events emitted while middleware was running', async () => {
+  test('and receives the events that were emitted while middleware was running', async () => {
     const { client, b } = await start({ recovery: { skipMiddlewares: false } })
     b.use((_, next) => {
       b.to('room').emit('x', 1)

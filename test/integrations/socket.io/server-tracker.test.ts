@@ -19,7 +19,7 @@ test.each([
   ['whose last event has not arrived', 1, { lastId: 'BBBBBBBB3', ageMs: 0 }],
   ['whose last event is unknown', 1, { ageMs: 0 }],
   ['that left before this one started serving', 0, { lastId: 'BBBBBBBB3', ageMs: 1 }],
-])('ServerTracker, told twice about a departed server %s, emits %i loss(es)', (_, losses, departure) => {
+])('given two reports of a departed server %s, ServerTracker emits %i loss(es)', (_, losses, departure) => {
   const { tracker, onLoss } = start()
   tracker.recordGone(b, { hasFailed: true })
   tracker.recordDeparture({ ...b, ...departure })
@@ -27,7 +27,7 @@ test.each([
   expect([onLoss.mock.calls.length, tracker.missing]).toEqual([losses, []])
 })
 
-test('ServerTracker emits a loss if only another server received an event sent after the leave announcement', () => {
+test("ServerTracker emits a loss if a departed server's last event reached another server but not this one", () => {
   const { tracker, onLoss } = start()
   tracker.recordSync(b, true)
   tracker.recordDeparture({ ...b, lastId: 'BBBBBBBB3', ageMs: 0 })
@@ -37,7 +37,7 @@ test('ServerTracker emits a loss if only another server received an event sent a
   expect(onLoss).toHaveBeenCalledTimes(1)
 })
 
-test('ServerTracker waits for a server that fails while leaving, until another server gives up on it', () => {
+test('if a server fails while leaving, ServerTracker waits for it until another server reports giving up', () => {
   const { tracker } = start()
   tracker.recordSync(b, true)
   tracker.recordGone(b, { hasFailed: true })
@@ -46,7 +46,7 @@ test('ServerTracker waits for a server that fails while leaving, until another s
   expect(tracker.missing).toMatchObject([{ peer: 'b', waitMs: 0 }])
 })
 
-test("ServerTracker shares a departure for 90 s, and ignores a late report after forgetting that server's position", () => {
+test('ServerTracker shares a departure for 90 s, and ignores late reports once it has forgotten the departed server', () => {
   let nowMs = 0
   const positions = new Positions(() => nowMs)
   const tracker = new ServerTracker(positions, () => nowMs)

@@ -62,7 +62,7 @@ describe('as Socket.IO servers join and leave', () => {
   })
 
   test.each([0, 5000])(
-    "servers created together %i ms after their nodes join receive each other's first events",
+    "servers receive each other's first events if they're all created %i ms after their nodes join",
     async (ms) => {
       site = new Site()
       const nodes = site.cluster.startMany(['a', 'b', 'c'])
@@ -78,7 +78,7 @@ describe('as Socket.IO servers join and leave', () => {
   )
 
   test.each([2, 6, 10, 14, 18, 22])(
-    'a new server reports no loss if another server first emits %i ms after the new one starts',
+    "a new server reports no lost events if another server's first emit comes %i ms after its startup",
     async (ms) => {
       const [, b] = await start()
       site.start('d')
@@ -284,7 +284,7 @@ describe('with routeByRoom', () => {
     expect(receivers).toEqual(['b'])
   })
 
-  test('an emit after an awaited join arrives, even over a slow link when another socket is already joining', async () => {
+  test('a socket receives an event emitted after its join resolves, even if another join is in flight on a slow link', async () => {
     const [a, b] = await start({ routeByRoom: true })
     const first = await site.connect(b)
     const second = await site.connect(b)
@@ -314,7 +314,7 @@ describe('with routeByRoom', () => {
     expect(clients.map(({ heard }) => heard.sort().join())).toEqual(['a,d', 'a,d'])
   })
 
-  test('a server that resumes after a pause reaches a room that was joined during the pause', async () => {
+  test("after a pause, a server's emit reaches a socket that joined the room during the pause", async () => {
     const [a, b] = await start({ routeByRoom: true })
     const client = await site.connect(b)
     site.cluster.pause('a')
@@ -326,7 +326,7 @@ describe('with routeByRoom', () => {
     expect(client.heard).toEqual([1])
   })
 
-  test("a server that hasn't yet noticed a partition still reaches a room joined on the other side", async () => {
+  test('before a server notices a partition, its emit still reaches a socket that joined the room on the other side', async () => {
     const [a, b] = await start({ routeByRoom: true })
     const client = await site.connect(b)
     site.cluster.network.partition(['a'])
@@ -338,7 +338,7 @@ describe('with routeByRoom', () => {
     expect(client.heard).toEqual([1])
   })
 
-  test('a room joined during a partition receives its packets after the partition heals, and routing resumes', async () => {
+  test("a socket that joins a room during a partition gets the room's packets after the heal, and routing resumes", async () => {
     const [a, b, c] = await start({ routeByRoom: true })
     const client = await site.connect(b)
     site.cluster.network.partition(['a'], ['b', 'c'])

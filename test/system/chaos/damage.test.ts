@@ -17,7 +17,7 @@ const damageOfLikes = (replies: readonly string[], after: Record<string, number>
   return wrongLikes(evidence, [{ holder: 'web', likes: likesOf(after) }]).others
 }
 
-test('wrongLikes detects lost and double-counted likes, and allows a failed like to count or not', () => {
+test('wrongLikes detects lost and double-counted likes, and accepts either outcome for a failed like', () => {
   expect(damageOfLikes(['ada 7', 'failed', 'ada 6', 'bob 1'], { ada: 7, bob: 1 })).toEqual([])
   expect(damageOfLikes(['ada 6', 'failed', 'ada 8'], { ada: 8 })).toEqual([])
   expect(damageOfLikes(['ada 6', 'ada 6'], { ada: 6 })).toEqual(['ada has given the count 6 to two likes of lobby'])

@@ -19,7 +19,7 @@ test('a simulation with an odd seed uses default options and has a convergence b
   expect(convergenceBoundMs(simulation)).toBe(25_000)
 })
 
-test('tiny messages in a large cluster extend the bound for tombstone collection, but not for values', () => {
+test('with tiny messages in a large cluster, a simulation allows extra time to collect tombstones but not to converge', () => {
   const nodes = Array.from({ length: 34 }, (_, i) => `n${i}`)
   const large = { ...quiet, nodes, options: smallMessages(1024) }
   expect([convergenceBoundMs(large), collectionDelayMs(large)]).toEqual([60_000, 120_000])
@@ -54,7 +54,7 @@ test('FaultInjector detects a node that stopped without being killed by a fault'
   expect(injector.selfStopped().map(({ own }) => own.name)).toEqual(['n1'])
 })
 
-test('a throttle set before a host starts delays only that host, and endFaults flushes its queue instantly', () => {
+test('FaultInjector can throttle a single host before it starts, and endFaults runs its queued work immediately', () => {
   const cluster = new SimulatedCluster()
   const injector = new FaultInjector(cluster, quiet)
   injector.apply({ kind: 'throttle', node: 'n0', costMs: 100 })

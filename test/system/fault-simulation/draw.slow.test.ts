@@ -8,7 +8,7 @@ test('describeFailure shows the seed, the replay command and the smallest failin
   expect(text).toMatch(/smallest simulation \(0 of 0 actions\):\n {2}seed 3 \(/)
 })
 
-test('drawSimulation generates every family, each with its own faults', () => {
+test('drawSimulation generates every family of simulations, each with its own faults', () => {
   const kinds = new Map<string, Set<string>>()
   for (let seed = 1; seed <= 100; seed++) {
     const { family, actions } = drawSimulation(seed)
@@ -25,7 +25,7 @@ test('one in five generated simulations has more than 32 peers per node', () => 
   expect(simulations.filter(({ nodes }) => nodes.length > 33)).toHaveLength(20)
 })
 
-test('one in five generated simulations has throttled nodes, as does one in five of the large ones', () => {
+test('a fifth of the generated simulations have throttled nodes, including a fifth of the large ones', () => {
   const simulations = Array.from({ length: 100 }, (_, i) => drawSimulation(1000 + i))
   const throttled = simulations.filter(({ actions }) => actions.some(({ kind }) => kind === 'throttle'))
   expect(throttled).toHaveLength(20)

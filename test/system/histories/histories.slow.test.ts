@@ -66,7 +66,7 @@ test.each([2, 5, 9].map(drawPlan))(
 
 // These seeds make a reconnecting client wait for paused processes. In seed 116, a short-lived process emits while two
 // others are paused.
-test('at least 95% of Socket.IO reconnections recover, none incorrectly, despite pauses, partitions or cut links', async () => {
+test('at least 95% of Socket.IO reconnections recover during pauses, partitions or cut links, and none wrongly', async () => {
   let recoveries = 0
   let refusals = 0
   for (const { seed, fault } of [5, 36, 46, 74, 116, 158].map(drawPlan)) {
@@ -102,7 +102,7 @@ test.each([
   { durationMs: 179_000, broken: [] },
   { durationMs: 182_000, broken: ['the fault after the deploy ends'] },
 ])(
-  'runHistory applies a separate 180 s deadline to an afterDeploy fault lasting $durationMs ms',
+  'runHistory gives the afterDeploy fault its own 180 s deadline (fault duration: $durationMs ms)',
   async ({ durationMs, broken }) => {
     const begin: Workload['begin'] = (history) => ({
       start: () => ({ ready: Promise.resolve(), act: () => undefined }),

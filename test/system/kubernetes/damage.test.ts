@@ -36,7 +36,7 @@ test.each([
   ['excuses', '10 s after a warning', 70_000],
   ['rejects', 'more than 10 s after a warning', 70_001],
   ['excuses', 'near a later warning', 90_000],
-])('the rate limit check %s an excess hit %s', (result, _title, startMs) => {
+])('the rate limit check %s a hit over the limit that comes %s', (result, _title, startMs) => {
   const hits = [...passedHits(10, 50_000), ...passedHits(1, startMs)]
   const problems = exceededLimits(hits.filter((hit) => !isNearWarning(hit, [{ atMs: 60_000 }, { atMs: 90_000 }])))
   expect(problems).toEqual(result === 'excuses' ? [] : ['11 hits of ada have passed the limit'])

@@ -15,7 +15,7 @@ test('the growth benchmark runs its scenario on both simulated clusters and real
   expect(stdout.match(/completed requests +\| [1-9]/g)).toHaveLength(2)
 })
 
-test("the growth benchmark fails if a node reports the failure of a process that the scenario didn't stop", async () => {
+test("the growth benchmark fails if a process that the scenario didn't stop is declared failed", async () => {
   const platform = simulatedPlatform(undefined)
   const loseMachine = (): void => platform.loseMachine('machine-2')
   await expect(run({ ...platform, loseMachine, socketsOf: () => 0 })).rejects.toThrow('false failure of process-4')

@@ -35,7 +35,7 @@ describe("the playground's scenes", () => {
     expect(failures).toEqual([])
   })
 
-  test('show a crash as a failure, while a pause only raises phi and a leave is reported as left', async () => {
+  test('show a crashed node as failed, a departed node as left, and a raised phi for a paused node', async () => {
     const { peers, failures, phi, suspectPhi } = await lastFrame(scenes['a-crash-a-pause-and-a-leave'])
     expect(texts(failures)).toEqual([expect.stringContaining('bob has failed')])
     expect(texts(peers)).toContain('dan: left')
@@ -43,7 +43,7 @@ describe("the playground's scenes", () => {
     expect(Math.max(...ofCem)).toBeGreaterThan(suspectPhi)
   })
 
-  test('show the other side of a partition failing, and its write arriving after the partition heals', async () => {
+  test('show the nodes across a partition as failed, and their write arriving after it heals', async () => {
     const { updates, failures, nodes } = await lastFrame(scenes['a-partition-heals'])
     expect(failures.map(({ label }) => label).sort()).toEqual(['c', 'd', 'e'])
     expect(texts(updates)).toContain('dan set counter to 3')
@@ -68,7 +68,7 @@ describe("the playground's scenes", () => {
 })
 
 test.each(['crash', 'leave'] as const)(
-  "the playground shows no view of a node's peers between its %s and its restart",
+  "after the watched node's %s, the playground shows no peer statuses until that node restarts",
   async (kind) => {
     const run = parseRun(`seed=1&nodes=3&end=6000&do=0-${kind}-ada,3000-restart-ada&watch=ada`)
     const viewAt = async (atMs: number) => (await lastFrame(until(run, atMs))).nodes.map(({ seenAs }) => seenAs)
@@ -149,7 +149,7 @@ describe('a pipe that a visitor enters in the playground', () => {
     ['of({ count: 1n })', '{"count":"1"}'],
     ['of({ toJSON: () => undefined })', 'a value that has no JSON'],
     ['defer(() => { const ring = {}; ring.next = ring; return of(ring) })', 'a value that has no JSON'],
-  ])('keeps running after "%s" emits a value that isn\'t valid JSON', (code, text) => {
+  ])("keeps running if it emits a value that can't be serialized as JSON: %s", (code, text) => {
     expect(texts(outputOf(code).marbles)).toEqual([text, 'the pipe completes'])
   })
 
@@ -157,7 +157,7 @@ describe('a pipe that a visitor enters in the playground', () => {
     'updates$.pipe(filter((update) => (update.value = 2)))',
     'peers$.pipe(tap((peers) => peers.clear()))',
     'peers$.pipe(map((peers) => [...peers.values()].filter((peer) => (peer.status = "failed"))))',
-  ])('can\'t modify the run with "%s"', async (code) => {
+  ])("can't modify the simulation's state: %s", async (code) => {
     const simulation = await played(run)
     new Pipe(code, simulation.recordingOf('ada')).outputAt(run.endMs)
     expect(simulation.frame('ada')).toEqual(await lastFrame(run))
@@ -169,7 +169,7 @@ describe('a pipe that a visitor enters in the playground', () => {
     ['updates$.subscribe()', 'must result in an Observable'],
     ['', 'must result in an Observable'],
     ['updates$.pipe(map(({ a }) => a.b))', 'has ended with an error. TypeError'],
-  ])('gets an explanation of what\'s wrong with "%s"', (code, problem) => {
+  ])('produces an error that explains the problem if its code is "%s"', (code, problem) => {
     expect(outputOf(code).problem).toContain(problem)
   })
 })

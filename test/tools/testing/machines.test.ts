@@ -21,7 +21,7 @@ test("a simulated node's zone is its machine, unless its options set one", () =>
   expect(cluster.namesOn('m1')).toEqual(['a', 'b'])
 })
 
-test("switchOff kills a machine's processes, and their peers only detect it from the silence", () => {
+test("switchOff kills a machine's processes silently, so their peers take seconds to notice", () => {
   const cluster = twoOnEachMachine()
   const failures: Failure[] = []
   cluster.gossip('m1a').failures$.subscribe((failure) => failures.push(failure))

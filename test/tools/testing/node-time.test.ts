@@ -94,7 +94,7 @@ describe('pausing a NodeTime', () => {
     expect(log.at(-1)).toBe('200 after')
   })
 
-  it("makes it resume timers, messages and immediates in each order that Node's event loop allows", () => {
+  it("defers timers, messages and immediates, which then run in any order that Node's event loop allows", () => {
     const { scheduler, time } = make()
     const orderAfterPause = (): string => {
       const log: string[] = []
@@ -123,7 +123,7 @@ describe('pausing a NodeTime', () => {
     expect(log).toEqual([100, 200, 1050, 1150])
   })
 
-  it('works while the deferred work from an earlier pause is still running', () => {
+  it('takes effect even while the work deferred by an earlier pause is still running', () => {
     const { scheduler, time } = make()
     const log: string[] = []
     time.pause()

@@ -114,7 +114,7 @@ describe('a simulated link', () => {
     expect(all()).toEqual([10, 10, 10])
   })
 
-  it('with an MTU problem blocks a large message and all later ones until the connection times out', () => {
+  it('blocks a message over its mtuBytes, and all later ones, until the connection times out', () => {
     const { scheduler, told, send } = make({ mtuBytes: 1400 })
     send('a', 'b')
     send('a', 'b', large)
@@ -145,7 +145,7 @@ describe('a lost packet in the simulated network', () => {
     expect(told).toEqual([`${arrivalMs} a>b 1`])
   })
 
-  it('is retransmitted after one round trip if a later packet arrives, and holds up that packet', () => {
+  it('is retransmitted after one round trip if a later packet arrives, and the later packet waits for it', () => {
     const { scheduler, network, told, send, connect } = make({ latencyMs: 10 })
     connect('ab')
     network.setLinks({ loss: 1 })
@@ -227,7 +227,7 @@ describe('a simulated connection', () => {
     expect(problems).toMatchObject([{ atMs: 11_100, kind: 'unreachable', address: 'b:7000' }])
   })
 
-  it("that's idle reports a crash to the dialer only if it's one of the eight most recent", () => {
+  it("reports a crash to the dialer while idle only if it's among the dialer's eight most recent connections", () => {
     const hosts = 'b c d e f g h i j'.split(' ')
     const { scheduler, ends, problems, connect } = make({}, ['a', ...hosts])
     for (const host of hosts) ends.get(host)!.received$.subscribe(({ reply }) => reply(message(0)))
@@ -239,7 +239,7 @@ describe('a simulated connection', () => {
     expect(problems).toMatchObject([{ atMs: 60_001, kind: 'disconnected', address: 'c:7000' }])
   })
 
-  it('opened with the "new" route carries only one exchange', () => {
+  it('carries only one exchange if it\'s opened with the "new" route', () => {
     const { scheduler, ends, told } = make()
     const replies: Received['reply'][] = []
     ends.get('b')!.received$.subscribe(({ reply }) => replies.push(reply))
@@ -301,7 +301,7 @@ describe('a simulated partition', () => {
     ['every host isolated', hosts.map((host) => [host]), ''],
     ['no groups', [], 'ab ac ad ae af bc bd be bf cd ce cf de df ef'],
     ['two groups and several unlisted hosts', [['a', 'b'], ['c']], 'ab de df ef'],
-  ] as const)('connects the right hosts with %s', (_, groups, connected) => {
+  ] as const)('leaves the right hosts connected, given %s', (_, groups, connected) => {
     const { network } = make({}, hosts)
     network.partition(...groups)
     expect(pairs(network).join(' ')).toBe(connected)
@@ -444,10 +444,10 @@ describe('the simulated network', () => {
   })
 })
 
-describe("the simulated transport's connection limits", () => {
+describe('at its connection limits, the simulated transport', () => {
   const many = (length: number): string[] => Array.from({ length }, (_, i) => `n${i}`)
 
-  it("close the oldest of 257 connections that haven't sent a message yet", () => {
+  it("closes the oldest of 257 connections that haven't sent a message yet", () => {
     const { scheduler, told, problems, send } = make({ latencyMs: 1 }, ['seed', ...many(257)])
     for (const host of many(257)) send(host, 'seed')
     scheduler.advanceTo(100)
@@ -458,7 +458,7 @@ describe("the simulated transport's connection limits", () => {
     ])
   })
 
-  it("close the oldest authenticated connection, and don't count one that's already closed", () => {
+  it("closes the oldest authenticated connection, and doesn't count one that's already closed", () => {
     const { scheduler, network, problems, ends, send } = make({ latencyMs: 1 }, ['a', 'b', 'c', 'd'])
     network.connectionLimits.maxInboundConnections = 1
     for (const host of ['b', 'c', 'd']) {
@@ -469,7 +469,7 @@ describe("the simulated transport's connection limits", () => {
     expect(problems).toMatchObject([{ kind: 'too-many-connections', address: 'c:7000' }, { kind: 'disconnected' }])
   })
 
-  it('drop a message while all outbound connections are busy, and later replace an idle connection', () => {
+  it('drops a message while all outbound connections are busy, and later replaces an idle connection', () => {
     const { scheduler, network, told, problems, send } = make({ latencyMs: 1 })
     network.connectionLimits.maxOutboundConnections = 1
     send('a', 'b')
@@ -481,7 +481,7 @@ describe("the simulated transport's connection limits", () => {
     expect(problems).toMatchObject([{ kind: 'not-sent', address: 'c:7000' }])
   })
 
-  it('allow at most 128 concurrent dials to unknown addresses', () => {
+  it('allows at most 128 concurrent dials to unknown addresses', () => {
     const { scheduler, problems, send } = make({}, ['a', ...many(129)])
     for (const host of many(129)) send('a', host)
     scheduler.advanceTo(100)
@@ -533,7 +533,7 @@ describe('the simulated accept queue', () => {
     expect(senders.join('')).toMatch(/a\.*b\.+c\.+d/)
   })
 
-  it('still delivers the message of a connection that its dialer has closed', () => {
+  it("still delivers a queued connection's message after the dialer has closed the connection", () => {
     const { scheduler, told, ends } = crowd(['a', 'b', 'c'], 100)
     scheduler.advanceTo(10)
     ends.get('c')!.crash()
@@ -562,7 +562,7 @@ describe('a closed simulated socket with 30 s of unsent data', () => {
   it.each([
     { when: 'the other end responds', closing: ['a'] },
     { when: 'the other end is closed too', closing: ['a', 'b'] },
-  ])('frees the link when $when', ({ closing }) => {
+  ])("stops using the link's bandwidth if $when", ({ closing }) => {
     const { scheduler, network, ends, send, connect } = make({ bytesPerSecond: 10_000 })
     connect('ab')
     for (let i = 0; i < 100; i++) send('a', 'b', large)

@@ -197,7 +197,7 @@ test("VirtualScheduler lets a stream's values be collected synchronously", () =>
 })
 
 describe('advancing a VirtualScheduler asynchronously', () => {
-  test('holds time still while work is only yielding to the event loop', async () => {
+  test("doesn't advance time while work is merely yielding to the event loop", async () => {
     const scheduler = new VirtualScheduler()
     const endsMs: number[] = []
     const work = async (): Promise<void> => {
@@ -209,7 +209,7 @@ describe('advancing a VirtualScheduler asynchronously', () => {
     expect(endsMs).toEqual([10, 20, 30])
   })
 
-  test('waits only once for work that busy-polls until a later time', async () => {
+  test("doesn't wait again at every step for work that busy-polls until a later time", async () => {
     const scheduler = new VirtualScheduler()
     interval(1, scheduler).subscribe()
     const advancing = scheduler.advanceByAsync(100)

@@ -5,7 +5,7 @@ import { smallTables, withSmallTables } from './small-tables.js'
 import { growthOf } from './stationary.js'
 import { Time } from './time.js'
 
-describe('Events, expecting an event after 10 to 20 ms,', () => {
+describe('when Events expects an event after 10 to 20 ms, it', () => {
   test.each([
     ['accepts one that arrives on time', [15], []],
     ['reports one that arrives too early', [9], ['gap', 'no gap']],
@@ -28,7 +28,7 @@ describe('Events, expecting an event after 10 to 20 ms,', () => {
   })
 })
 
-test("growthOf reports a transfer that exceeds 1.1 times its baseline hour or couldn't be measured", () => {
+test("growthOf reports a data transfer that grew over 10% from its baseline hour, or couldn't be measured", () => {
   const early: Usage = { traffic: 100, copy: 100, store: 100, feed: 100, heap: 100 }
   const failures = (last: Partial<Usage>) =>
     growthOf([early, early, early, early, { ...early, ...last }]).map(({ title }) => title)

@@ -202,7 +202,7 @@ test('`watch` prints only the selected keys of the selected members', async () =
   expect(out).toMatch(/^\S+ {2}web-1 set queue:mail = 3\n$/)
 })
 
-test("`watch --role` follows a new member until it's forgotten", async () => {
+test('`watch --role` prints a new member\'s events, up to and including "forgotten"', async () => {
   const ada = await startNode('ada', { tuning: { failedGraceMs: 2000 } })
   const seeds = [`127.0.0.1:${ada.address.port}`]
   let web: Promise<Gossip> | undefined
@@ -353,14 +353,14 @@ test("`why` explains a peer's last failure, even after the peer restarts", async
   expect(answer).toMatchObject({ status: 'alive', explanation: expect.stringContaining('silent') as string })
 })
 
-test("`why` explains why the seed might not know about a peer that's gone", async () => {
+test("`why` suggests a longer-running seed if the seed doesn't know the peer", async () => {
   const { flags } = await twoNodes()
   expect((await run(['why', 'eve', ...flags])).err).toMatch(
     /no member "eve"; known members: ada, bob\. .*left.*try a --seed that has been running longer\n$/,
   )
 })
 
-test('`why` repeats its question after the handshake with an encrypted cluster', async () => {
+test('`why` works in an encrypted cluster, where it has to resend its query after the handshake', async () => {
   const keys = [(await run(['key'])).out.trim()]
   const ada = await startNode('ada', { encryptionKeys: keys })
   const seed = `127.0.0.1:${ada.address.port}`

@@ -5,7 +5,7 @@ const small: SimulationSetup = { ...defaultSetup, nodes: 12, durationS: 10, writ
 /** Matches a finite time, meaning that the measurement didn't time out. */
 const finite = { asymmetricMatch: Number.isFinite }
 
-test('runSimulation collects every sample, and events reach half of the nodes no later than all of them', () => {
+test('runSimulation collects every sample, and its times to reach half and all of the nodes are consistent', () => {
   const measures = runSimulation(small)
   expect(measures.times.allKnowAllMs).toEqual([finite])
   for (const [i, all] of measures.times.writeAllMs.entries()) {

@@ -94,7 +94,7 @@ describe('the stream checker', () => {
     { delayMs: 1, broken: [] },
     { delayMs: 10, broken: [laws.latest, laws.fold] },
   ])(
-    'only accepts an expiry that is emitted right after a read shows it (delay: $delayMs ms)',
+    'accepts an expiry only if the streams emit it right after reads reflect it (delay: $delayMs ms)',
     ({ delayMs, broken }) => {
       const expire = (source: ManualSource): void => {
         source.store(undefined)
