@@ -59,7 +59,7 @@ describe("a leaving node's final writes", () => {
     expect(a.updates).toHaveLength(510)
   })
 
-  describe('if a paused reader missed a garbage-collected tombstone,', () => {
+  describe('reach a paused reader that missed a garbage-collected tombstone', () => {
     /** Gives the writer `oldKeys` keys and has it leave while the reader is paused. Returns the resumed reader. */
     const readerAfterPause = (oldKeys: number) => {
       const windows = { initialWindowBytes: 300, maxWindowBytes: 300 }
@@ -81,7 +81,7 @@ describe("a leaving node's final writes", () => {
       return a
     }
 
-    it('reach it as a full copy of the map', () => {
+    it('as a full copy of the map', () => {
       expect([...readerAfterPause(20).gossip.entries('b').keys()]).toEqual([
         ...hosts(20, 'k').slice(1),
         'large',
@@ -89,7 +89,7 @@ describe("a leaving node's final writes", () => {
       ])
     })
 
-    it("don't make it start a resync of a map that's too large to finish [slow]", () => {
+    it("only if the map is small enough, so the reader doesn't start a resync that it can't finish [slow]", () => {
       expect(readerAfterPause(120).state.peers.get('b')).toMatchObject({ maxVersion: 120, resync: undefined })
     })
   })

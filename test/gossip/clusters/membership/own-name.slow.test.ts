@@ -67,7 +67,7 @@ describe('a node that restarts with its clock set back', () => {
   })
 })
 
-test('two nodes that share a name resolve the conflict through a new seed after their only seed stops over that name', () => {
+test('if the only seed stops in a name conflict, two other nodes with that name resolve theirs through a new seed', () => {
   const { violations, census } = runSimulation({
     seed: 1,
     family: 'name conflicts',

@@ -108,7 +108,7 @@ describe("if a resync can't catch up with the writer, the reader", () => {
     expect([passedOn(), reader.reported('replication-lag')]).toEqual([['kept', 'k4', 'k5'], []])
   })
 
-  describe("makes room for another peer's state", () => {
+  describe('responds to a lack of space for another peer', () => {
     const other = delta({ name: 'other', entries: [1, 2, 3, 4, 5, 6].map((i) => set(i, `k${i}`, large)) })
 
     it('by dropping its unconfirmed old values', () => {
@@ -119,7 +119,7 @@ describe("if a resync can't catch up with the writer, the reader", () => {
       expect([keys().slice(0, 2), reader.gossip.entries('other').size]).toEqual([['kept', 'k4'], 6])
     })
 
-    it("only if it's safe, so it keeps the values that a restarted resync has yet to re-read", () => {
+    it('by declining that peer, rather than dropping values that a restarted resync has yet to re-read', () => {
       const { reader, tell, trail, beginResync, keys } = behindWriter()
       beginResync()
       trail(4, 25, 3)
