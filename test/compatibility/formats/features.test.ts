@@ -75,7 +75,7 @@ describe('the shared map format', () => {
     expect(await cluster.settle(answer)).toEqual({ ...response, id: anyNumber, wallMs: anyNumber })
   })
 
-  it("pauses maps and jobs on startup while a peer's replica uses a newer version", () => {
+  it("is checked on startup, so maps and jobs wait while a peer's replica uses a newer version", () => {
     const later = start('later')
     for (const name of ['flags', recordsName]) later.namespace(`shared-map:${name}`).set('replica', { format: 2 })
     const gossip = start('a')

@@ -417,7 +417,7 @@ test.each([
   [999, false],
   [1000, true],
 ])(
-  'if a long-failed server returns after %i other failures, whether clients stay connected is %s',
+  "a long-failed server's return disconnects clients unless 1,000 others failed since (%i failed, connected: %s)",
   async (count, stays) => {
     site = new Site({ recovery: {}, routeByRoom: true })
     const a = site.start('a')
