@@ -97,6 +97,8 @@ export const measure = async ({ checkout, members, windowMs }: Plan): Promise<Fi
     return { changeUs, renewalUs }
   }
 
+  // Warm up the compiler, or whichever reader goes first would look slower than the others.
+  for (const reader of readers) costsOf(reader)
   const zod = costsOf(withZod)
   const ioTs = costsOf(withIoTs)
   const plain = costsOf(withoutSchema)
