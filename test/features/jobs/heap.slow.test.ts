@@ -21,6 +21,7 @@ const scriptFor = (expressions: number): string => `
 test.each([1, 1000])('1,000 schedules use under 10 kB of heap each (distinct cron expressions: %i)', (expressions) => {
   const stdin = { contents: scriptFor(expressions), resolveDir: '.' }
   const [bundle] = buildSync({ stdin, bundle: true, write: false, platform: 'node', logLevel: 'error' }).outputFiles
-  const { stdout: bytes } = execaSync(process.execPath, ['--expose-gc'], { input: bundle!.text })
+  // With background compilation, the result varies by about 200 bytes, which is most of the margin.
+  const { stdout: bytes } = execaSync(process.execPath, ['--expose-gc', '--single-threaded'], { input: bundle!.text })
   expect(parseFloat(bytes)).toBeLessThan(10_000)
 })
