@@ -25,17 +25,17 @@ const failedFor = (ageMs: number): Partial<DigestRow> => ({ status: 'failed', ag
 
 describe('gossip about a peer', () => {
   it.each<[string, Partial<DigestRow>, boolean]>([
-    ['that is alive is accepted', {}, false],
-    ['that failed less than `failedGraceMs` ago is accepted', failedFor(graceMs - 1), false],
-    ['that failed `failedGraceMs` ago is ignored', failedFor(graceMs), true],
-    ['that left long ago is accepted if this node knows the peer', { status: 'left', ageMs: graceMs }, false],
+    ['is accepted if the peer is alive', {}, false],
+    ['is accepted if the peer failed less than `failedGraceMs` ago', failedFor(graceMs - 1), false],
+    ['is ignored once the peer has been down for `failedGraceMs`', failedFor(graceMs), true],
+    ['is accepted if the peer left long ago but this node still knows it', { status: 'left', ageMs: graceMs }, false],
   ])('%s', (_, life, isPassedOver) => {
     const { state } = node()
     expect(isLongGone(state, row(life), 'p')).toBe(isPassedOver)
     expect(acceptsDelta(state, delta(life), 'p')).toBe(!isPassedOver)
   })
 
-  it("that left long ago is ignored if this node doesn't know the peer", () => {
+  it("is ignored if the peer left long ago and this node doesn't know it", () => {
     const gone = delta({ name: 'x', status: 'left', ageMs: graceMs })
     expect(acceptsDelta(node().state, gone, 'p')).toBe(false)
   })
@@ -101,7 +101,7 @@ describe("a known peer's generation", () => {
     ["is accepted if it's the current one", knownGeneration, true],
     ["is accepted if it's newer", laterGeneration, true],
     ["is ignored if it's older", knownGeneration - 1, false],
-    ['is ignored if it is more than 100 years ahead', farAhead, false],
+    ["is ignored if it's more than 100 years in the future", farAhead, false],
   ])('%s', (_, generation, isTaken) => {
     const { state } = node()
     for (const name of ['q', 'r']) meet(state, name)
