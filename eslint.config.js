@@ -218,7 +218,8 @@ export default defineConfig(
   },
   {
     name: 'core files that may subscribe',
-    // Besides node.ts, `KeyedSubject` and the operators may subscribe, because they only forward their own subscriber.
+    // node.ts subscribes to the core's streams and handles their errors. `KeyedSubject` and the operators only pass the
+    // caller's subscriber on to a source, so errors still reach that handler.
     files: ['src/gossip/core/node.ts', 'src/lib/pure/{keyed-subject,operators}.ts'],
     rules: { 'no-restricted-syntax': ['error', ...impureSyntax] },
   },

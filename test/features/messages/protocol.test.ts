@@ -46,7 +46,7 @@ test("a sender's second connection closes its first, and resumes where the first
   expect([connect([hello]), first.at(-1)]).toEqual([['["ack",1]'], 'closed'])
 })
 
-test('a receiver rejects a hello meant for another endpoint, or sent from an earlier queue', async () => {
+test('a receiver closes a connection whose hello has the wrong endpoint id or an outdated queue id', async () => {
   const { a, hello, connect } = startRawPeer()
   connect([hello])
   for (const stale of [hello.with(2, 'predecessor'), hello.with(3, 0)]) {

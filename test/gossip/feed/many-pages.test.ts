@@ -192,7 +192,7 @@ test.each([
   { waitedMs: 20_000, snapshotMs: 30_000, snapshotSize: 0, isWhole: false },
   { waitedMs: 65_000, snapshotMs: 30_000, snapshotSize: 0, isWhole: false },
   { waitedMs: 65_001, snapshotMs: 30_000, snapshotSize: 0, isWhole: true },
-])('Backlog resends a whole map only if its changes are too old and too many: %j', (row) => {
+])("Backlog falls back to a snapshot only if it's both overdue and over its key limit: %j", (row) => {
   const now = { monotonicMs: 0, wallMs: 0 }
   const backlog = new Backlog(
     () => now,

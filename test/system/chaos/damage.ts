@@ -5,7 +5,7 @@
 import type { Line, Pod } from './deployment.js'
 import { type Activity, type Exchange, type Resident, rooms, type Users } from './users.js'
 
-/** Like counts, keyed by worker name and then by room. */
+/** The number of likes, keyed by worker name and then by room. */
 export type Likes = ReadonlyMap<string, Readonly<Record<string, number>>>
 
 /** The chat's state according to a web process or the store. */

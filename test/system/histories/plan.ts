@@ -32,7 +32,10 @@ const durationsMs = {
   peak: [5000, 15_000],
 } as const
 
-/** An overload needs a larger cluster, so it runs in separate histories that have no deploy. */
+/**
+ * The faults that a history can inject. `overload` is listed separately because it needs a larger cluster, and runs
+ * instead of a deploy rather than during one.
+ */
 export type FaultKind = keyof typeof durationsMs | 'overload'
 
 export const faultKinds = Object.keys(durationsMs) as readonly (keyof typeof durationsMs)[]

@@ -20,8 +20,8 @@ const collect = (cluster: RecordedCluster, owner: RecordedNode): void => {
 /** An upper bound on how many of these small entries fit in one message. */
 const maxPerMessage = 1500
 
-describe("a node emits at most one message's worth of updates, plus 1,000, per event loop turn", () => {
-  test.each([false, true])('when it joins through a resync (observer: %s)', async (observer) => {
+describe('a node spreads a large change over several event loop turns', () => {
+  test.each([false, true])('when it joins after a tombstone was collected (observer: %s)', async (observer) => {
     const cluster = new RecordedCluster({ tombstoneGraceMs: 500 })
     const [owner] = cluster.join('owner')
     for (const key of keys) owner.gossip.set(key, 1)

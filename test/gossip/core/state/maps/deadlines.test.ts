@@ -87,7 +87,8 @@ describe('ExpiryDeadlines', () => {
         map.put({ ...entry(version + 1, 'lock', Infinity), kind: 'deleted' })
       }
     }
-    // Every owner is awaited, so the search has to visit every item that isn't obsolete.
+    // The callback says that a join is still copying every map, so nothing may expire yet. The search for the earliest
+    // deadline therefore visits every heap item that isn't obsolete.
     expect([deadlines.earliestMs, visits]).toEqual([Infinity, maps.length])
   })
 

@@ -170,7 +170,7 @@ test.each([
   { copy: 'a non-strict copy without the draft', isStrict: false, value: 'nothing', count: 1 },
   { copy: 'a strict copy with the draft', isStrict: true, value: 'the draft', count: 1 },
   { copy: 'a copy with a different item', isStrict: false, value: 'another', count: 1 },
-] as const)('disagreements() finds $count difference(s) for $copy', ({ isStrict, value, count }) => {
+] as const)('a copy with a draft item has $count disagreement(s) with $copy', ({ isStrict, value, count }) => {
   const values = { 'the draft': item('a', { isDraft: true }), another: b, nothing: undefined }
   const copies = [
     { owner: 'one', isStrict: false, state: stateWith(values['the draft']) },
