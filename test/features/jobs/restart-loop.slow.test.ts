@@ -29,7 +29,7 @@ test.each<Loop>([
   ...[10_000, 17_000, 31_000, 70_000, 300_000].map((lifeMs) => ({ lifeMs })),
   { lifeMs: 45_000, replicas: 3 },
   { lifeMs: 300_000, maxAttempts: 10 },
-])("work that fits within a process's lifetime completes within seven starts: %j", async (loop) => {
+])("work that fits within a process's lifetime completes within seven restarts: %j", async (loop) => {
   expect((await runLoop(loop)).isCompleted).toBe(true)
 })
 
