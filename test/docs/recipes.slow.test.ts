@@ -152,7 +152,7 @@ test('the example chat gateway disconnects clients that have invalid credentials
   }
 })
 
-test("ownership guide: one owner tracks a board's cursors, except in a partition, and another takes over if it crashes", async () => {
+test("ownership guide: a board's cursors are tracked by its current owner, through a partition and a crash", async () => {
   const { createCursors } = load(blockWith('docs/guides/ownership.md', 'createCursors'), {
     'grapevine-rx/messages': messages,
   }) as {

@@ -87,8 +87,8 @@ test('the job scene retries the job after its node crashes', async () => {
 
 test('a ten-node simulation keeps up with real time', async () => {
   const page = await visit(`${playground}#seed=1&nodes=10&end=60000&do=0-loss-10,0-write-bob&watch=ada`)
-  // Wait for the tenth node. Until the worker answers, the page shows the opening scene, which contains the same write
-  // and has a later clock time.
+  // The page shows the opening scene until the worker responds. That scene has the same write and a later clock, so it
+  // would confuse the checks below. Wait for the tenth node, jon, which shows that our simulation has loaded.
   await page.getByRole('button', { name: /^jon/ }).waitFor()
   await shows(page, 'updates$', 'bob set counter to 1')
   // Measure inside the page, because polling from Playwright would slow it down.

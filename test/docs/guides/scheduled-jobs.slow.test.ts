@@ -12,7 +12,7 @@ const runIdsIn = (text: string): string[] => text.match(/report@[\dT:.-]+Z/g) ??
 /** Returns the guide's code block that contains `text`, with a real run id substituted. */
 const printed = (text: string, runId = '') => blockWith(page, text).replace(/report@[\dT:.-]+Z/g, runId)
 
-test('jobs guide: if the process sending the report crashes, the other one retries, and finishes even after Ctrl-C', async () => {
+test('jobs guide: if the process sending the report crashes, the other process retries it', async () => {
   const port = await reservePorts()
   const code = blockWith(page, '// report.mjs')
     .replaceAll('7820-7829', `${port}-${port + 9}`)

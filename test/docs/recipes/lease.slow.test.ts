@@ -72,7 +72,7 @@ test('lease recipe: a job survives a 7 s pause', async () => {
   expect([ends, reporters()]).toEqual([['completed'], []])
 })
 
-test('lease recipe: if a pause outlasts the lease, the worker abandons the job and each peer reports it at most twice', async () => {
+test('lease recipe: a worker abandons its job after a pause that outlasts the lease', async () => {
   const { replicas, cluster, ends, results, reporters } = await start()
   replicas.on('a')(100, 1000)
   await cluster.advanceByAsync(1500)

@@ -33,7 +33,7 @@ test.each<Loop>([
   expect((await runLoop(loop)).isCompleted).toBe(true)
 })
 
-test("maxAttempts limits the attempts in a restart loop, and a process reports why it's waiting", async () => {
+test('a job caught in a restart loop is attempted no more than maxAttempts times', async () => {
   const { fleet, isCompleted } = await runLoop({ lifeMs: 70_000, maxAttempts: 4 })
   expect([isCompleted, fleet.calls.length]).toEqual([false, 4])
   expect(fleet.messagesOf('job-late')).toEqual([expect.stringContaining('or been up for 60 s')])

@@ -276,7 +276,7 @@ describe("a run's lease", () => {
     expect(fleet.nowMs).toBeLessThan(3000)
   })
 
-  test("isn't polled by peers that hear of its renewals, and is taken over within 45 s if its machine is lost [slow]", () => {
+  test("is taken over within 45 s of losing the runner's machine, without polling while it's being renewed [slow]", () => {
     const { fleet, cluster, database } = withDatabase(({ jobs, work }) =>
       jobs.schedule('report', '2 0 * * * *', work(600_000)),
     )
@@ -425,7 +425,7 @@ describe('when a deploy adds a store,', () => {
     expect([stored('once:unknown').state, stored('once:running'), fleet.calls.length]).toEqual(['completed', {}, 3])
   })
 
-  test('the new process yields a run that an old one claims during a slow save, and repeats it if the old one crashes', () => {
+  test('the new process backs off if an old one claims the run during a slow save, but takes over after a crash', () => {
     const { fleet, cluster, old, onSave } = withOldProcess()
     const schedule = ({ jobs, work }: Member) => void jobs.schedule('report', '2 0 * * * *', work(60_000))
     schedule(fleet.start('new'))
@@ -466,7 +466,7 @@ describe('a store is rejected', () => {
     expect(() => createJobs(gossip, { store: memoryStore(), file: 'jobs.json' })).toThrow('either "file" or "store"')
   })
 
-  test("if it turns out after an outage to differ from the peers' store, and the node drains without claiming a run", () => {
+  test("if it differs from the peers' store, even when an outage hides the mismatch at startup", () => {
     const { fleet, cluster } = withDatabase()
     const other = new SimulatedDatabase(cluster.scheduler)
     other.fateOf = () => 'refused'

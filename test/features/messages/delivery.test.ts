@@ -75,7 +75,7 @@ test.each([
   { namespaces: ['one', 'two'], withinMs: 9000 },
   { namespaces: ['one', undefined], withinMs: 5000 },
 ])(
-  'messages arrive within $withinMs ms if the port is blocked just after it accepts a connection ($namespaces) [slow]',
+  "messages arrive within $withinMs ms if the receiver's port is blocked mid-handshake ($namespaces) [slow]",
   ({ namespaces, withinMs }) => {
     // This latency pushes the handshake timeout above 10 s.
     const cluster = new SimulatedCluster({ seed: 7, link: { latencyMs: 300 } })

@@ -138,7 +138,7 @@ test("a sender that called close() before the receiver started doesn't cause a g
   expect([d.received, d.diagnostics]).toEqual([[], []])
 })
 
-test('a gap is still reported if the sender closes, reopens and closes messaging before the receiver learns of it [slow]', () => {
+test('a gap is still reported if the sender reopens and closes messaging before the receiver learns of the gap [slow]', () => {
   const { cluster, a, b } = startThree()
   cluster.network.partition(['b'])
   cluster.advanceBy(8000)

@@ -169,7 +169,7 @@ test("an observer lists the members' entries", () => {
   expect(observer.list('room').size).toBe(0)
 })
 
-test("a peer's 2,500 entries leave and rejoin at 1,000 per event loop turn, and list$ skips the partial lists [slow]", () => {
+test("a peer's 2,500 entries leave and rejoin in chunks of 1,000, but list$ emits only complete lists [slow]", () => {
   const { cluster, a, c } = startThree()
   trackMany(c, 2500)
   cluster.advanceBy(3000)

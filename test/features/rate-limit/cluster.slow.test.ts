@@ -78,7 +78,7 @@ describe.each(Object.entries(limiters))('the %s store', (_, limiterOn) => {
     expect([counts(), reports]).toEqual([[10], []])
   })
 
-  test('counts locally and warns if a machine disappears during a deploy, then becomes exact again', async () => {
+  test('falls back to local counting while a machine lost during a deploy is unreachable', async () => {
     const { cluster, start, ask, reports, allowed, waitsMs, counts } = startThree({ timeoutMs: 250 })
     await ask('aaaaaaaa', 100)
     start('d')

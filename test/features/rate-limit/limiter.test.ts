@@ -125,7 +125,7 @@ test('a process buffers unsent hits for at most 20,000 keys while an owner is un
   expect(p.update.mock.calls.flat(2).filter(({ admitted }) => admitted.length > 0)).toHaveLength(20_000)
 })
 
-test('after a member is replaced 1,100 times, the allowance is withheld but returns once the window has passed [slow]', async () => {
+test('the allowance is withheld for only one window after a member is replaced 1,100 times [slow]', async () => {
   const { cluster, p, waits } = await start(1)
   for (let id = 1; id <= 1100; id++) {
     p.register({ id })

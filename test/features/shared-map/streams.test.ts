@@ -52,7 +52,7 @@ describe('shared map streams:', () => {
     expect(seen).toEqual({ value$: [3, 4], entries$: [3, 4], changes$: [{ kind: 'set', value: 4, previous: 3 }] })
   })
 
-  it('subscribing to entries$ inside another subscriber shows the triggering change, even if entries$ is already in use', () => {
+  it('a subscription to entries$ made while handling a change sees that change, even if entries$ is already in use', () => {
     const a = deployment.join('a')
     a.entries$.subscribe()
     const load$ = a.entries$.pipe(take(1))
@@ -143,7 +143,7 @@ describe('a value whose TTL has just elapsed', () => {
   })
 })
 
-it('changes$ spreads the expiries found by a single read over several event loop turns', async () => {
+it('changes$ emits at most 1,000 expiries per event loop turn when a read finds them', async () => {
   const a = deployment.join('a')
   cluster.scheduler.advanceTo(Math.ceil(cluster.scheduler.now()))
   cluster.scheduler.schedule(() => a.entries(), 1000)
@@ -153,7 +153,7 @@ it('changes$ spreads the expiries found by a single read over several event loop
   expect(turns).toEqual([1000, 1000, 100])
 })
 
-it("changes$ spreads the expiries found by the map's timer over several event loop turns", async () => {
+it("changes$ emits at most 1,000 expiries per event loop turn when the map's timer finds them", async () => {
   const a = deployment.join('a')
   for (let i = 0; i < 1100; i++) a.set(`k${i}`, 1, { ttlMs: 1000 })
   const turns = countPerTurn(a.changes$)

@@ -51,7 +51,7 @@ test('on a machine with a Docker bridge, a node advertises a new address only on
   expect(await hostAfter([renewed, bridge], renewed)).toBe(renewed)
 })
 
-test('after a failover to another address, a node switches back once the route to its peer uses the original again', async () => {
+test('after a failover, a node switches back to its original address once the route to its peer uses that address', async () => {
   const hostAfter = await startOn([original, publicIp])
   expect(await hostAfter([publicIp], publicIp)).toBe(publicIp)
   expect(await hostAfter([original, publicIp], publicIp)).toBe(publicIp)
@@ -63,7 +63,7 @@ test("if a node's address disappears and several existing ones remain, the node 
   expect(await hostAfter([publicIp, bridge], publicIp)).toBe(original)
 })
 
-test('on a machine with several addresses, a node switches back to an earlier one once the route to its peer uses it', async () => {
+test('a node with several addresses switches back to an earlier one once the route to its peer uses that address', async () => {
   const hostAfter = await startOn([original, bridge])
   expect(await hostAfter([renewed, bridge], renewed)).toBe(renewed)
   expect(await hostAfter([original, renewed, bridge], renewed)).toBe(renewed)

@@ -2,8 +2,8 @@ import { RecordedCluster } from '../clusters/recorded-cluster.js'
 
 describe('death certificates (Demers et al. 1987, section 2): a deleted value does not come back', () => {
   /**
-   * Partitions one node while the owner deletes or expires k and then crashes. The partitioned node then reconnects to
-   * a node that saw the removal.
+   * Partitions one node while the writer deletes or expires `k` and then crashes. The partitioned node then reconnects
+   * to a node that saw the removal.
    */
   const afterMissing = (end: 'deletion' | 'expiry', tombstoneGraceMs: number) => {
     const cluster = new RecordedCluster({ tombstoneGraceMs })

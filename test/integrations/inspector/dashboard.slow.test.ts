@@ -125,7 +125,7 @@ it('the dashboard shows values and their TTLs first, lists expiries and restarts
   expect(errors).toEqual([])
 }, 240_000)
 
-it("the dashboard shows a deploy's time range, counts the visible keys and omits the node map for a small cluster", async () => {
+it('the dashboard summarizes a rolling deploy in a small cluster', async () => {
   const cluster = new SimulatedCluster()
   const [gateway] = cluster.startMany(['gateway', 'a', 'b', 'c'], { options: { roles: ['web'] } })
   cluster.advanceBy(10_000)

@@ -44,7 +44,7 @@ test('a route stops matching when its process withdraws it', () => {
   expect(routes.matching('a')).toEqual([])
 })
 
-test('a route keeps matching across 1,100 different subjects, and is removed once its crashed process is forgotten', () => {
+test('a route matches 1,100 different subjects, and is removed once its crashed process is forgotten', () => {
   const cluster = new SimulatedCluster({ options: { tuning: { failedGraceMs: 10_000 } } })
   const [caller, service] = cluster.startMany(['caller', 'service'])
   brokerOf(service, {}).publish({ pattern: 'user.*', takesCalls: false })

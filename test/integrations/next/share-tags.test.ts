@@ -130,7 +130,7 @@ describe('when SharedTags exceeds its tag limit', () => {
   })
 })
 
-test("after a partition, two instances each receive the other's revalidation of a tag, with its remaining stale time", async () => {
+test('when a partition heals, instances exchange their revalidations of a tag, with the remaining stale time', async () => {
   const b = await start('b', builtAt)
   cluster.network.partition(['b'])
   await revalidate(a, ['price'], { expire: undefined })

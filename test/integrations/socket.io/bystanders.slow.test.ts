@@ -31,7 +31,7 @@ test.each(excesses)(
   },
 )
 
-test('clients can still recover on another server after a too deeply nested event is sent to their single-server room', async () => {
+test("an event that's nested too deeply doesn't stop a client from recovering on another server", async () => {
   const [a, b] = await start({ routeByRoom: true })
   const client = await site.connect(a, ['room'])
   client.drop()

@@ -417,7 +417,7 @@ test.each([
   [999, false],
   [1000, true],
 ])(
-  "a long-failed server's return disconnects clients unless 1,000 others failed since (%i failed, connected: %s)",
+  'clients are disconnected when a long-failed server returns, unless it was evicted (%i later failures, connected: %s)',
   async (count, stays) => {
     site = new Site({ recovery: {}, routeByRoom: true })
     const a = site.start('a')

@@ -326,7 +326,7 @@ describe('with routeByRoom', () => {
     expect(client.heard).toEqual([1])
   })
 
-  test('before a server notices a partition, its emit still reaches a socket that joined the room on the other side', async () => {
+  test('an event emitted during an undetected partition still reaches a socket that joined the room on the other side', async () => {
     const [a, b] = await start({ routeByRoom: true })
     const client = await site.connect(b)
     site.cluster.network.partition(['a'])

@@ -80,7 +80,7 @@ test('parseAddress still rejects an invalid address the second time it sees it',
   for (let turn = 0; turn < 2; turn++) expect(parseAddress('10.0.0.1:99999')).toBeUndefined()
 })
 
-test('parseAddress returns the right port on two passes over more addresses than its cache holds', () => {
+test('parseAddress still returns the right ports after its cache overflows', () => {
   const ports = [...Array(5000).keys(), ...Array(5000).keys()]
   expect(ports.filter((port) => parseAddress(`host:${port}`)?.port !== port)).toEqual([])
 })

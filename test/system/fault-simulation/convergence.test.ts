@@ -19,7 +19,7 @@ test('a simulation with an odd seed uses default options and has a convergence b
   expect(convergenceBoundMs(simulation)).toBe(25_000)
 })
 
-test('with tiny messages in a large cluster, a simulation allows extra time to collect tombstones but not to converge', () => {
+test('a large simulation with tiny messages gets extra time for tombstone collection, but not for convergence', () => {
   const nodes = Array.from({ length: 34 }, (_, i) => `n${i}`)
   const large = { ...quiet, nodes, options: smallMessages(1024) }
   expect([convergenceBoundMs(large), collectionDelayMs(large)]).toEqual([60_000, 120_000])

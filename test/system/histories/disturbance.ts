@@ -24,8 +24,8 @@ export const isCut = ({ fault }: Plan): boolean => ['cut', 'one-way cut', 'block
 export const isSlowCut = (plan: Plan): boolean => isCut(plan) && plan.latencyMs > 80
 
 /**
- * Returns when a fault first disrupted communication, or `Infinity` if none has. Clock faults don't count, because they
- * don't excuse losses.
+ * Returns the time at which a fault first disrupted communication, or `Infinity` if none has. Clock faults don't count,
+ * because they don't excuse losses.
  */
 export const calmUntilMs = ({ fault }: History): number =>
   fault === undefined || isClockFault(fault.kind) ? Infinity : fault.fromMs

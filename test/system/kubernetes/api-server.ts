@@ -1,4 +1,6 @@
-/** Follows the section of the Kubernetes guide on getting seeds from the API server. */
+/**
+ * Sets up seed discovery through the Kubernetes API server, using the commands and manifest from the Kubernetes guide.
+ */
 import { fromGuide, replace } from './guides.js'
 import { buildImage } from './images.js'
 import { shell } from './programs.js'

@@ -180,5 +180,5 @@ export class Machine {
 
 export const machines = [new Machine(1), new Machine(2), new Machine(3)] as const
 
-/** The machine that the events switch off or cut off. */
+/** The machine that the fault scenarios power off or disconnect from the network. */
 export const [victim] = machines

@@ -16,7 +16,7 @@ const suspended = (forMs: number) => {
 }
 
 it.each([60_000, 7_200_000])(
-  'if a lease expires while its owner is suspended for %p ms, all nodes drop it, including the owner',
+  'if a lease expires while its writer is suspended for %p ms, all nodes drop it, including the writer',
   (forMs) => {
     const { cluster, a, owner } = suspended(forMs)
     expect(owner.get('lease')).toBeUndefined() // checked before the node has resumed
@@ -31,7 +31,7 @@ it.each([60_000, 7_200_000])(
   },
 )
 
-it('if a lease is still valid when its suspended owner resumes, it expires on time on all nodes', () => {
+it('if a lease is still valid when its suspended writer resumes, it expires on time on all nodes', () => {
   const { cluster, a, owner } = suspended(20_000)
   cluster.network.heal()
   cluster.resume('owner')

@@ -29,7 +29,8 @@ describe.each([1, 3, 5])('with a distant peer that refuses connections (seed %i)
   it("a nearby node's crash is still detected within 2 s", () => {
     const { cluster, failures } = runWithFarPeer(seed)
     cluster.crash('d')
-    // The nearby nodes first wait one second for the distant peer's indirect probe.
+    // Detection takes an extra second, because the nearby nodes ask the distant peer to probe `d` and wait for its
+    // answer.
     cluster.advanceBy(2000)
     expect(failures).toContain('d:7000')
   })

@@ -48,7 +48,7 @@ describe('a crash', () => {
     expect(Math.min(...suspected)).toBeGreaterThanOrEqual(heartbeat)
   })
 
-  it('is reported with at least one reporter in the evidence on every node', () => {
+  it('produces a `failed` event with nonzero evidence.reporters on every surviving node', () => {
     const { cluster, log } = settled(50, { settings: small })
     cluster.crash('n7')
     cluster.advanceBy(15_000)

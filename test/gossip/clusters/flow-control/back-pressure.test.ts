@@ -68,7 +68,7 @@ describe("maps that exceed the receiver's limits", () => {
     expect(cluster.runUntil(() => others.every((name) => held(cluster, name, 'a') === 20), 20_000)).toBeDefined()
   })
 
-  it('are accepted within 3 s when their owner restarts with a smaller map [slow]', () => {
+  it('are accepted within 3 s when their writer restarts with a smaller map [slow]', () => {
     const cluster = filled(['a'], { maxStateBytes: 60_000 }, byRounds)
     cluster.crash('a')
     cluster.start('a')

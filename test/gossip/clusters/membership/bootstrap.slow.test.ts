@@ -59,7 +59,7 @@ test('cold starts of two to six pods never produce duplicate owners (200 runs)',
   expect(secondOwners.flat()).toEqual([])
 })
 
-test("a new node has all its busy peers' existing values when it becomes ready, and isn't in their `peers` until then", () => {
+test("a new node copies its busy peers' existing values before it becomes ready or appears in their `peers`", () => {
   const cluster = new SimulatedCluster({ link: { latencyMs: 2, jitterMs: 2 } })
   const old = cluster.startMany(['a', 'b', 'c'])
   for (let i = 0; i < 9000; i++) {

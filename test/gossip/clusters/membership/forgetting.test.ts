@@ -108,7 +108,7 @@ const afterDeath = (count: number): { cluster: RecordedCluster; dead: string } =
   return { cluster, dead: `${last}:7000` }
 }
 
-test("a node with a shorter failedGraceMs isn't repeatedly sent a forgotten peer's map, and still sees joins [slow]", () => {
+test("peers don't keep resending a failed node's map to a node that forgot it early (shorter failedGraceMs) [slow]", () => {
   const { cluster, dead } = afterDeath(6)
   expect(cluster.gossip('n0').peers.get(dead)?.status).toBe('failed')
   const bytes = cluster.messagesWithin(60_000).reduce((sum, { message }) => sum + messageBytes(message), 0)

@@ -67,7 +67,7 @@ describe('a node that restarts with its clock set back', () => {
   })
 })
 
-test('if the only seed stops in a name conflict, two other nodes with that name resolve theirs through a new seed', () => {
+test('a conflict among three nodes with the same name is resolved, even though one of the losers is the only seed', () => {
   const { violations, census } = runSimulation({
     seed: 1,
     family: 'name conflicts',

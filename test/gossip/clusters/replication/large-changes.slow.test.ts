@@ -10,7 +10,7 @@ import { hosts } from '../support.js'
 const keys = hosts(3500, 'k')
 const valuesOf = (node: RecordedNode, peer: string) => Object.fromEntries(node.gossip.entries(peer))
 
-/** Makes the owner create and garbage-collect a tombstone, so that any older replica needs a resync. */
+/** Makes the writer create and garbage-collect a tombstone, so that any older replica needs a resync. */
 const collect = (cluster: RecordedCluster, owner: RecordedNode): void => {
   owner.gossip.set('collected', true)
   owner.gossip.delete('collected')
@@ -20,7 +20,7 @@ const collect = (cluster: RecordedCluster, owner: RecordedNode): void => {
 /** An upper bound on how many of these small entries fit in one message. */
 const maxPerMessage = 1500
 
-describe('a node spreads a large change over several event loop turns', () => {
+describe('a node processes a large change in chunks, over several event loop turns,', () => {
   test.each([false, true])('when it joins after a tombstone was collected (observer: %s)', async (observer) => {
     const cluster = new RecordedCluster({ tombstoneGraceMs: 500 })
     const [owner] = cluster.join('owner')
@@ -33,7 +33,7 @@ describe('a node spreads a large change over several event loop turns', () => {
     expect(late.gossip.entries('owner').size).toBe(keys.length)
   })
 
-  test('when a resync replaces, deletes and keeps many values while the owner is still writing', async () => {
+  test('when it resyncs with a peer that is still writing', async () => {
     const cluster = new RecordedCluster({ tombstoneGraceMs: 500 })
     const [owner, behind] = cluster.join('owner', 'behind')
     for (const key of keys) owner.gossip.set(key, 1)

@@ -3,8 +3,8 @@ import { observed } from '../support.js'
 const options = { maxMessageBytes: 2048, maxEntryBytes: 512, tombstoneGraceMs: 5000, failedGraceMs: 600_000 }
 
 /**
- * Creates an owner of 60 keys that also sets and deletes five keys a second, and a peer that was partitioned for longer
- * than the tombstone grace period.
+ * Creates a writer that has 60 keys and sets and deletes five more per second, plus a peer that was partitioned for
+ * longer than the tombstone grace period.
  */
 const withOneBehind = () => {
   const world = observed(options, { link: { latencyMs: 20 } })
@@ -27,7 +27,7 @@ const withOneBehind = () => {
   return { ...world, behind: behind, work }
 }
 
-test('a resync completes while the owner keeps deleting keys', () => {
+test('a resync completes while the writer keeps deleting keys', () => {
   const { cluster, work, violations } = withOneBehind()
   const held = () => cluster.node('behind').peers.get('owner:7000')!
   expect(held().maxVersion).toBeLessThan(cluster.node('owner').own.gcVersion)

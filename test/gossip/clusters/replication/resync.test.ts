@@ -120,7 +120,7 @@ describe('a resync near a limit', () => {
     expect(a.valuesOf('p')).toEqual({})
   })
 
-  it("doesn't give up its unconfirmed values to make room for another peer, because their rewrites need the space", () => {
+  it("doesn't evict unconfirmed values to make room for another peer, since it may need the space again", () => {
     const a = holding('kept', 'b', 'c', 'd', 'e')
     a.tell(delta({ gcVersion: 6, entries: [large(1, 'kept'), large(7, 'new')], toVersion: 7, senderMaxVersion: 9 }))
     a.tell(delta({ name: 'other', entries: [large(1, 'x'), large(2, 'y')] }))

@@ -39,7 +39,7 @@ test("with zones, every node has exactly one parent in each peer's broadcast tre
   }
 })
 
-test('after a whole zone is lost, a write reaches the other zones within 2 s, and they detect the loss within 12 s', () => {
+test('when a whole zone is lost, the other zones still get writes within 2 s and detect the loss within 12 s', () => {
   const cluster = startRegions()
   cluster.switchOff('region-1')
   expect(lackingAfter(2000, cluster, names[0]!)).toEqual([])

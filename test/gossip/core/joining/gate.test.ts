@@ -45,7 +45,7 @@ test('admitMessages reports invalid data with advice, and only replies to a prot
     })
   }))
 
-test("admitMessages detects echoes, refuses a later process with this node's name, and answers observers directly", () =>
+test("admitMessages handles messages that carry this node's own name, and answers observers directly", () =>
   inFramesOf(1, (scene) => {
     const { name, address, generation } = scene.state.own
     const from = (parts: object) => digest('me', { sender: { name, address, generation, ...parts } })

@@ -17,7 +17,7 @@ test.each([
   inFramesOf(25, (scene) => scene.see(searching(scene, 'abc', answer), expected)),
 )
 
-test('a node retries a seed with a backoff of up to 4 s until it finds a member, and resumes if it loses that member', () =>
+test('a node retries a seed with a backoff of up to 4 s whenever it knows no live member', () =>
   inFramesOf(250, (scene) => {
     const { state, peers, act, see } = scene
     const events = '   --------------------------------------------------m---------------l--'
@@ -34,7 +34,7 @@ test('a node retries a seed with a backoff of up to 4 s until it finds a member,
     see(searching(scene, 'a', '-', occasions), expected)
   }))
 
-test('after its address changes, a node contacts a seed immediately, then after each failed exchange for five rounds', () =>
+test('after an address change, a node contacts a seed immediately, and for five rounds whenever an exchange fails', () =>
   inFramesOf(500, ({ state, scheduler, peers, act, hot, network, see }) => {
     const { p } = peers('p')
     state.seeds.replace([addressOf('s')], 0)

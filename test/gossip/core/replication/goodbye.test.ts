@@ -73,7 +73,7 @@ describe('announceLeave', () => {
     }))
 })
 
-test('one heartbeat after failed peers recover, a node asks three peers whether older failures were really leaves', () =>
+test('a heartbeat after failed peers recover, a node asks three peers whether it missed any older goodbyes', () =>
   inVirtualTime((time) => {
     const recoveries = '-x-y-z----------'
     const requests = '  ------(rrr)-----'

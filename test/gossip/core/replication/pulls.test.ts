@@ -195,7 +195,7 @@ describe('an unanswered pull', () => {
       time.expectObservable(pulls$, '^ 41ms !').toBe(expected, firstPulls)
     }))
 
-  it('stops blocking anti-entropy after its first timeout, even if the source keeps announcing the writes', () =>
+  it('stops blocking anti-entropy once it times out, even if the peer keeps announcing the missing writes', () =>
     inVirtualTime((time) => {
       const arriving = 'a----a----a----a----a-a--|'
       const digests = ' -d-------d-d-----------d-|'

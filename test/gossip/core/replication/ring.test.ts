@@ -64,7 +64,7 @@ describe('when all nodes know the same members,', () => {
     ))
 })
 
-test('a broadcast reaches all nodes even if views differ, as long as each has its successor and at most one dead node', () =>
+test('a broadcast reaches all nodes despite differing views, if each view has the successor and at most one dead node', () =>
   fc.assert(
     fc.property(clusters, fc.infiniteStream(fc.boolean()), (members, coins) => {
       const [root = ''] = members

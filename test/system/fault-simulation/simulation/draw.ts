@@ -26,27 +26,35 @@ export const defaultSimulationConfig: SimulationConfig = {
 /** Spare hosts for nodes to move to. */
 const spareHosts = ['s0', 's1']
 
-/** Returns whether a seed uses default options. Every other seed does, while keeping its family's faults. */
+/**
+ * Returns whether this random seed's simulation uses the default options. Odd seeds do, but keep their family's faults.
+ */
 export const hasDefaultOptions = (seed: number): boolean => seed % 2 === 1
 
-/** Seeds up to this one are kept small, because CI runs them. */
+/** Random seeds up to this one produce small simulations, because CI runs them. */
 const lastPlainSeed = 40
 
-/** Returns whether a seed gets more than 32 peers per node, which makes nodes forward changes. One in five does. */
+/**
+ * Returns whether this random seed's simulation is large: with more than 32 peers each, nodes start forwarding changes.
+ * One in five simulations is large.
+ */
 const isLarge = (seed: number): boolean => seed > lastPlainSeed && seed % 5 === 3
 
-/** Returns whether a seed gets throttled nodes. Five consecutive seeds in every 25 do, so one of the five is large. */
+/**
+ * Returns whether this random seed's simulation throttles nodes. Five consecutive seeds in every 25 qualify, so one of
+ * those five simulations is large.
+ */
 const isThrottled = (seed: number): boolean => seed > lastPlainSeed && Math.floor(seed / 5) % 5 === 1
 
 /**
- * Returns whether a seed gets a congested writer. Two in twenty do: one with default options and one without. Neither
- * is large.
+ * Returns whether this random seed's simulation has a congested writer. Two in twenty simulations do: one with default
+ * options and one without. Neither is large.
  */
 const isCongested = (seed: number): boolean => seed > lastPlainSeed && [6, 11].includes(seed % 20)
 
 /**
- * Returns whether a seed gets zones. Three in seven large clusters do, since zones only affect the trees that large
- * clusters use.
+ * Returns whether this random seed's simulation has zones. Three in seven large simulations do. Small ones don't, since
+ * zones only affect the trees that large clusters use.
  */
 const hasZones = (seed: number): boolean => isLarge(seed) && [2, 3, 4].includes(seed % 7)
 
@@ -56,7 +64,7 @@ const hasZones = (seed: number): boolean => isLarge(seed) && [2, 3, 4].includes(
  */
 const large = { minNodes: 34, maxNodes: 40, minDurationMs: 15_000, maxDurationMs: 30_000, maxWriters: 2 }
 
-/** Generates the simulation for a seed. The same seed and config always produce the same simulation. */
+/** Generates the simulation for a random seed. The same seed and config always produce the same simulation. */
 export const drawSimulation = (seed: number, config: SimulationConfig = defaultSimulationConfig): FaultSimulation => {
   const random = seededRandom(seed)
   for (let i = 0; i < 8; i++) random() // adjacent seeds start with similar output

@@ -163,8 +163,8 @@ const isOwed = (history: History, sender: Log, receiver: Log, number: number, is
 }
 
 /**
- * Returns when a broadcast should have arrived. Broadcasts are queued until the sender is ready, so this is `Infinity`
- * if it's killed before then, when its peers may not even know about it.
+ * Returns the time by which a broadcast should have arrived. Broadcasts are queued until the sender is ready, so this
+ * is `Infinity` if the sender is killed before then. Its peers may not even know about it at that point.
  */
 const dueMsOf = (history: History, { sentMs, readyMs }: Log, number: number): number =>
   Math.max(sentMs[number]!, readyMs) + transitMs(history)

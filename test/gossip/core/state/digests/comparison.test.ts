@@ -25,7 +25,7 @@ const digestOf = (generation: number): DigestMessage => ({
   rows: [],
 })
 
-test("rememberedGeneration returns a forgotten later generation with the sender's name, even for a digest with no rows", () => {
+test('rememberedGeneration finds a forgotten, newer generation of the sender, even if the digest has no rows', () => {
   const { peers } = stateOn(new VirtualTimeScheduler())
   peers.forgotten.remember(life(1000), 0)
   const told = (ms: number) => rememberedGeneration(digestOf(generationAt(ms)), peers)?.generation

@@ -55,7 +55,7 @@ describe('ExpiryDeadlines', () => {
     expect([dueAt(deadlines, 10, 2), deadlines.earliestMs]).toEqual([[], Infinity])
   })
 
-  it('holds back expired entries while the node is waiting to hear from their owner, without delaying other owners', () => {
+  it("holds back a writer's expired entries while waiting to hear from it, without delaying other writers", () => {
     const awaited = new Set(['p'])
     const deadlines = new ExpiryDeadlines((owner) => awaited.has(owner))
     deadlines.newMap('p').put(entry(1, 'a', 10))
@@ -65,7 +65,7 @@ describe('ExpiryDeadlines', () => {
     expect(dueAt(deadlines, 30)).toEqual([1])
   })
 
-  it('finds the owners of soon-to-expire values without scanning every value', () => {
+  it('finds the writers of soon-to-expire values without scanning every value', () => {
     const deadlines = new ExpiryDeadlines()
     const map = deadlines.newMap('p')
     for (let i = 1; i <= 1000; i++) map.put(entry(i, `k${i}`, 10))

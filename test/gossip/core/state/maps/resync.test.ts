@@ -8,7 +8,7 @@ import { deleted, delta, expired, liveMap, replicaOf, set } from '../../support/
 const told = (changes: readonly { kind: string; key: string; version: number }[]): string[] =>
   changes.map(({ kind, key, version }) => `${kind} ${key}@${version}`)
 
-/** Creates a replica at version 4. In these tests, its owner is at version 10 with GC version 6. */
+/** Creates a replica at version 4. In these tests, the writer is at version 10 with GC version 6. */
 const behind = () => replicaOf(delta({ entries: [set(1, 'a'), set(2, 'b'), set(3, 'c'), set(4, 'd')] }))
 
 describe('a resync', () => {
@@ -99,7 +99,7 @@ describe('a resync', () => {
     expect([replica.maxVersion, replica.gcVersion]).toEqual([20, 9])
   })
 
-  it('starts over when the owner has collected tombstones beyond the goal', () => {
+  it("starts over when the writer has collected tombstones beyond the resync's goal", () => {
     const replica = behind()
     replica.apply(delta({ gcVersion: 6, entries: [set(3, 'c')], toVersion: 3, senderMaxVersion: 10 }), 100, 0)
     replica.apply(delta({ gcVersion: 12, entries: [set(2, 'b')], toVersion: 2, senderMaxVersion: 15 }), 100, 0)

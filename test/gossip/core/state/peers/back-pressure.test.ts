@@ -19,7 +19,7 @@ const node = () => {
 }
 
 describe("peers whose state doesn't fit", () => {
-  it('are declined for twice as long each time, up to 16 rounds', () => {
+  it('get an exponential backoff, capped at 16 rounds', () => {
     const { declineAt, declinedAt } = node()
     const offeredSeconds: number[] = []
     for (let s = 0; s < 64; s++) {

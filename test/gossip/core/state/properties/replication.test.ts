@@ -56,7 +56,7 @@ describe('under any mix of writes, expiry, GC, truncation, loss, duplication and
     )
   })
 
-  it("every replica converges on its owner's values once exchanges are reliable", () => {
+  it("every replica converges on the writer's values once exchanges are reliable", () => {
     const syncs = [1, 2, 3].flatMap((to) => Array<Step>(8).fill({ kind: 'sync', from: 0, to }))
     forAllStories((story) => {
       // Advance past every deadline, because a value that arrived late also expires late.
@@ -81,7 +81,7 @@ describe('under any mix of writes, expiry, GC, truncation, loss, duplication and
     })
   })
 
-  it('replicas only show values that the owner wrote, and a removed key only returns with a newer write', () => {
+  it('replicas only show values that were really written, and a removed key only returns with a newer write', () => {
     forAllStories(({ copies, written }) => {
       for (const { replica, changes } of copies.values()) {
         const writes = changes.filter(({ kind }) => kind === 'set')

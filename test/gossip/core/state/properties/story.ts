@@ -11,7 +11,7 @@ import { jsonSizes } from '../../../../../src/gossip/network/wire/peer-state.js'
 import { addressOf, delta, replicaOf } from '../../support/make.js'
 import { generationAt, testSettings } from '../../support/settings.js'
 
-/** One event in a story about an owner and its replicas. Node 0 is the owner. */
+/** One event in a story about a writer and its replicas. Node 0 is the writer. */
 export type Step =
   | { readonly kind: 'set'; readonly key: string; readonly size: number; readonly expiresInMs: number }
   | { readonly kind: 'delete'; readonly key: string }
@@ -53,7 +53,7 @@ export interface Copy {
 }
 
 /**
- * Simulates an owner and three replicas whose deltas can be lost, duplicated and reordered, as they can be across
+ * Simulates a writer (`owner`) and three replicas. Deltas can be lost, duplicated and reordered, as they can be across
  * multiple connections.
  */
 export class Story {

@@ -32,8 +32,8 @@ interface GossiperContext {
   readonly isStrict: boolean
   readonly ended$: Observable<unknown>
   /**
-   * For a `Gossiper` that restarts, returns when it learned the member list, in Unix ms. From `stop` until then, it
-   * returns `Infinity`.
+   * Returns the time, in Unix ms, at which a restarting `Gossiper` learned the member list. Between `stop` and that
+   * time, it returns `Infinity`.
    */
   readonly rejoinedAt?: () => number
 }
