@@ -255,7 +255,7 @@ describe('a single node with a job scheduled every minute', () => {
 
   test.each([
     ['the last valid record', at(-120), '2025-12-31T23:59:00.000Z'],
-    ['its registration, if its own clock was wrong', at(3600), '2026-01-01T00:01:00.000Z'],
+    ["the job was registered, if the node's clock was wrong", at(3600), '2026-01-01T00:01:00.000Z'],
   ])('reports job-skipped after a record is reset, for the period since %s', (_, atMs, from) => {
     const role = 'worker'
     const { cluster, gossip, write } = finding({ ...completed, role, atMs, nextMs: atMs + 60_000 }, { role })
