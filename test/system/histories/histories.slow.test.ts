@@ -1,3 +1,4 @@
+import { Replication } from '../../../src/features/rate-limit/replication.js'
 import { drawOverloadPlan, drawPlan, faultKinds } from './plan.js'
 import { brokenRules, describeHistory } from './report.js'
 import { runHistory } from './run.js'
@@ -97,6 +98,26 @@ test.each([3, 19].map(drawPlan))(
     expect(history.counts.get('used-up limits')).toBeGreaterThan(0)
   },
 )
+
+describe("a rate limit's counter that waits for a connection to its new owner", () => {
+  const seed = 500_000_014
+  afterEach(() => void jest.restoreAllMocks())
+
+  test('may cause a rejection just after its hits should have expired', async () => {
+    const history = await runHistory(rateLimits, seed)
+    expect(brokenRules(history)).toEqual([])
+    expect(history.counts.get('refusals because a counter waited for a connection')).toBe(1)
+  })
+
+  test('does not excuse a mutant that keeps transferred hits 3 s too long', async () => {
+    const receive = Reflect.get(Replication.prototype, 'receive')
+    jest.spyOn(Replication.prototype, 'receive').mockImplementation(function (this: Replication, peer, copies) {
+      const younger = copies.map((copy) => ({ ...copy, ageMs: copy.ageMs - 3000 }))
+      receive.call(this, peer, younger)
+    })
+    expect(brokenRules(await runHistory(rateLimits, seed))).toContain('no client is refused below its limit')
+  })
+})
 
 test.each([
   { durationMs: 179_000, broken: [] },

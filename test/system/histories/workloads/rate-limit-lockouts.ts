@@ -55,6 +55,10 @@ export class RefusalChecker {
     // Extend the window by the latency of the three hops that a hit can take: to the owner, its backup and the next
     // owner.
     const spanMs = windowMs + 3 * (1.1 * history.plan.latencyMs + history.longestCpuWaitMs + 1)
+    // A counter doesn't age in transit, and a new process's first copy also waits four round trips for the connection.
+    const connectMs = 8 * 1.1 * history.plan.latencyMs
+    const hasNewProcess = (fromMs: number, toMs: number): boolean =>
+      history.processes.some(({ startMs, readyMs }) => startMs <= toMs && fromMs <= readyMs)
     for (const [client, requests] of this.#requestsByClient) {
       for (const { sentMs, answeredMs } of requests.filter(({ isRefused }) => isRefused)) {
         const earlier = requests.filter((other) => other.sentMs <= answeredMs)
@@ -62,6 +66,8 @@ export class RefusalChecker {
         const fault = faults.find(({ fromMs, untilMs }) => fromMs <= answeredMs && sentMs <= untilMs + delayedHitsMs)
         if (countSince(sentMs - spanMs) > limit) history.count('refusals above the limit')
         else if (fault && countSince(fault.fromMs - spanMs) > limit) history.count('refusals because of delayed hits')
+        else if (hasNewProcess(sentMs - spanMs, answeredMs) && countSince(sentMs - spanMs - connectMs) > limit)
+          history.count('refusals because a counter waited for a connection')
         else history.violate('no client is refused below its limit', `${client} at ${answeredMs} ms`)
       }
     }
