@@ -125,11 +125,11 @@ describe('peer_failed and peer_alive', () => {
 test('a Gossiper emits peer_alive if one of the last 16,384 forgotten peers returns, and new_peer for older ones', () => {
   const membership$ = new Subject<{ kind: string; peer: string }>()
   const gateway = Object.defineProperty(new SimulatedCluster().start('gateway'), 'membership$', { value: membership$ })
-  const events: string[] = []
-  new Peers([], (event) => void events.push(event)).follow(gateway)
+  const emit = jest.fn<undefined, unknown[]>()
+  new Peers([], emit).follow(gateway)
   const eventAfter = (kind: string, port: number) => {
     membership$.next({ kind, peer: `worker:${port}` })
-    return events.at(-1)
+    return emit.mock.lastCall?.[0]
   }
   for (let port = 1; port <= 16_385; port++) for (const kind of ['joined', 'left', 'forgotten']) eventAfter(kind, port)
   expect([eventAfter('joined', 1), eventAfter('joined', 2)]).toEqual(['new_peer', 'peer_alive'])
