@@ -566,7 +566,7 @@ describe('a Socket.IO client recovers its session', () => {
     }
   })
 
-  test('and keeps a room that its old socket joins at any point while it switches servers', async () => {
+  test('and stays in a room that its old socket joined during the server switch, whatever the timing', async () => {
     const { client, a, b, c } = await start()
     for (let joinMs = 0; joinMs < 20; joinMs++) {
       const old = client.onServer()

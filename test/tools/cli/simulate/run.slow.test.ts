@@ -98,7 +98,7 @@ test.each([0, 0.2, 1])(
   },
 )
 
-test('runSimulation reports no split times without a split, and infinite ones if no node detects it', () => {
+test('runSimulation reports no partition timings without a partition, and Infinity for one that goes undetected', () => {
   const { splitHalfMs, splitAllMs, healHalfMs, healAllMs } = runSimulation(small).times
   expect([splitHalfMs, splitAllMs, healHalfMs, healAllMs]).toEqual([[], [], [], []])
   const short = runSimulation({ ...small, splitS: 1 })
