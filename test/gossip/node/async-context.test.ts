@@ -1,4 +1,4 @@
-import { AsyncLocalStorage } from 'node:async_hooks'
+import { AsyncLocalStorage, createHook } from 'node:async_hooks'
 import { clusterFeed, createGossip, type Gossip } from 'grapevine-rx'
 import { createJobs } from 'grapevine-rx/jobs'
 import { createSharedMap } from 'grapevine-rx/shared-map'
@@ -197,4 +197,19 @@ describe('inEmptyContext', () => {
     inEmptyContext(() => request.enterWith('earlier request'))
     expect(inEmptyContext(() => request.getStore())).toBeUndefined()
   })
+})
+
+test("the package's async resources tell leak detectors that they don't keep the process alive", () => {
+  const refs: unknown[] = []
+  const init = (_id: number, type: string, _trigger: number, resource: { hasRef?: () => boolean }): void => {
+    if (type === 'grapevine-rx') refs.push(resource.hasRef?.())
+  }
+  const hook = createHook({ init }).enable()
+  jest.resetModules()
+  const { captureContext, inEmptyContext } = jest.requireActual<typeof AsyncContext>(
+    '../../../src/lib/async-context.js',
+  )
+  inEmptyContext(captureContext)
+  hook.disable()
+  expect(refs).toEqual([false, false, false])
 })
