@@ -1,7 +1,7 @@
 /* eslint-disable rxjs-x/finnish -- a result is usually not a stream */
-import { defer, from, isObservable, type Observable, of, switchMap } from 'rxjs'
-import { isThenable } from '../../lib/arguments.js'
-import { withSafeTeardown$ } from '../../lib/safe-teardown.js'
+import { defer, from, isObservable, noop, type Observable, of, switchMap } from 'rxjs'
+import { isThenable } from './arguments.js'
+import { withSafeTeardown$ } from './safe-teardown.js'
 
 /** What an application callback can return: a value, a promise, an Observable or a promise of an Observable. */
 export type Awaitable<T> = T | Observable<T> | PromiseLike<T | Observable<T>>
@@ -10,13 +10,17 @@ export type Awaitable<T> = T | Observable<T> | PromiseLike<T | Observable<T>>
  * Calls `call` on each subscription and emits whatever its result produces. If it throws, the stream errors.
  *
  * @param teardownFailed Called if the application's Observable throws during teardown. Without it, the error would be
- * thrown at whoever unsubscribes.
+ * thrown at whoever unsubscribes. By default, it's ignored.
  */
-export const awaited$ = <T>(call: () => Awaitable<T>, teardownFailed: (thrown: unknown) => void): Observable<T> =>
+export const awaited$ = <T>(
+  call: () => Awaitable<T>,
+  teardownFailed: (thrown: unknown) => void = noop,
+): Observable<T> =>
   withSafeTeardown$(
     defer(() => {
       const result = call()
-      return isThenable(result) ? from(result).pipe(switchMap(valuesOf$<T>)) : valuesOf$(result)
+      // `from` alone would fail on a thenable whose `then` returns nothing.
+      return isThenable(result) ? from(Promise.resolve(result)).pipe(switchMap(valuesOf$<T>)) : valuesOf$(result)
     }),
     teardownFailed,
   )
