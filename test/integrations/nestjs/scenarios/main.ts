@@ -3,11 +3,12 @@
 import * as features from './features.js'
 import * as handlers from './handlers.js'
 import * as inspector from './inspector.js'
+import * as options from './options.js'
 import * as startup from './startup.js'
 import * as transport from './transport.js'
 import * as shutdown from './shutdown.js'
 
-const scenarios = { ...startup, ...transport, ...shutdown, ...inspector, ...features, ...handlers }
+const scenarios = { ...startup, ...transport, ...shutdown, ...inspector, ...features, ...handlers, ...options }
 export type Scenarios = typeof scenarios
 
 process.on('message', ([name, ...parameters]: [keyof Scenarios, ...never[]]) => {
