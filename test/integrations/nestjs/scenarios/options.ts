@@ -1,7 +1,17 @@
 import { logged, moduleOf, quiet } from './support.js'
 import { type DynamicModule, Inject, Injectable } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
-import { GossipModule, type GossipModuleOptions, GossipService, JobsModule, SharedMapModule } from 'grapevine-rx/nestjs'
+import { Test } from '@nestjs/testing'
+import {
+  GossipModule,
+  type GossipModuleOptions,
+  GossipService,
+  JobsModule,
+  MessagesService,
+  PresenceService,
+  SharedMapModule,
+} from 'grapevine-rx/nestjs'
+import { noop } from 'rxjs'
 
 const nameFrom = async (...imports: DynamicModule[]): Promise<string> => {
   const app = await NestFactory.createApplicationContext(moduleOf({ imports }), quiet)
@@ -45,4 +55,32 @@ export const optionsFromClasses = async () => {
   ]
   logged.length = 0
   return names
+}
+
+/** Returns the node's status if a test overrides the providers with stubs. */
+const statusWithStubs = async (...tokens: unknown[]): Promise<string> => {
+  const builder = Test.createTestingModule({ imports: [GossipModule.forRoot({ cluster: 'nest' })] })
+  for (const token of tokens)
+    builder.overrideProvider(token).useValue({ status: 'mocked', drain: noop, leave: noop, stop: noop })
+  const module = await (await builder.compile()).init()
+  const { status } = module.get(GossipService)
+  await module.close()
+  return status
+}
+
+export const overriddenByStubs = async () => ({
+  messages: await statusWithStubs(MessagesService).catch(String),
+  all: await statusWithStubs(GossipService, MessagesService, PresenceService).catch(String),
+})
+
+/** Returns the node's status, or the error, if a provider makes the node leave as soon as it has joined. */
+export const leftWhileStarting = () => {
+  const useFactory = (gossip: GossipService) => ({ left: gossip.joined().then(() => gossip.leave()) })
+  const providers = [{ provide: 'probe', inject: [GossipService], useFactory }]
+  const module = moduleOf({ imports: [GossipModule.forRoot({ cluster: 'nest' })], providers })
+  return NestFactory.createApplicationContext(module, quiet).then(async (app) => {
+    const { status } = app.get(GossipService)
+    await app.close()
+    return status
+  }, String)
 }
