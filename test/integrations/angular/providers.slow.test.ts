@@ -1,0 +1,19 @@
+import { buildSync } from 'esbuild'
+import { join } from 'node:path'
+import { execaSync } from 'execa'
+
+test('provideGossip accepts a factory, and rejects a missing URL in a browser', () => {
+  const { outputFiles } = buildSync({
+    entryPoints: [join(__dirname, 'providers.ts')],
+    bundle: true,
+    format: 'esm',
+    external: ['@angular/*', 'rxjs'],
+    write: false,
+  })
+  const { stdout } = execaSync(process.execPath, ['--input-type=module'], { input: outputFiles[0]!.text })
+  expect(JSON.parse(stdout)).toEqual({
+    factory: 'open',
+    withoutUrl: expect.stringMatching(/^ConfigError: option "url" of provideGossip must be a string/) as string,
+    withoutUrlOnServer: 'connecting',
+  })
+})
