@@ -1,6 +1,6 @@
 import { logged, moduleOf, quiet } from './support.js'
-import { type DynamicModule, Inject, Injectable } from '@nestjs/common'
-import { NestFactory } from '@nestjs/core'
+import { type DynamicModule, Inject, Injectable, Scope } from '@nestjs/common'
+import { ModuleRef, NestFactory } from '@nestjs/core'
 import { Test } from '@nestjs/testing'
 import {
   GossipModule,
@@ -83,4 +83,22 @@ export const leftWhileStarting = () => {
     await app.close()
     return status
   }, String)
+}
+
+export const overriddenModuleRef = () => statusWithStubs(ModuleRef).catch(String)
+
+/** Returns the error if the options depend on a request-scoped provider. */
+export const requestScopedOptions = () => {
+  const imports = [
+    moduleOf({
+      providers: [{ provide: 'tenant', scope: Scope.REQUEST, useFactory: () => 'nest' }],
+      exports: ['tenant'],
+    }),
+  ]
+  const node = GossipModule.forRootAsync({
+    imports,
+    inject: ['tenant'],
+    useFactory: (cluster: string) => ({ cluster }),
+  })
+  return nameFrom(node).catch(String)
 }
