@@ -9,10 +9,13 @@ const original = '192.168.1.7'
 const renewed = '192.168.1.8'
 const bridge = '172.18.0.1'
 const publicIp = '203.0.113.9'
+const wifi = '10.1.0.7'
+const vpn = '10.8.0.7'
 
-/** Mocks the machine's addresses and the source address of its route to the peer. Omit `routeFrom` for no route. */
+/** Mocks the machine's addresses and the source address of its routes. Omit `routeFrom` for no route. */
 const machineHas = (addresses: readonly string[], routeFrom?: string): void => {
-  jest.mocked(os.networkInterfaces).mockReturnValue({ eth0: addresses.map((address) => ({ address })) } as never)
+  const eth0 = addresses.map((address) => ({ address, cidr: `${address}/24` }))
+  jest.mocked(os.networkInterfaces).mockReturnValue({ eth0 } as never)
   jest.mocked(sourceAddressesFor).mockResolvedValue(routeFrom === undefined ? [] : [routeFrom])
 }
 
@@ -23,14 +26,14 @@ beforeEach(() => {
 afterEach(() => cluster.stop())
 
 /**
- * Starts a node with one peer. Returns a function that changes the machine's addresses and resolves with the host that
+ * Starts a node and its seed. Returns a function that changes the machine's addresses and resolves with the host that
  * the node then advertises.
  */
-const startOn = async (addresses: readonly string[], peerHost = '192.168.1.1') => {
+const startOn = async (addresses: readonly string[], seed = '192.168.1.1') => {
   machineHas(addresses, original)
-  cluster.network.setDns(peerHost, ['peer'])
-  await cluster.start('peer', { advertise: peerHost })
-  const node = await cluster.start('node', { host: '0.0.0.0', port: 9001, seeds: ['peer:9000', `${original}:9001`] })
+  cluster.network.setDns(seed, ['peer'])
+  await cluster.start('peer', { advertise: seed })
+  const node = await cluster.start('node', { host: '0.0.0.0', port: 9001, seeds: [`${seed}:9000`] })
   return async (...change: Parameters<typeof machineHas>): Promise<string> => {
     machineHas(...change)
     cluster.run(5000)
@@ -45,30 +48,40 @@ test("a node doesn't advertise Docker's bridge during an outage, even if the bri
   expect(await hostAfter([bridge])).toBe(original)
 })
 
-test('on a machine with a Docker bridge, a node advertises a new address only once the route to its peer uses it', async () => {
+test('on a machine with a Docker bridge, a node advertises a new address only once a route uses it', async () => {
   const hostAfter = await startOn([original, bridge])
   expect(await hostAfter([renewed, bridge])).toBe(original)
   expect(await hostAfter([renewed, bridge], renewed)).toBe(renewed)
 })
 
-test('after a failover, a node switches back to its original address once the route to its peer uses that address', async () => {
+test('a node that loses its address asks for the routes to its seeds, and then to that address', async () => {
+  const hostAfter = await startOn([original, bridge])
+  await hostAfter([bridge])
+  expect(sourceAddressesFor).toHaveBeenLastCalledWith(['192.168.1.1', original])
+})
+
+test("during an outage, a node doesn't follow the default route to an address that it has never needed", async () => {
   const hostAfter = await startOn([original, publicIp])
-  expect(await hostAfter([publicIp], publicIp)).toBe(publicIp)
-  expect(await hostAfter([original, publicIp], publicIp)).toBe(publicIp)
-  expect(await hostAfter([original, publicIp], original)).toBe(original)
+  expect(await hostAfter([publicIp], publicIp)).toBe(original)
 })
 
-test("if a node's address disappears and several existing ones remain, the node keeps advertising the old one", async () => {
-  const hostAfter = await startOn([original, publicIp, bridge])
-  expect(await hostAfter([publicIp, bridge], publicIp)).toBe(original)
+test('a node that loses its address switches to an older one on the same subnet', async () => {
+  const hostAfter = await startOn([original, bridge])
+  expect(await hostAfter([original, renewed, bridge], original)).toBe(original)
+  expect(await hostAfter([renewed, bridge], renewed)).toBe(renewed)
 })
 
-test('a node with several addresses switches back to an earlier one once the route to its peer uses that address', async () => {
+test('a node that has left its original subnet can switch back to an address that it advertised before', async () => {
+  const hostAfter = await startOn([original, bridge])
+  expect(await hostAfter([wifi, bridge], wifi)).toBe(wifi)
+  expect(await hostAfter([wifi, vpn, bridge], vpn)).toBe(vpn)
+  expect(await hostAfter([wifi, bridge], wifi)).toBe(wifi)
+})
+
+test("a node returns to its original address as soon as it's back, whatever the routes say", async () => {
   const hostAfter = await startOn([original, bridge])
   expect(await hostAfter([renewed, bridge], renewed)).toBe(renewed)
-  expect(await hostAfter([original, renewed, bridge], renewed)).toBe(renewed)
-  expect(await hostAfter([original, bridge])).toBe(renewed)
-  expect(await hostAfter([original, bridge], original)).toBe(original)
+  expect(await hostAfter([original, renewed, bridge], renewed)).toBe(original)
 })
 
 test('a node keeps advertising its original address while the machine has it, even if the route changes', async () => {
@@ -76,13 +89,9 @@ test('a node keeps advertising its original address while the machine has it, ev
   expect(await hostAfter([original, renewed], renewed)).toBe(original)
 })
 
-test('if its peers advertise host names, a node that loses its address switches to the only one left', async () => {
-  const hostAfter = await startOn([original, renewed], 'peer.internal')
-  expect(await hostAfter([renewed])).toBe(renewed)
-})
-
-test('if its only peer is on the same machine, a node that loses its address switches to the only one left', async () => {
-  const hostAfter = await startOn([original, bridge], original)
+test('if its seeds are on loopback, a node that loses its address switches to the only one left', async () => {
+  const hostAfter = await startOn([original], 'localhost')
+  expect(await hostAfter([original, bridge])).toBe(original)
   expect(await hostAfter([bridge])).toBe(bridge)
 })
 

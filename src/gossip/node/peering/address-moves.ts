@@ -16,10 +16,10 @@ import {
   startWith,
 } from 'rxjs'
 import type { Address } from '../../../lib/pure/address.js'
+import { isLoopback } from '../../../lib/hosts.js'
 import { messageOf } from '../../../lib/show.js'
 import type { Driver } from '../runtime/driver.js'
-import { externalHosts } from './local-address.js'
-import { type AddressFacts, hostOnRoute, planMove } from './next-host.js'
+import { externalHosts, hostsNear } from './local-address.js'
 import { sourceAddressesFor } from './routes.js'
 
 /**
@@ -39,48 +39,41 @@ export const addressMoves$ = (
   current: () => Address,
   bound: Address,
   unanswered$: Observable<unknown>,
-  driver: Driver,
+  { config, report, environment: { scheduler } }: Driver,
 ): Observable<Address> => {
-  const { scheduler } = driver.environment
   const original = current().host
   const hasSameVersion = (host: string): boolean => isIP(host) === isIP(original)
+  const seeds = config.seeds.map(({ host }) => host)
+  const isLocalCluster = seeds.length > 0 && seeds.every(isLoopback)
+  // These must never change. Nodes that followed the routes to each other could keep each other on the wrong network.
+  const landmarks = [...new Set([...seeds.filter(hasSameVersion), original])]
   const advertised = new Set<string>()
+  /** The machine's addresses at the last check that found the advertised one among them. */
   let lastAvailable: readonly string[] = []
 
-  /** Reads the machine's addresses, and updates the history that later checks rely on. */
-  const gatherFacts = (): AddressFacts => {
-    const { host } = current()
+  /** Emits the address to advertise: the original one, or else the one that the route to a landmark starts from. */
+  const bestHost$ = (host: string): Observable<string | undefined> => {
     const available = externalHosts(bound).filter(hasSameVersion)
     advertised.add(host)
+    const unused = lastAvailable.filter((ip) => !advertised.has(ip))
     if (available.includes(host)) lastAvailable = available
-    const peers = peerHosts(driver).filter(hasSameVersion)
-    return { current: host, original, advertised, available, lastAvailable, peers }
+    if (available.includes(original)) return of(original)
+
+    // An outage leaves us with addresses that we've never needed, such as Docker's bridge or a public address.
+    const near = hostsNear(landmarks)
+    const candidates = available.filter((ip) => isLocalCluster || !unused.includes(ip) || near.includes(ip))
+    if (available.length === 1 && candidates.length === 1) return from(candidates)
+    return from(sourceAddressesFor(landmarks)).pipe(map((sources) => sources.find((ip) => candidates.includes(ip))))
   }
 
   const reportError$ = (cause: unknown): Observable<never> => {
-    driver.report({ kind: 'transport', message: `keeping the current address for now: ${messageOf(cause)}` })
+    report({ kind: 'transport', message: `keeping the current address for now: ${messageOf(cause)}` })
     return EMPTY
   }
   return merge(interval(addressCheckMs, scheduler), unanswered$.pipe(auditTime(promptCheckMs, scheduler))).pipe(
     startWith(undefined), // the first check fills `lastAvailable`
-    exhaustMap(() => defer(() => nextHost$(gatherFacts())).pipe(catchError(reportError$))),
-    filter((host) => host !== undefined),
+    exhaustMap(() => defer(() => bestHost$(current().host)).pipe(catchError(reportError$))),
+    filter((host): host is string => host !== undefined && host !== current().host),
     map((host) => Object.freeze({ host, port: bound.port })),
   )
-}
-
-/** Emits the address to move to, if there is one, and completes. */
-const nextHost$ = (facts: AddressFacts): Observable<string | undefined> => {
-  const plan = planMove(facts)
-  if (plan.kind === 'stay') return EMPTY
-  if (plan.kind === 'move') return of(plan.host)
-  const sources$ = from(sourceAddressesFor(plan.peers))
-  return sources$.pipe(map((sources) => hostOnRoute(facts.current, plan.candidates, sources)))
-}
-
-/** Returns the live peers' hosts. If no peer is alive, as after a long outage, returns the failed peers' hosts. */
-const peerHosts = ({ node }: Driver): readonly string[] => {
-  if (node === undefined) return []
-  const { live, failed } = node.peers
-  return [...new Set(Array.from(live.size > 0 ? live : failed, ({ address }) => address.host))]
 }
