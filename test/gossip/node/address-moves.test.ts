@@ -20,8 +20,10 @@ const machineHas = (addresses: readonly string[], routeFrom?: string): void => {
 }
 
 let cluster: VirtualCluster
+let warnings: string[]
 beforeEach(() => {
   cluster = new VirtualCluster()
+  warnings = []
 })
 afterEach(() => cluster.stop())
 
@@ -34,6 +36,7 @@ const startOn = async (addresses: readonly string[], seed = '192.168.1.1') => {
   cluster.network.setDns(seed, ['peer'])
   await cluster.start('peer', { advertise: seed })
   const node = await cluster.start('node', { host: '0.0.0.0', port: 9001, seeds: [`${seed}:9000`] })
+  node.diagnostics$.subscribe(({ kind, message }) => kind === 'address-unreachable' && warnings.push(message))
   return async (...change: Parameters<typeof machineHas>): Promise<string> => {
     machineHas(...change)
     cluster.run(5000)
@@ -60,6 +63,16 @@ test('a node that loses its address asks for the routes to its seeds, and then t
   expect(sourceAddressesFor).toHaveBeenLastCalledWith(['192.168.1.1', original])
 })
 
+test('a node that chose its address by the route to a discovered seed keeps asking for that route', async () => {
+  machineHas([original, wifi], original)
+  cluster.network.setDns('192.168.1.1', ['peer'])
+  await cluster.start('peer', { advertise: '192.168.1.1' })
+  await cluster.start('node', { host: '0.0.0.0', port: 9001, seeds: () => ['192.168.1.1:9000'] })
+  machineHas([wifi])
+  cluster.run(5000)
+  expect(sourceAddressesFor).toHaveBeenLastCalledWith(['192.168.1.1', original])
+})
+
 test("during an outage, a node doesn't follow the default route to an address that it has never needed", async () => {
   const hostAfter = await startOn([original, publicIp])
   expect(await hostAfter([publicIp], publicIp)).toBe(original)
@@ -69,6 +82,12 @@ test('a node that loses its address switches to an older one on the same subnet'
   const hostAfter = await startOn([original, bridge])
   expect(await hostAfter([original, renewed, bridge], original)).toBe(original)
   expect(await hostAfter([renewed, bridge], renewed)).toBe(renewed)
+})
+
+test('a node that loses its address follows the route to one that appeared after it started, such as a new prefix', async () => {
+  const hostAfter = await startOn([original, bridge])
+  expect(await hostAfter([original, wifi, bridge], original)).toBe(original)
+  expect(await hostAfter([wifi, bridge], wifi)).toBe(wifi)
 })
 
 test('a node that has left its original subnet can switch back to an address that it advertised before', async () => {
@@ -93,6 +112,14 @@ test('if its seeds are on loopback, a node that loses its address switches to th
   const hostAfter = await startOn([original], 'localhost')
   expect(await hostAfter([original, bridge])).toBe(original)
   expect(await hostAfter([bridge])).toBe(bridge)
+})
+
+test("a node warns if its address has been gone for 30 seconds and it can't choose another", async () => {
+  const hostAfter = await startOn([original, bridge])
+  for (let check = 0; check < 5; check++) await hostAfter([bridge])
+  expect(warnings).toEqual([])
+  for (let check = 0; check < 3; check++) await hostAfter([bridge])
+  expect(warnings).toEqual([expect.stringContaining(`no longer has the advertised address ${original}`)])
 })
 
 test("a node that loses its IPv4 address doesn't switch to an IPv6 one", async () => {
