@@ -1,3 +1,6 @@
+import { once } from 'node:events'
+import { get, type IncomingMessage, ServerResponse } from 'node:http'
+import { text } from 'node:stream/consumers'
 import { firstValueFrom } from 'rxjs'
 import { inspect } from '../../../src/integrations/inspector/index.js'
 import { RecentRecording } from '../../../src/integrations/inspector/recent-recording.js'
@@ -19,18 +22,31 @@ describe("the inspector's recording", () => {
     const { ada, write } = twoNodes()
     const recording = new RecentRecording(ada, { keys: 'all' })
     for (let minute = 0; minute < 9; minute++) write(`minute ${minute}`, 60_000)
-    expect(recording.text.match(/(?<=minute )\d/g)?.join('')).toBe('012345678')
+    expect(
+      recording.lines
+        .join('')
+        .match(/(?<=minute )\d/g)
+        ?.join(''),
+    ).toBe('012345678')
     write('minute 9', 60_000)
-    expect(recording.text.match(/(?<=minute )\d/g)?.join('')).toBe('456789')
+    expect(
+      recording.lines
+        .join('')
+        .match(/(?<=minute )\d/g)
+        ?.join(''),
+    ).toBe('456789')
   })
 
   it('keeps the latest 4 to 8 MiB of changes from a busy cluster, with no gaps [slow]', () => {
     const { ada, write } = twoNodes()
     const recording = new RecentRecording(ada, { keys: 'all' })
     for (let count = 0; count < 1300; count++) write(String(count).padEnd(8000), 100)
-    expect(recording.text.length).toBeGreaterThan(4 * 2 ** 20)
-    expect(recording.text.length).toBeLessThan(8 * 2 ** 20)
-    const counts = recording.text.match(/(?<="value":")\d+/g)!.map(Number)
+    expect(recording.lines.join('').length).toBeGreaterThan(4 * 2 ** 20)
+    expect(recording.lines.join('').length).toBeLessThan(8 * 2 ** 20)
+    const counts = recording.lines
+      .join('')
+      .match(/(?<="value":")\d+/g)!
+      .map(Number)
     expect(counts).toEqual(counts.map((_, index) => 1300 - counts.length + index))
   })
 
@@ -40,7 +56,7 @@ describe("the inspector's recording", () => {
     const reported = firstValueFrom(ada.diagnostics$)
     write('%')
     expect((await reported).message).toContain('"record.redact" threw')
-    expect(marblesOf(recording.text)).toBe('bob:7000  -')
+    expect(marblesOf(recording.lines.join(''))).toBe('bob:7000  -')
   })
 
   it('requires the token to download, and stops when the inspector closes', async () => {
@@ -55,6 +71,18 @@ describe("the inspector's recording", () => {
     await inspector.close()
     write('second')
     expect(redact).toHaveBeenCalledTimes(1)
+  })
+
+  it("isn't buffered as a whole for a client that reads slowly [slow]", async () => {
+    const { ada } = twoNodes()
+    await using inspector = await inspect(ada, { record: { keys: 'all' } })
+    for (let count = 0; count < 1000; count++) ada.set('text', String(count).padEnd(8000))
+    const writeHead = jest.spyOn(ServerResponse.prototype, 'writeHead')
+    const [download] = (await once(get(`${inspector.url}recording`), 'response')) as [IncomingMessage]
+    const [response] = writeHead.mock.contexts as ServerResponse[]
+    writeHead.mockRestore()
+    expect(response!.writableLength).toBeLessThan(2 ** 20)
+    expect((await text(download)).match(/"kind":"set"/g)).toHaveLength(1000)
   })
 
   it('is only enabled by the "record" option, which must list the keys', async () => {
