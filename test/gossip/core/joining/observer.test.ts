@@ -1,7 +1,8 @@
-import { ignoreElements, map, merge } from 'rxjs'
+import { filter, ignoreElements, map, merge } from 'rxjs'
 import { observe } from '../../../../src/gossip/core/joining/observer.js'
+import { requestRow } from '../../../../src/gossip/core/state/digests/digest.js'
 import { ofKind } from '../../../../src/lib/pure/operators.js'
-import { addressOf, delta } from '../support/make.js'
+import { addressOf, delta, row } from '../support/make.js'
 import { inFramesOf, reply } from '../support/scene.js'
 
 const page = (name: string, next?: string) =>
@@ -43,4 +44,29 @@ test('an observer requests each page once, and also tries its seeds and a peer a
       },
     })
     see(merge(asked$, observe(hot(rounds), ask, state).pipe(ignoreElements())), expected)
+  }))
+
+test('an observer forgets a peer that a reply requests, but not one that it only lists', () =>
+  inFramesOf(10, ({ state, hot, act, network, effects$, see }) => {
+    state.seeds.replace([addressOf('s')], 0)
+    const answers = { s: '-1' }
+    const { ask } = network(answers, {
+      1: { kind: 'replied', ...reply('s', { deltas: [delta({ name: 'a' }), delta({ name: 'b' })] }) },
+      2: { kind: 'replied', ...reply('s', { rows: [row({ name: 'a' }), requestRow('b')] }) },
+    })
+    const rounds = '  r---r--'
+    const pages = '   --2----'
+    const expected = '-----b-'
+
+    act(pages, {
+      2: () => {
+        answers.s = '-2'
+      },
+    })
+    const forgotten$ = effects$.pipe(
+      ofKind('membership'),
+      filter(({ event }) => event.kind === 'forgotten'),
+      map(({ event }) => event.peer),
+    )
+    see(merge(forgotten$, observe(hot(rounds), ask, state).pipe(ignoreElements())), expected)
   }))
