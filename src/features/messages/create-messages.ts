@@ -79,9 +79,9 @@ export const createAdapterMessages = ((gossip: Gossip, options: MessagesOptions 
 
 const featureVariant = { publishesTopics: false, asksSilentPeers: false, refusesLateRequests: false }
 
-const openMessages = (gossip: Gossip, options: MessagesOptions, variant?: Partial<typeof featureVariant>): Messages => {
+const openMessages = (gossip: Gossip, given: MessagesOptions, variant?: Partial<typeof featureVariant>): Messages => {
   checkNode('createMessages', gossip)
-  checkOptions('createMessages', options, {
+  const options = checkOptions('createMessages', given, {
     namespace: stringLike('1 to 100 characters without "/"', /^[^/]{1,100}$/),
     schema: schemaWhere(
       'an object that maps each topic to a validator or to a { request, response } pair of validators',

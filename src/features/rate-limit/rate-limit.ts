@@ -80,8 +80,8 @@ export const openRateLimit = <R>(
 ): { readonly limiter: Limiter<R>; readonly closable: Closable } => {
   checkNode(factory, gossip)
   checkValue('the name of a rate limit', name, stringLike('1 to 50 letters, digits, "_", "." or "-"', /^[\w.-]{1,50}$/))
-  checkOptions(factory, options, { timeoutMs: numberIn(1, 300_000), tolerance: numberIn(0, 1) })
-  const { timeoutMs = 1000, tolerance = 0 } = options
+  const rules = { timeoutMs: numberIn(1, 300_000), tolerance: numberIn(0, 1) }
+  const { timeoutMs = 1000, tolerance = 0 } = checkOptions(factory, options, rules)
 
   const cluster = new Cluster(gossip, `${prefix}.${name}`, name, timeoutMs)
   const { node, messages, subscriptions } = cluster

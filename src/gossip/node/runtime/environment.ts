@@ -5,7 +5,16 @@ import type { Random } from '../../../lib/pure/random.js'
 import type { Address } from '../../../lib/pure/address.js'
 import type { PeerName } from '../../core/state/messages/message.js'
 import type { Effect } from '../../core/state/journal.js'
-import { aFunction, anObject, checkValue, hasMethod, type Overrides, type Rule, where } from '../../../lib/arguments.js'
+import {
+  aFunction,
+  anObject,
+  checkValue,
+  copyOptions,
+  hasMethod,
+  type Overrides,
+  type Rule,
+  where,
+} from '../../../lib/arguments.js'
 import { ConfigError } from '../../../lib/errors.js'
 import { uniqueRandom } from '../../../lib/random.js'
 import { processScheduler } from '../../../lib/schedulers.js'
@@ -36,8 +45,9 @@ export interface GossipEnvironment {
 }
 
 /** Fills in the environment's defaults. Throws a `ConfigError` if an override is unknown or invalid. */
-export const completeEnvironment = (given: Overrides<GossipEnvironment>): GossipEnvironment => {
-  checkValue('an environment', given, anObject)
+export const completeEnvironment = (overrides: Overrides<GossipEnvironment>): GossipEnvironment => {
+  checkValue('an environment', overrides, anObject)
+  const given = copyOptions(overrides, rules)
   for (const [part, replacement] of Object.entries(given)) if (replacement !== undefined) checkPart(part, replacement)
   return {
     transport: given.transport ?? nssocketTransport(),

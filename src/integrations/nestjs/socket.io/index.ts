@@ -7,6 +7,7 @@
  */
 import type { INestApplicationContext } from '@nestjs/common'
 import { IoAdapter } from '@nestjs/platform-socket.io'
+import { copyOptions } from '../../../lib/arguments.js'
 import { type AdapterOptions, createAdapter } from '../../socket.io/index.js'
 import { GossipService } from '../services.js'
 
@@ -35,7 +36,8 @@ export class GossipIoAdapter extends IoAdapter {
   /** Called by Nest once for each port and path that your gateways use. */
   override createIOServer(...[port, options]: Parameters<CreateServer>): ReturnType<CreateServer> {
     const name = this.#nameFor(port, options?.path)
-    const adapter = createAdapter(this.app.get<GossipService>(GossipService), { ...this.options, name })
+    const given = copyOptions(this.options, { routeByRoom: true, maxPayloadBytes: true, maxUnackedBytes: true })
+    const adapter = createAdapter(this.app.get<GossipService>(GossipService), { ...given, name })
     return super.createIOServer(port, { ...options, adapter } as NonNullable<typeof options>)
   }
 

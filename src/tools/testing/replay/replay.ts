@@ -1,6 +1,8 @@
 import * as t from 'io-ts'
 import { merge } from 'rxjs'
-import { checkOptions, numberIn, anObject } from '../../../lib/arguments.js'
+import type { AllOptions } from '../../../gossip/node/options/options.js'
+import { copyNodeOptions } from '../../../gossip/node/options/parse.js'
+import { anObject, checkOptions, numberIn, withoutUndefined } from '../../../lib/arguments.js'
 import { ConfigError } from '../../../lib/errors.js'
 import { checkKeysOrFamilies, matchesKey } from '../../../lib/key-family.js'
 import type { NodeFor, NodeOptions } from '../simulated-cluster-options.js'
@@ -31,7 +33,7 @@ export function replay<S extends object>(
   recording: string,
   setup: Pick<NodeOptions<S>, 'options'> = {},
 ): NodeFor<S> {
-  checkOptions('replay', setup, { options: anObject })
+  const { options = {} } = checkOptions('replay', setup, { options: anObject })
   if (cluster.names.length > 0)
     throw new ConfigError(
       'replay needs a new SimulatedCluster; in a marble test, call replay before withCluster({ cluster, columnMs })',
@@ -41,7 +43,12 @@ export function replay<S extends object>(
   const { name = 'replayed', roles, zone } = self ?? {}
   cluster.advanceBy(Math.max(0, at - cluster.now()))
   return cluster.start('replayed', {
-    options: { name, roles, zone, ...setup.options },
+    options: {
+      name,
+      roles,
+      zone,
+      ...withoutUndefined(copyNodeOptions<Partial<AllOptions>>(options, {})),
+    } as typeof setup.options,
     clockOffsetMs: at - cluster.now(), // virtual time can't go backward, so offset the clock for older recordings
     createNode: (...parts) => new ReplayedNode(steps, ...parts),
   })
@@ -78,8 +85,8 @@ export function marblesOf(
   recording: string,
   options: { readonly columnMs?: number | undefined; readonly keys?: readonly string[] | undefined } = {},
 ): string {
-  checkOptions('marblesOf', options, { columnMs: numberIn(1), keys: t.array(t.string, 'a list of keys') })
-  const { columnMs = 1000, keys = ['*'] } = options
+  const rules = { columnMs: numberIn(1), keys: t.array(t.string, 'a list of keys') }
+  const { columnMs = 1000, keys = ['*'] } = checkOptions('marblesOf', options, rules)
   checkKeysOrFamilies('option "keys"', keys)
   const steps = readRecording(recording)
   const durationMs = steps.at(-1)?.ms ?? 0
