@@ -20,7 +20,8 @@ import { type Address, formatAddress } from '../../../lib/pure/address.js'
 import { isLoopback } from '../../../lib/hosts.js'
 import { messageOf } from '../../../lib/show.js'
 import type { Driver } from '../runtime/driver.js'
-import { externalHosts, hostsNear } from './local-address.js'
+import { addressesOf, externalLinks } from './local-address.js'
+import { type AddressFacts, planHost } from './next-host.js'
 import { sourceAddressesFor } from './routes.js'
 
 /**
@@ -53,52 +54,53 @@ export const addressMoves$ = (
   // These must never change. Nodes that followed the routes to each other could keep each other on the wrong network.
   const landmarks = [...new Set([...seeds, ...seedIpsAtStart, original])].filter(hasSameVersion)
   const advertised = new Set<string>()
-  /** The machine's addresses at the last check that found the advertised one among them. */
-  let lastAvailable: readonly string[] = []
-  /** The machine's addresses at the first check. */
   let atStart: readonly string[] | undefined
+  let lastAvailable: readonly string[] = []
   let lastFoundMs = scheduler.now()
 
-  const warnIfMissing = (host: string, available: readonly string[]): void => {
-    if (available.length === 0 || scheduler.now() - lastFoundMs < missingAddressMs) return
-    const message =
-      `this machine no longer has the advertised address ${host}, and the node cannot tell whether to use ${available.join(' or ')}; ` +
-      'if the address is gone for good, restart the node or set "advertise"'
-    report({ kind: 'address-unreachable', message, address: formatAddress(current()) })
-  }
-
-  /** Emits the address to advertise: the original one, or else the one that the route to a landmark starts from. */
-  const bestHost$ = (host: string): Observable<string | undefined> => {
-    const available = externalHosts(bound).filter(hasSameVersion)
+  /** Reads the machine's addresses, and updates the history that later checks rely on. */
+  const gatherFacts = (): AddressFacts => {
+    const { host } = current()
+    const links = externalLinks(bound).filter(({ address }) => hasSameVersion(address))
+    const available = addressesOf(links)
     atStart ??= available
     advertised.add(host)
-    const unused = lastAvailable.filter((ip) => !advertised.has(ip))
+    const facts = { original, advertised, landmarks, isLocalCluster, links, atStart, lastAvailable }
     if (available.includes(host)) {
       lastAvailable = available
       lastFoundMs = scheduler.now()
     }
-    if (available.includes(original)) return of(original)
-
-    // An outage leaves us with addresses that we've never needed, such as Docker's bridge or a public address.
-    const near = hostsNear(landmarks)
-    const candidates = available.filter((ip) => isLocalCluster || !unused.includes(ip) || near.includes(ip))
-    if (available.length === 1 && candidates.length === 1) return from(candidates)
-    // A new prefix or network can appear long before the old one goes away, and an address can precede its routes.
-    const routable = available.filter((ip) => candidates.includes(ip) || !atStart?.includes(ip))
-    return from(sourceAddressesFor(landmarks)).pipe(
-      map((sources) => sources.find((ip) => routable.includes(ip))),
-      tap((routed) => routed === undefined && warnIfMissing(host, available)),
-    )
+    return facts
   }
 
+  const warnIfMissing = ({ links }: AddressFacts): void => {
+    if (links.length === 0 || scheduler.now() - lastFoundMs < missingAddressMs) return
+    const message =
+      `this machine no longer has the advertised address ${current().host}, and the node cannot tell whether to use ${addressesOf(links).join(' or ')}; ` +
+      'if the address is gone for good, restart the node or set "advertise"'
+    report({ kind: 'address-unreachable', message, address: formatAddress(current()) })
+  }
+
+  const check$ = defer(() => {
+    const facts = gatherFacts()
+    return bestHost$(facts).pipe(tap((host) => host === undefined && warnIfMissing(facts)))
+  })
   const reportError$ = (cause: unknown): Observable<never> => {
     report({ kind: 'transport', message: `keeping the current address for now: ${messageOf(cause)}` })
     return EMPTY
   }
   return merge(interval(addressCheckMs, scheduler), unanswered$.pipe(auditTime(promptCheckMs, scheduler))).pipe(
-    startWith(undefined), // the first check fills `lastAvailable`
-    exhaustMap(() => defer(() => bestHost$(current().host)).pipe(catchError(reportError$))),
+    startWith(undefined), // the first check fills `atStart` and `lastAvailable`
+    exhaustMap(() => check$.pipe(catchError(reportError$))),
     filter((host): host is string => host !== undefined && host !== current().host),
     map((host) => Object.freeze({ host, port: bound.port })),
   )
+}
+
+/** Emits the address to advertise, or `undefined` if none of the machine's addresses will do. */
+const bestHost$ = (facts: AddressFacts): Observable<string | undefined> => {
+  const plan = planHost(facts)
+  if (plan.kind === 'use') return of(plan.host)
+  const sources$ = from(sourceAddressesFor(facts.landmarks))
+  return sources$.pipe(map((sources) => sources.find((source) => plan.candidates.includes(source))))
 }
