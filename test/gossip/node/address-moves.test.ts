@@ -63,11 +63,15 @@ test('a node that loses its address asks for the routes to its seeds, and then t
   expect(sourceAddressesFor).toHaveBeenLastCalledWith(['192.168.1.1', original])
 })
 
-test('a node that chose its address by the route to a discovered seed keeps asking for that route', async () => {
+test.each([
+  ['a name', ['seed.test:9000']],
+  ['a function', () => ['192.168.1.1:9000']],
+])('a node that chose its address by the route to a seed from %s keeps asking for that route', async (_, seeds) => {
   machineHas([original, wifi], original)
   cluster.network.setDns('192.168.1.1', ['peer'])
+  cluster.network.setDns('seed.test', ['192.168.1.1'])
   await cluster.start('peer', { advertise: '192.168.1.1' })
-  await cluster.start('node', { host: '0.0.0.0', port: 9001, seeds: () => ['192.168.1.1:9000'] })
+  await cluster.start('node', { host: '0.0.0.0', port: 9001, seeds })
   machineHas([wifi])
   cluster.run(5000)
   expect(sourceAddressesFor).toHaveBeenLastCalledWith(['192.168.1.1', original])
@@ -97,6 +101,13 @@ test('a node that has left its original subnet can switch back to an address tha
   expect(await hostAfter([wifi, bridge], wifi)).toBe(wifi)
 })
 
+test("a node that once switched to Docker's bridge doesn't fall back to it in the next outage", async () => {
+  const hostAfter = await startOn([original])
+  expect(await hostAfter([bridge])).toBe(bridge)
+  expect(await hostAfter([original, bridge], original)).toBe(original)
+  expect(await hostAfter([bridge])).toBe(original)
+})
+
 test("a node returns to its original address as soon as it's back, whatever the routes say", async () => {
   const hostAfter = await startOn([original, bridge])
   expect(await hostAfter([renewed, bridge], renewed)).toBe(renewed)
@@ -120,6 +131,14 @@ test("a node warns if its address has been gone for 30 seconds and it can't choo
   expect(warnings).toEqual([])
   for (let check = 0; check < 3; check++) await hostAfter([bridge])
   expect(warnings).toEqual([expect.stringContaining(`no longer has the advertised address ${original}`)])
+})
+
+test("a node doesn't warn about its address while the machine has none, or still has the advertised one", async () => {
+  const hostAfter = await startOn([original, bridge])
+  for (let check = 0; check < 8; check++) await hostAfter([])
+  expect(await hostAfter([renewed, bridge], renewed)).toBe(renewed)
+  for (let check = 0; check < 8; check++) await hostAfter([renewed, bridge])
+  expect(warnings).toEqual([])
 })
 
 test("a node that loses its IPv4 address doesn't switch to an IPv6 one", async () => {

@@ -53,7 +53,6 @@ export const addressMoves$ = (
   const isLocalCluster = seeds.length > 0 && seeds.every(isLoopback)
   // These must never change. Nodes that followed the routes to each other could keep each other on the wrong network.
   const landmarks = [...new Set([...seeds, ...seedIpsAtStart, original])].filter(hasSameVersion)
-  const advertised = new Set<string>()
   let atStart: readonly string[] | undefined
   let lastAvailable: readonly string[] = []
   let lastFoundMs = scheduler.now()
@@ -64,8 +63,7 @@ export const addressMoves$ = (
     const links = externalLinks(bound).filter(({ address }) => hasSameVersion(address))
     const available = addressesOf(links)
     atStart ??= available
-    advertised.add(host)
-    const facts = { original, advertised, landmarks, isLocalCluster, links, atStart, lastAvailable }
+    const facts = { original, current: host, landmarks, isLocalCluster, links, atStart, lastAvailable }
     if (available.includes(host)) {
       lastAvailable = available
       lastFoundMs = scheduler.now()

@@ -6,8 +6,8 @@ import { addressesOf, type Link } from './local-address.js'
 export interface AddressFacts {
   /** The address that we advertised at startup. */
   readonly original: string
-  /** Every address that we've advertised so far. */
-  readonly advertised: ReadonlySet<string>
+  /** The address that we're advertising now. */
+  readonly current: string
   /** The seeds' IP addresses at startup, followed by `original`. They tell us where the cluster's network is. */
   readonly landmarks: readonly string[]
   /** Whether all the seeds are on loopback, in which case our peers can reach any of the machine's addresses. */
@@ -30,14 +30,14 @@ export type HostPlan =
  * leave us with, such as Docker's bridge or a public address, and lets the routes decide among the rest.
  */
 export const planHost = (facts: AddressFacts): HostPlan => {
-  const { original, advertised, landmarks, isLocalCluster, links, atStart, lastAvailable } = facts
+  const { original, current, landmarks, isLocalCluster, links, atStart, lastAvailable } = facts
   const available = addressesOf(links)
   if (available.includes(original)) return { kind: 'use', host: original }
 
   const near = addressesOf(links.filter((link) => subnetHasAny(link, landmarks)))
   // A spare is an address on some other network, which we didn't need while the advertised one worked.
   const isSpare = (host: string): boolean =>
-    !isLocalCluster && !advertised.has(host) && lastAvailable.includes(host) && !near.includes(host)
+    !isLocalCluster && host !== current && lastAvailable.includes(host) && !near.includes(host)
   const [only] = available
   if (only !== undefined && available.length === 1 && !isSpare(only)) return { kind: 'use', host: only }
 
