@@ -51,6 +51,12 @@ test("a node doesn't advertise Docker's bridge during an outage, even if the bri
   expect(await hostAfter([bridge])).toBe(original)
 })
 
+test("Docker's bridge doesn't count as a new address if it restarts during an outage", async () => {
+  const hostAfter = await startOn([original, bridge])
+  expect(await hostAfter([])).toBe(original)
+  expect(await hostAfter([bridge])).toBe(original)
+})
+
 test('on a machine with a Docker bridge, a node advertises a new address only once a route uses it', async () => {
   const hostAfter = await startOn([original, bridge])
   expect(await hostAfter([renewed, bridge])).toBe(original)
