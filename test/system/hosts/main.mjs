@@ -1,5 +1,5 @@
 // Usage: npm run test:hosts [-- --dns-outage SECONDS] [--only gossip,sidecars] [--seed NUMBER]
-// Runs five-process clusters on five hosts, and subjects them to real network faults.
+// Runs clusters of up to five processes on separate hosts, and subjects them to real network faults.
 import { performance } from 'node:perf_hooks'
 import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
@@ -7,7 +7,7 @@ import { seededRandom } from 'grapevine-rx/testing'
 import { HostProcess } from './host-process.mjs'
 import { messageScenarios, relayScenarios, sidecarScenarios } from './message-scenarios.mjs'
 import { checkRequirements, Network } from './network.mjs'
-import { scenarios, srvScenarios } from './scenarios.mjs'
+import { scenarios, srvScenarios, switchScenarios } from './scenarios.mjs'
 
 const suites = {
   gossip: scenarios,
@@ -15,6 +15,7 @@ const suites = {
   relay: relayScenarios,
   srv: srvScenarios,
   sidecars: sidecarScenarios,
+  switch: switchScenarios,
 }
 
 const { values } = parseArgs({

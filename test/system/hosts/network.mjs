@@ -80,6 +80,18 @@ export class Network {
     host.ip = ip
   }
 
+  /** Gives the host a second address that no other host can reach, like Docker's bridge with a running container. */
+  addDockerBridge({ space }) {
+    run('ip', '-n', space, 'link', 'add', 'docker0', 'type', 'veth', 'peer', 'name', 'container')
+    run('ip', '-n', space, 'addr', 'add', '172.17.0.1/16', 'dev', 'docker0')
+    for (const device of ['docker0', 'container']) run('ip', '-n', space, 'link', 'set', device, 'up')
+  }
+
+  /** Turns the switch's ports `'down'` or `'up'`. While they're down, each host's interface has no carrier. */
+  setSwitch(state) {
+    for (const i of this.#hosts.keys()) run('ip', '-n', `${this.#prefix}-hub`, 'link', 'set', `port${i + 1}`, state)
+  }
+
   /** Drops all packets from `others` to `host`. */
   cut(host, others) {
     this.#rule(host, `ip saddr { ${others.map(({ ip }) => ip).join(', ')} } drop`)

@@ -124,3 +124,24 @@ const foundThroughSrv = async ({ network, hosts, nodes, spawn, until }) => {
 }
 
 export const srvScenarios = [foundThroughSrv]
+
+/** Runs two workers per host, because workers on one host can still reach each other at the bridge's address. */
+const switchRestart = async ({ network, hosts, nodes, spawn, until }) => {
+  const machines = hosts.slice(0, 2)
+  for (const host of machines) {
+    network.addDockerBridge(host)
+    network.setNames(host, machines)
+    for (const port of [7000, 7001])
+      nodes.push(spawn(host, { name: `${host.name}-${port}`, port, advertise: undefined }))
+  }
+  const isOnLan = (ip) => machines.some((host) => host.ip === ip)
+  const isWholeOnLan = () => isWhole(nodes) && nodes.every((node) => node.hosts.every(isOnLan))
+  await until('four workers form a cluster on two hosts that run Docker', isWholeOnLan)
+  network.setSwitch('down')
+  await until('the switch goes down, and each host loses the other', () => isSplit(nodes))
+  await delay(6000) // the outage must last for another address check, which runs every 5 s
+  network.setSwitch('up')
+  await until("the switch is back, and every worker advertises its host's address", isWholeOnLan)
+}
+
+export const switchScenarios = [switchRestart]
