@@ -80,7 +80,9 @@ export const startModel = ({ workers, seed, order, ...options }: ModelOptions) =
     const peers = (isLive: boolean) =>
       new Set(views.get(node)!.filter(({ heardAt }, i) => nodes[i] !== node && heardAt > now - 1.5 === isLive))
     const core = Object.defineProperty({}, 'peers', { get: () => ({ live: peers(true), failed: peers(false) }) })
-    const report = ({ kind }: { kind: string }): void => void (node.hasWarned ||= kind === 'address-unreachable')
+    const report = ({ kind }: { kind: string }): void => {
+      if (kind === 'address-unreachable') node.hasWarned = true
+    }
     const driver = { config: { seeds: [{ host: seed }] }, environment: { scheduler }, node: core, report } as never
     // A starting node only resolves its seeds up front if it has several addresses to choose from.
     const seedIpsAtStart = listed(machine).length > 1 ? seedIps() : undefined
