@@ -17,7 +17,7 @@ await reader.start()
 
 await using writer = createGossip({ ...options, name: 'writer', seeds: [`127.0.0.1:${reader.address.port}`] })
 writer.diagnostics$
-  .pipe(filter(({ kind }) => kind === 'handler-failed'))
+  .pipe(filter(({ kind }) => kind === 'write-dropped'))
   .subscribe(({ message }) => console.log(`writer: rejected: ${message}`))
 await writer.start()
 

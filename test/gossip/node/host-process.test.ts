@@ -65,7 +65,7 @@ describe.each<[string, unknown]>([
     const value = Object.defineProperty({}, 'load', { enumerable: true, get: fail })
     expect(() => a.set('key', value)).toThrow(ValueError)
     await expectNothingUncaught(() => void of(value, 1).subscribe(a.sink('key')))
-    expect(diagnostics).toMatchObject([{ kind: 'handler-failed' }])
+    expect(diagnostics).toMatchObject([{ kind: 'write-dropped' }])
     expect(a.get('key')).toBe(1)
   })
 
