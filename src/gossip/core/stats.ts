@@ -28,7 +28,7 @@ export interface Stats {
    * The replication lag per live peer. A peer is only included if this node is still waiting for some of its writes.
    */
   readonly lagMsByPeer: ReadonlyMap<PeerName, number>
-  /** The combined size of all peers' state, limited by `maxStateBytes`. */
+  /** The combined size of all peers' state, limited by `maxStateBytes`. Excludes this node's own values. */
   readonly stateBytes: number
   /** The number of keys that have a value, across this node and all peers. Includes keys in namespaces. */
   readonly keys: number

@@ -1,5 +1,6 @@
 import { type Gossip, type GossipOptions, ValueError } from 'grapevine-rx'
 import { SimulatedCluster } from 'grapevine-rx/testing'
+import { hostFor } from '../../../src/gossip/for-features.js'
 
 const large = 'x'.repeat(2000)
 
@@ -106,4 +107,36 @@ test('deleted and expired values free up their share, even before start', () => 
   cluster.advanceBy(1000)
   for (const key of ['new-0', 'new-1', 'new-2', 'new-3']) a.set(key, large)
   expect(() => a.set('new-4', large)).toThrow(ValueError)
+})
+
+describe('fullestShares', () => {
+  test('predicts how many keys a writer can publish', () => {
+    const { a } = startThree({ maxKeysPerPeer: 100 })
+    for (const key of ['x', 'y', 'z']) a.namespace('small').set(key, 1)
+    for (let i = 0; i < 4; i++) a.set(`key-${i}`, 1)
+    expect(hostFor(a).fullestShares().keys).toEqual({ namespace: undefined, used: 4, max: 87 })
+    expect(fill(a).count).toBe(87)
+  })
+
+  test("predicts how many bytes a writer can publish, counting live peers' values but not failed peers'", () => {
+    const { cluster, a, b, c } = startThree()
+    for (const peer of [b, c]) fill(peer)
+    cluster.advanceBy(3000)
+    cluster.crash('c')
+    cluster.advanceBy(10_000)
+    a.set('key-0', large)
+    const { max } = hostFor(a).fullestShares().bytes
+    fill(a)
+    const { used } = hostFor(a).fullestShares().bytes
+    expect(max / ((600_000 - 200_000) / 3)).toBeCloseTo(1, 1)
+    a.set('key-0', large + 'x'.repeat(max - used))
+    expect(() => a.set('key-0', large + 'x'.repeat(max - used + 1))).toThrow(ValueError)
+  })
+
+  test('finds the largest writer of keys and of bytes separately, even before start', () => {
+    const a = new SimulatedCluster().prepare('a')
+    a.namespace('heavy').set('key', large)
+    for (const key of ['x', 'y']) a.namespace('many').set(key, 1)
+    expect(hostFor(a).fullestShares()).toMatchObject({ keys: { namespace: 'many' }, bytes: { namespace: 'heavy' } })
+  })
 })
