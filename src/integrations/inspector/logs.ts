@@ -44,8 +44,8 @@ export class EventLog {
   }
 
   addDiagnostic(diagnostic: Diagnostic, at: number): void {
-    const { kind, severity, peer, address, key, count = 0 } = diagnostic
-    const subject = JSON.stringify([kind, peer ?? address, kind.startsWith('job-') ? key : undefined])
+    const { kind, severity, peer, address, key, limit, count = 0 } = diagnostic
+    const subject = JSON.stringify([kind, peer ?? address, kind.startsWith('job-') ? key : limit?.name])
     const latest = [...(this.#byKind.get(kind)?.values() ?? [])].findLast(({ id }) => id.endsWith(subject))
     const earlier = repeatedAt(at, latest)
     const isLoss = kind === 'messages-lost' || kind === 'messages-missed'

@@ -141,8 +141,32 @@ it('the dashboard summarizes a rolling deploy in a small cluster', async () => {
   const timeOf = (hasText: string) => page.locator('event-list li', { hasText }).locator('time').innerText()
   expect(await timeOf('3 nodes left')).toBe('00:00:10 – 00:00:30')
   expect(await timeOf('3 nodes joined')).toBe('00:00:15 – 00:00:35')
-  await page.locator('cluster-summary div', { hasText: /Keys\s*3\s*all state/ }).waitFor()
+  await page.locator('cluster-summary div', { hasText: /Keys\s*3\s*peers' state/ }).waitFor()
   expect(await page.locator('node-map').count()).toBe(0)
+  expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(360)
+  expect(errors).toEqual([])
+}, 240_000)
+
+it('the dashboard warns that a node is nearly full, and then shows its dropped writes and the limit', async () => {
+  await using ada = createGossip({ cluster: 'dashboard', limits: { maxStateBytes: 3 * 2 ** 20 } })
+  await using inspector = await inspect(ada)
+  await ada.start()
+  const publish = (count: number): void => {
+    for (let i = 0; i < count; i++) ada.sink(`flag-${i}`).next('x'.repeat(4000))
+  }
+  const { page, errors } = await open(inspector.url)
+  const figure = (hasText: RegExp) => page.locator('cluster-summary div', { hasText }).waitFor()
+  await figure(/This node's share\s*0% used/)
+  expect(await page.locator('share-warning').count()).toBe(0)
+
+  publish(220)
+  await page.getByText(/nearly full: the application has used 85% of its share of limits.maxStateBytes/).waitFor()
+  publish(300)
+  await page.getByText('This node is full').waitFor()
+  await figure(/This node's share\s*100% used/)
+  await figure(new RegExp(`Dropped writes\\s*${300 - ada.entries(ada.name).size}\\s*in the last`))
+  await page.locator('event-list li', { hasText: /write-dropped.*limits.maxStateBytes = 3145728/ }).waitFor()
+  await page.locator('time-chart', { hasText: 'Dropped writes' }).waitFor()
   expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(360)
   expect(errors).toEqual([])
 }, 240_000)

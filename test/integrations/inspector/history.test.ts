@@ -147,6 +147,33 @@ describe("the inspector's History", () => {
     expect(series!['24h'][0]!.lagMs[0]![1]).toBeGreaterThan(5000)
   })
 
+  it("counts dropped writes and names each one's limit, without showing keys or values", () => {
+    const cluster = new SimulatedCluster()
+    const ada = cluster.start('ada', { options: { limits: { maxKeysPerPeer: 1 } } })
+    ada.diagnostics$.subscribe()
+    const history = new History(ada, {})
+    const metric = nodeMetrics(ada).metrics.find(({ name }) => name === 'grapevine.dropped_writes')!
+    const values = [1, 2, 3, 'secret'.repeat(2000), { secret: NaN }]
+    values.forEach((value, i) => ada.sink(`secret-${i}`).next(value))
+    cluster.advanceBy(1000)
+    const message = snapshotOf(history)
+    expect(message.events.set.map(({ text }) => text?.replace('; its log has the details', ''))).toEqual([
+      "a sink dropped a write that would exceed this node's share of limits.maxKeysPerPeer = 1",
+      'a sink dropped a write that would exceed limits.maxEntryBytes = 8192',
+      'a sink on this node dropped an invalid write',
+    ])
+    expect(JSON.stringify(message)).not.toContain('secret')
+    expect(message.series!['5m']).toMatchObject([{ droppedWrites: 4 }])
+    expect(message.node.shares.keys).toEqual({ namespace: undefined, used: 1, max: 1 })
+    expect(Object.fromEntries(metric.read().map(({ attributes, value }) => [attributes['limit'], value]))).toEqual({
+      maxKeyBytes: 0,
+      maxEntryBytes: 1,
+      maxKeysPerPeer: 2,
+      maxStateBytes: 0,
+      none: 1,
+    })
+  })
+
   it('merges a repeated diagnostic into one entry, and sends only the changes to an open dashboard', () => {
     const { cluster, history, reporter } = inspected()
     const messages = open(history)
@@ -267,6 +294,7 @@ test('addSample keeps a brief peak for a day, using at most 300 samples of 8 pee
     ...quiet,
     at: minute * 60_000,
     pauseMs: 0,
+    droppedWrites: 1,
     relayed: 0,
     requests: { OK: 1 },
     phi: [0, 1, 2].map((i) => [`pod-${minute}-${i}`, minute === 600 ? 20 : 1]),
@@ -274,6 +302,7 @@ test('addSample keeps a brief peak for a day, using at most 300 samples of 8 pee
   const series = Array.from({ length: 30 * 60 }, (_, minute) => sampleAt(minute)).reduce(addSample, emptySeries)
   expect(Object.values(series).map(({ length }) => length)).toEqual([300, 300, 300])
   expect(Math.max(...series['24h'].map(({ phi }) => phi.length))).toBe(8)
+  expect(series['24h'].filter((sample) => sample.droppedWrites !== sample.sent)).toEqual([])
   expect(series['24h'].flatMap(({ phi }) => phi)).toContainEqual(['pod-600-0', 20])
 })
 

@@ -58,6 +58,12 @@ const ofThisNode: readonly ChartOptions[] = [
     ],
   },
   {
+    title: 'Dropped writes',
+    summary: 'sum',
+    minTop: 10,
+    lines: [{ label: 'by sinks', color: 'failed', hasBars: true, read: ({ droppedWrites }) => droppedWrites }],
+  },
+  {
     title: 'Process pauses',
     summary: 'sum',
     minTop: 1000,

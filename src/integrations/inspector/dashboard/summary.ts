@@ -7,6 +7,7 @@ import { isProblem, lastAtOf } from './events.js'
 import { History } from './history.js'
 import { type Node, Nodes, notableLagMs } from './nodes.js'
 import { failuresOf, failureText, sumOf } from './results.js'
+import { sharesOf } from './shares.js'
 import { View } from './view.js'
 
 /** Headline numbers that show whether anything is wrong now, or was during the selected time range. */
@@ -51,6 +52,8 @@ export class Summary {
     const hasErrors = diagnostics.some(({ severity }) => severity === 'error')
     const [slowest, longestLagMs] = lagMs.reduce((one, other) => (other[1] > one[1] ? other : one), ['', 0])
     const lost = this.#view.samples().reduce((sum, sample) => sum + sample.lost + sample.missed, 0)
+    const dropped = this.#view.samples().reduce((sum, { droppedWrites }) => sum + droppedWrites, 0)
+    const shares = sharesOf(node)
     const results = this.#view.samples().reduce<Counts>((sum, { requests }) => addCounts(sum, requests), {})
     const relayed = relayedPeers.slice(0, 2).map((name) => this.#nodes.labelOf(name))
     return [
@@ -93,10 +96,17 @@ export class Summary {
         isHidden: relayed.length === 0,
       },
       { name: 'Lost messages', value: formatCount(lost), note: inSpan, mark: 'warning', isHidden: lost === 0 },
+      { name: 'Dropped writes', value: formatCount(dropped), note: inSpan, mark: 'error', isHidden: dropped === 0 },
+      {
+        name: "This node's share",
+        value: `${Math.max(...shares.map(({ percent }) => percent))}% used`,
+        note: shares.map(({ usage }) => usage).join(', '),
+        mark: warningIf(shares.some(({ isNearlyFull }) => isNearlyFull)),
+      },
       {
         name: 'Keys',
         value: formatCount(this.#keyCount()),
-        note: `all state: ${formatBytes(stateBytes)} of ${formatBytes(maxStateBytes)}`,
+        note: `peers' state: ${formatBytes(stateBytes)} of ${formatBytes(maxStateBytes)}`,
         mark: warningIf(stateBytes > 0.9 * maxStateBytes),
       },
     ].filter(({ isHidden }) => isHidden !== true)
