@@ -107,5 +107,5 @@ const reasonOf = (problems: readonly Diagnostic[]): string => {
     // Replace the diagnostic's advice, which refers to options the CLI doesn't have.
     if (problem !== undefined) return `${problem.message.replace(/; [^;]*$/, '')}; ${check}`
   }
-  return 'no response; check that this is the gossip port and that --key is correct'
+  return 'no response; the node may be hung or overloaded, so try another --seed, or check that this is the gossip port'
 }

@@ -1,6 +1,7 @@
+import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
-import type { AddressInfo } from 'node:net'
+import { type AddressInfo, createServer as createTcpServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
@@ -524,6 +525,13 @@ describe('the CLI explains the error', () => {
     await expectSentence(['members', ...flags, '-k', fileWith('key', (await run(['key'])).out)], '--key')
     await expectSentence(['agent', '-c', 'shop', '--port', String(ada.address.port)], 'in use')
     await expectSentence(['top', ...flags], 'at least 30 columns', { columns: 20 })
+  })
+
+  test('when the seed accepts the connection but never responds, as a hung node does', async () => {
+    await using server = createTcpServer((socket) => socket.resume()).listen(0, '127.0.0.1')
+    await once(server, 'listening')
+    const address = `127.0.0.1:${(server.address() as AddressInfo).port}`
+    await expectSentence(['members', '-c', 'shop', '-s', address], 'the node may be hung or overloaded')
   })
 
   test('when another program, or nothing, is listening at the address', async () => {
