@@ -4,7 +4,7 @@ import { phiEvaluations } from '../../../src/gossip/core/failure-detection/phi-e
 import { GossipNode } from '../../../src/gossip/core/node.js'
 import { incomingDeltas } from '../../../src/gossip/core/replication/incoming-deltas.js'
 import { gossipRounds } from '../../../src/gossip/core/rounds/gossip-rounds.js'
-import { heartbeatTicks } from '../../../src/gossip/core/replication/upkeep.js'
+import { heartbeatTicks } from '../../../src/gossip/core/replication/heartbeat-ticks.js'
 import { seededRandom } from '../../../src/lib/random.js'
 import { jsonSizes } from '../../../src/gossip/network/wire/peer-state.js'
 import { senderOf } from '../core/support/scene.js'
@@ -19,8 +19,8 @@ function watched(path: string): object {
 jest.mock('../../../src/gossip/core/rounds/gossip-rounds.js', () =>
   watched('../../../src/gossip/core/rounds/gossip-rounds.js'),
 )
-jest.mock('../../../src/gossip/core/replication/upkeep.js', () =>
-  watched('../../../src/gossip/core/replication/upkeep.js'),
+jest.mock('../../../src/gossip/core/replication/heartbeat-ticks.js', () =>
+  watched('../../../src/gossip/core/replication/heartbeat-ticks.js'),
 )
 jest.mock('../../../src/gossip/core/replication/incoming-deltas.js', () =>
   watched('../../../src/gossip/core/replication/incoming-deltas.js'),

@@ -13,7 +13,7 @@ import {
 } from 'rxjs'
 import { perform } from '../../../lib/pure/operators.js'
 import type { Merged } from '../replication/incoming-deltas.js'
-import { raiseHeartbeat } from '../replication/upkeep.js'
+import { raiseHeartbeat } from '../replication/heartbeat-ticks.js'
 import type { Request } from '../rounds/exchange.js'
 import { type DigestState, takeLargestDigest } from '../state/digests/digest.js'
 import type { State, ViewStatus } from '../state/node-state.js'

@@ -1,5 +1,5 @@
 import { map } from 'rxjs'
-import { heartbeatTicks, raiseHeartbeat } from '../../../../src/gossip/core/replication/upkeep.js'
+import { heartbeatTicks, raiseHeartbeat } from '../../../../src/gossip/core/replication/heartbeat-ticks.js'
 import { inVirtualTime } from '../../../support/virtual-time.js'
 import { stateWith } from '../support/state.js'
 
