@@ -1,7 +1,7 @@
 import { chain } from 'fp-ts/lib/Either.js'
 import { pipe } from 'fp-ts/lib/function.js'
 import type { Message } from '../../src/gossip/core/state/messages/message.js'
-import { protocolVersions } from '../../src/gossip/core/state/messages/codec.js'
+import { protocolVersions } from '../../src/gossip/core/state/messages/versions.js'
 import { fixedSettings } from '../../src/gossip/core/state/settings.js'
 import { fromLine } from '../../src/gossip/network/transport/tcp/lines.js'
 import { nssocketDefaults } from '../../src/gossip/network/transport/tcp/options.js'

@@ -1,5 +1,5 @@
 import type { Either } from 'fp-ts/lib/Either.js'
-import type { Encoded, WireError } from '../core/state/messages/codec.js'
+import type { Encoded, WireError } from '../core/state/messages/frames.js'
 import type { Message } from '../core/state/messages/message.js'
 
 /** Encodes and decodes messages. Never throws, and encoded text never contains a newline. */

@@ -1,7 +1,7 @@
 import { type Either, left, right } from 'fp-ts/lib/Either.js'
 import { merge, Subject } from 'rxjs'
 import type { FlatOptions } from '../../../src/gossip/node/options/config.js'
-import type { WireError } from '../../../src/gossip/core/state/messages/codec.js'
+import type { WireError } from '../../../src/gossip/core/state/messages/frames.js'
 import type {
   Delta,
   DigestMessage,

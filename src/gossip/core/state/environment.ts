@@ -1,7 +1,7 @@
 import type { NodeInstant } from '../../../lib/pure/clock.js'
 import type { Random } from '../../../lib/pure/random.js'
 import type { Journal } from './journal.js'
-import type { Sizes } from './messages/codec.js'
+import type { Sizes } from './messages/sizes.js'
 import type { Settings } from './settings.js'
 
 /** Shared dependencies available to all of a node's functions. Contains no protocol state. */

@@ -1,6 +1,6 @@
 import { isRight, left } from 'fp-ts/lib/Either.js'
 import { formatAddress } from '../../../../src/lib/pure/address.js'
-import { commonVersion, type VersionRange } from '../../../../src/gossip/core/state/messages/codec.js'
+import { commonVersion, type VersionRange } from '../../../../src/gossip/core/state/messages/versions.js'
 import type { Codec } from '../../../../src/gossip/network/codec.js'
 import { jsonCodec } from '../../../../src/gossip/network/wire/codec.js'
 

@@ -1,4 +1,4 @@
-import { commonVersion, type VersionRange } from '../../../../src/gossip/core/state/messages/codec.js'
+import { commonVersion, type VersionRange } from '../../../../src/gossip/core/state/messages/versions.js'
 import { generateKey } from '../../../../src/gossip/network/security/keyring.js'
 import type * as Session from '../../../../src/gossip/network/security/session.js'
 import { sessionsOf } from '../../../../src/gossip/network/security/session.js'

@@ -1,7 +1,7 @@
 import { filter, map, merge, NEVER, of } from 'rxjs'
 import { admitMessages } from '../../../../src/gossip/core/joining/gate.js'
 import { filterMap } from '../../../../src/lib/pure/operators.js'
-import type { WireError } from '../../../../src/gossip/core/state/messages/codec.js'
+import type { WireError } from '../../../../src/gossip/core/state/messages/frames.js'
 import type { Incoming } from '../../../../src/gossip/core/state/routing.js'
 import { addressOf } from '../support/make.js'
 import { digest, inFramesOf, like, origin, report, type Scene } from '../support/scene.js'

@@ -1,6 +1,6 @@
 import { isLeft } from 'fp-ts/lib/Either.js'
 import type { MembershipEvent } from '../../../../src/gossip/core/state/events.js'
-import type { Encoded } from '../../../../src/gossip/core/state/messages/codec.js'
+import type { Encoded } from '../../../../src/gossip/core/state/messages/frames.js'
 import type { Delta, Message, Sender } from '../../../../src/gossip/core/state/messages/message.js'
 import { formatAddress } from '../../../../src/lib/pure/address.js'
 import type { Input } from '../../../../src/gossip/core/wiring/inputs.js'

@@ -1,7 +1,7 @@
 import * as E from 'fp-ts/lib/Either.js'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { WireError } from '../../../../src/gossip/core/state/messages/codec.js'
+import type { WireError } from '../../../../src/gossip/core/state/messages/frames.js'
 import type { Message } from '../../../../src/gossip/core/state/messages/message.js'
 import { jsonCodec } from '../../../../src/gossip/network/wire/codec.js'
 import { jsonSizes } from '../../../../src/gossip/network/wire/peer-state.js'

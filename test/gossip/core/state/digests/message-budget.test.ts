@@ -1,5 +1,5 @@
 import { VirtualTimeScheduler } from 'rxjs'
-import { longestAddress } from '../../../../../src/gossip/core/state/messages/codec.js'
+import { longestAddress } from '../../../../../src/gossip/core/state/messages/sizes.js'
 import { senderOf } from '../../../../../src/gossip/core/state/maps/peer-state.js'
 import { stateWith } from '../../support/state.js'
 

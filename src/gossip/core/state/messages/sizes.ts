@@ -1,46 +1,6 @@
 import type { Json } from '../../../../lib/pure/json.js'
 import type { Settings } from '../settings.js'
-import type { Delta, DigestRow, IndirectProbe, PeerName, RefusalMessage, Sender, SuspicionReport } from './message.js'
-
-/** Describes why incoming data was rejected. */
-export interface WireError {
-  readonly kind:
-    | 'not-json'
-    | 'wrong-shape'
-    | 'out-of-bounds' // the message is too long
-    | 'unknown-version' // we may still have a version in common, so keep the connection
-    | 'unknown-type' // a message type from a later release; skip it and keep the connection
-    | 'other-key' // encrypted with a key we don't have, or unencrypted when encryption is required
-    | 'refused-key' // another node reports that it cannot decrypt this node's messages
-    | 'not-admitted' // the sender was rejected because of its certificate or by the `admit` option
-    | 'forged' // decryption failed: tampered with, or created without the key
-  /** Describes the first error, for logging. Never contains the whole input. */
-  readonly detail: string
-  /** The refusal to send back, if the sender can correct the problem. */
-  readonly refusal?: Pick<RefusalMessage, 'reason' | 'expected' | 'received'>
-  /** For `unknown-version`: the versions that the sender speaks. */
-  readonly versions?: VersionRange
-}
-
-/** A frame in wire format: either a line of text or a binary record. */
-export type Encoded = string | Uint8Array
-
-/** The inclusive range of protocol versions that a node supports. */
-export type VersionRange = readonly [min: number, max: number]
-
-/**
- * The versions this release supports for gossip and messaging. Read docs/internals/protocol.md before changing them.
- */
-export const protocolVersions: VersionRange = [1, 1]
-
-/** Returns the highest version that both nodes support, or `undefined` if there is none. */
-export const commonVersion = (theirs: VersionRange, ours: VersionRange = protocolVersions): number | undefined => {
-  const version = Math.min(theirs[1], ours[1])
-  return version >= Math.max(theirs[0], ours[0]) ? version : undefined
-}
-
-export const formatVersions = ([min, max]: VersionRange): string =>
-  min === max ? `protocol version ${min}` : `protocol versions ${min} to ${max}`
+import type { Delta, DigestRow, IndirectProbe, PeerName, Sender, SuspicionReport } from './message.js'
 
 /**
  * Upper bounds on the encoded size of each message part, in bytes. This is all the core knows about the wire format.
