@@ -5,7 +5,7 @@ import type { PeerState } from '../../core/state/maps/peer-state.js'
 import type { PeerName } from '../../core/state/messages/message.js'
 import { changes } from '../runtime/streams.js'
 import { byName } from './members.js'
-import type { NodeParts } from './node-parts.js'
+import type { NodeParts } from '../runtime/node-parts.js'
 
 interface KeyQuery {
   readonly key: string

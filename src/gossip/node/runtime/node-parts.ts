@@ -1,9 +1,9 @@
-import { DiagnosticPrinter, stderrLog } from '../runtime/diagnostic-printer.js'
-import { Draining } from '../runtime/draining.js'
-import type { Driver } from '../runtime/driver.js'
-import { StatusTracker } from '../runtime/status.js'
-import { Streams } from '../runtime/streams.js'
-import { TypedValues } from '../runtime/typed-values.js'
+import { DiagnosticPrinter, stderrLog } from './diagnostic-printer.js'
+import { Draining } from './draining.js'
+import type { Driver } from './driver.js'
+import { StatusTracker } from './status.js'
+import { Streams } from './streams.js'
+import { TypedValues } from './typed-values.js'
 import { OwnValues } from './own-values.js'
 
 /** The components behind a node's public methods and streams. */

@@ -7,9 +7,9 @@ import type { PeerTable } from '../../core/state/peers/peer-table.js'
 import type { Settings } from '../../core/state/settings.js'
 import { ValueError } from '../../../lib/errors.js'
 import { messageOf, show } from '../../../lib/show.js'
-import type { Driver } from '../runtime/driver.js'
+import type { Driver } from './driver.js'
 import { expiresInMs } from './expiry-argument.js'
-import type { TypedValues } from '../runtime/typed-values.js'
+import type { TypedValues } from './typed-values.js'
 import type { Expiry, Namespace } from '../contract/types.js'
 
 /** A write that the core has not handled yet. `value` is `undefined` for a deletion, and `expiresAt` is in Unix ms. */
