@@ -5,7 +5,6 @@ import type { Socket } from 'node:net'
 import { resolve } from 'node:path'
 import type * as Library from '../../src/gossip/index.js'
 import { type BenchNode, type NodeEvent, startReporting } from '../lib/systems.js'
-import type { Sample } from './hosts.js'
 
 export interface HostSetup {
   readonly key: string
@@ -21,6 +20,15 @@ export type Order = { readonly host: string } & (
   | { readonly kind: 'set'; readonly key: string; readonly value: number }
   | { readonly kind: 'kill' | 'leave' }
 )
+
+/** Measurements for a group of nodes, covering the time since their previous sample. */
+export interface Sample {
+  /** The peak number of sockets held by any one node. */
+  readonly sockets: number
+  /** How long a busy event loop delayed this sample. Not available for Serf. */
+  readonly lagMs?: number
+  readonly warnings?: readonly string[]
+}
 
 export type HostMessage =
   | { readonly kind: 'started'; readonly host: string; readonly name: string }

@@ -5,16 +5,7 @@ import { forkNode, type RunningProcess } from '../../test/support/processes.js'
 import { socketsOf } from '../idle/processes.js'
 import type { NodeEvent, StartNode } from '../lib/systems.js'
 import { sendTags, startAgent } from '../serf/agents.js'
-import type { HostMessage, HostSetup, Order } from './host-process.js'
-
-/** Measurements for a group of nodes, covering the time since their previous sample. */
-export interface Sample {
-  /** The peak number of sockets held by any one node. */
-  readonly sockets: number
-  /** How long a busy event loop delayed this sample. Not available for Serf. */
-  readonly lagMs?: number
-  readonly warnings?: readonly string[]
-}
+import type { HostMessage, HostSetup, Order, Sample } from './host-process.js'
 
 /** The processes that run a cluster's nodes. Every node uses encryption and has its own loopback address. */
 export interface Hosts {

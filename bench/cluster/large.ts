@@ -18,7 +18,8 @@ import {
 } from '../lib/report.js'
 import { requireSerf } from '../serf/agents.js'
 import { Cluster } from './cluster.js'
-import { type Hosts, type Sample, serfAgents, sharedProcesses } from './hosts.js'
+import type { Sample } from './host-process.js'
+import { type Hosts, serfAgents, sharedProcesses } from './hosts.js'
 
 const processes = 5
 const writesPerSecond = 5
