@@ -258,14 +258,14 @@ export class DatabaseJobBackend implements JobBackend {
       )
     return replica.changes$.pipe(
       map(({ entry }) => entry.key),
-      filter((key) => !queued.has(key) && this.#importable(key) !== undefined),
+      filter((key) => !queued.has(key) && this.#recordToImport(key) !== undefined),
       tap((key) => queued.add(key)),
       mergeMap(dequeue$, concurrentImports),
     )
   }
 
   #import$(key: string): Observable<unknown> {
-    const cached = this.#importable(key)
+    const cached = this.#recordToImport(key)
     if (cached === undefined) return EMPTY
     return this.#commit$(key, cached.record, cached).pipe(
       this.#retrying(),
@@ -281,7 +281,7 @@ export class DatabaseJobBackend implements JobBackend {
    * Returns the record if it needs importing. Running attempts are skipped until they finish. Their runner has no store
    * and would never renew the row, so peers would see an expired lease and repeat the run.
    */
-  #importable(key: string): StoredRecord | undefined {
+  #recordToImport(key: string): StoredRecord | undefined {
     const entry = this.context.replica.table.get(key)
     const record = recordOf(entry)
     if (record === undefined || this.isCommitted(record) || isRunning(record)) return undefined
