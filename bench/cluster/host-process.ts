@@ -58,7 +58,7 @@ const slowClocksDown = (): void => {
 /** Counts sockets per node. File descriptors can't tell us this, because several nodes share the process. */
 class Sockets {
   /**
-   * The last node to call `send`, which owns any new outgoing socket: dialing starts in the microtasks right after
+   * The last node to call `send`, which owns any new outgoing socket: dialling starts in the microtasks right after
    * `send`, before another node can run.
    */
   sender = ''

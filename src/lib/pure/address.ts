@@ -43,7 +43,7 @@ export const formatAddress = ({ host, port }: Address): string =>
 
 /**
  * Parses `host:port` or `[ipv6]:port`. Returns `undefined` if the text matches neither form or the port is outside
- * 0..65535. Port 0 is accepted because a node can listen on it, but it can't be dialed (see `isDialable`).
+ * 0..65535. Port 0 is accepted because a node can listen on it, but it can't be dialled (see `isDialable`).
  *
  * The result is frozen, because applications receive the same object that the node dials.
  *

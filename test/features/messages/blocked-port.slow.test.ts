@@ -7,7 +7,7 @@ import { attach, numbers, outcomeOf } from './simulated.js'
 // If a seed's address differs from the one its node advertises, as with a load balancer, each exchange opens a new
 // connection.
 test.each([1, 2, 3, 4])(
-  'a stream survives when its source starts refusing connections but keeps redialing a seed (random seed %i)',
+  'a stream survives when its source starts refusing connections but keeps redialling a seed (random seed %i)',
   (seed) => {
     const cluster = new SimulatedCluster({ seed })
     cluster.network.setDns('pod-a', ['a'])

@@ -3,7 +3,7 @@ import { SimulatedCluster } from 'grapevine-rx/testing'
 import { NEVER } from 'rxjs'
 import { attach, numbers, outcomeOf, startThree } from './simulated.js'
 
-/** Returns a function that counts the message and relay connections dialed by any node from now on. */
+/** Returns a function that counts the message and relay connections dialled by any node from now on. */
 const watchDials = (cluster: SimulatedCluster): (() => number) => {
   const spies = cluster.names.map((name) =>
     jest.spyOn(cluster.network.transportAt(cluster.gossip(name).address)!.connections!, 'dial$'),

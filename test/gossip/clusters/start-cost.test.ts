@@ -34,7 +34,7 @@ test('exchange$ and isCurrent$ for the same peer run their exchanges one after t
 
 test('a new node can contact more peers than its concurrent dial limit, even if some of them hang [slow]', async () => {
   const cluster = new SimulatedCluster({ link: { latencyMs: 1 } })
-  cluster.network.connectionLimits.maxOutboundConnections = 128 // allows dialing 64 unknown addresses at a time
+  cluster.network.connectionLimits.maxOutboundConnections = 128 // allows dialling 64 unknown addresses at a time
   const names = Array.from({ length: 70 }, (_, i) => `p${i}`)
   cluster.startMany(names)
   cluster.runUntilSettled()

@@ -227,7 +227,7 @@ describe('a simulated connection', () => {
     expect(problems).toMatchObject([{ atMs: 11_100, kind: 'unreachable', address: 'b:7000' }])
   })
 
-  it("reports a crash to the dialer while idle only if it's among the dialer's eight most recent connections", () => {
+  it("reports a crash to the dialler while idle only if it's among the dialler's eight most recent connections", () => {
     const hosts = 'b c d e f g h i j'.split(' ')
     const { scheduler, ends, problems, connect } = make({}, ['a', ...hosts])
     for (const host of hosts) ends.get(host)!.received$.subscribe(({ reply }) => reply(message(0)))
@@ -506,7 +506,7 @@ test('simulated keep-alive probes close an idle connection 25 s after the remote
 })
 
 describe('the simulated accept queue', () => {
-  /** Has each dialer send one message to a busy process, where every message and timer costs `costMs`. */
+  /** Has each dialler send one message to a busy process, where every message and timer costs `costMs`. */
   const crowd = (diallers: readonly string[], costMs: number) => {
     const scene = make({}, diallers)
     const time = new NodeTime(scene.scheduler, 0, new SimulatedCore(scene.scheduler, costMs))
@@ -533,7 +533,7 @@ describe('the simulated accept queue', () => {
     expect(senders.join('')).toMatch(/a\.*b\.+c\.+d/)
   })
 
-  it("still delivers a queued connection's message after the dialer has closed the connection", () => {
+  it("still delivers a queued connection's message after the dialler has closed the connection", () => {
     const { scheduler, told, ends } = crowd(['a', 'b', 'c'], 100)
     scheduler.advanceTo(10)
     ends.get('c')!.crash()
@@ -541,7 +541,7 @@ describe('the simulated accept queue', () => {
     expect(told.at(-1)).toMatch(/c>busy 3/)
   })
 
-  it('is dropped when its port closes, which disconnects the dialers', () => {
+  it('is dropped when its port closes, which disconnects the diallers', () => {
     const { scheduler, problems, busy } = crowd(['a', 'b', 'c'], 100)
     scheduler.advanceTo(10)
     void busy.close()

@@ -10,7 +10,7 @@ const overdueMs = 2000
 /** How long we let a connection wait in the peer's accept queue. Matches the default for gossip connections. */
 const maxQueuedMs = 120_000
 /**
- * The delay before redialing grows with the number of connections that are already waiting. Opening another connection
+ * The delay before redialling grows with the number of connections that are already waiting. Opening another connection
  * only helps if a proxy accepted the earlier ones but never forwarded them.
  */
 const redialBackoff = { firstMs: 10_000, maxMs: 40_000 }

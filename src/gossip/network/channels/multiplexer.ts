@@ -32,7 +32,7 @@ const headerBytes = 5
  *
  * - `end` and `destroy` never close another service's channel. `destroy` also marks the connection as possibly broken,
  *   so later channels get a new connection.
- * - The dialer resets a connection when its last channel closes, which drops any undelivered frames.
+ * - The dialler resets a connection when its last channel closes, which drops any undelivered frames.
  * - `end` doesn't report faults. To reject invalid input, throw from `received`, which closes the whole connection.
  */
 export class Multiplexer {
@@ -104,7 +104,7 @@ export class Multiplexer {
 }
 
 interface SharedConnectionContext {
-  /** The services that accept channels. Unset on the dialing side. */
+  /** The services that accept channels. Unset on the dialling side. */
   readonly services?: ReadonlyMap<string, MultiplexedService>
   readonly scheduler: SchedulerLike
   readonly onClosed: () => void
@@ -113,12 +113,12 @@ interface SharedConnectionContext {
 interface ChannelEntry {
   readonly service: string
   events: ChannelEvents
-  /** Set until the dialer has sent the frame that opens the channel. */
+  /** Set until the dialler has sent the frame that opens the channel. */
   opened?: (() => void) | undefined
 }
 
 /**
- * One end of a connection shared by several channels. Only the dialer opens channels, and doing so doesn't require a
+ * One end of a connection shared by several channels. Only the dialler opens channels, and doing so doesn't require a
  * round trip.
  */
 class SharedConnection {

@@ -5,7 +5,7 @@ import { SimulatedCluster } from '../../../../src/tools/testing/simulated-cluste
 import { delta } from '../../core/support/make.js'
 
 describe.each(['rumor', 'deltas', 'reply'] as const)("fake peers in an outsider's %s message", (type) => {
-  test.each(['outsider', 'b'])('aren\'t added or dialed when the sender claims to be "%s"', (host) => {
+  test.each(['outsider', 'b'])('aren\'t added or dialled when the sender claims to be "%s"', (host) => {
     const cluster = new SimulatedCluster()
     const [a] = cluster.startMany(['a', 'b', 'c'])
     cluster.advanceBy(5000)

@@ -32,7 +32,7 @@ describe('a peer that has left (see scalecube 176)', () => {
 })
 
 describe('a peer that restarts at a new address (see memberlist 157, cortex 2130, casskop 170)', () => {
-  it('is treated as the same peer, and is dialed only at the new address', () => {
+  it('is treated as the same peer, and is dialled only at the new address', () => {
     const cluster = new RecordedCluster()
     const [a, b] = cluster.join('a', 'b', 'c')
     cluster.crash('c')

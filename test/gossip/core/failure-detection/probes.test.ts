@@ -24,7 +24,7 @@ test("sendProbes doesn't probe a peer again until the last probe is answered or 
     see(merge(asked$, sendProbes(hot(targets, { p, q, l }), ask, state)), expected)
   }))
 
-test('a peer that closes a connection is redialed once, 40 ms later', () =>
+test('a peer that closes a connection is redialled once, 40 ms later', () =>
   inFramesOf(10, ({ state, scheduler, peers, hot, see }) => {
     peers('p')
     const closed = '  p-p--x--p-----'

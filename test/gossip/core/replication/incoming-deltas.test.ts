@@ -113,7 +113,7 @@ describe('an unsolicited delta about an unknown peer other than its sender', () 
     expectMerged(certified, heard, ['new introduced, new written', []])
   })
 
-  it('is verified by dialing the sender, at most once per ack timeout', () =>
+  it('is verified by dialling the sender, at most once per ack timeout', () =>
     inVirtualTime((time) => {
       const arriving = 'x-xyx-x-d|'
       const requests = 'x--yx---d|'

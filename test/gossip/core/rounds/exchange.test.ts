@@ -66,7 +66,7 @@ describe('an exchange', () => {
     ["completes when it's refused",
       '-x1',
       '-(x|)'],
-    ['completes when its own digest is echoed from the address that it dialed',
+    ['completes when its own digest is echoed from the address that it dialled',
       '-fe',
       '--(e|)'],
   ])('%s', (_, arriving, outcomes) =>
@@ -82,7 +82,7 @@ describe('an exchange', () => {
       time.expectObservable(outcomes$.pipe(kindsOnly)).toBe(outcomes, kinds)
     }))
 
-  it('keeps waiting for a reply over an inbound connection, even if dialing the same address fails', () =>
+  it('keeps waiting for a reply over an inbound connection, even if dialling the same address fails', () =>
     inVirtualTime((time) => {
       const failing = ' -b    '
       const arriving = '--1   '

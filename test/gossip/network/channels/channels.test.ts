@@ -85,7 +85,7 @@ const dial = async (from: Awaited<ReturnType<typeof start>>, to: { name: string;
   return { outcome: await next(events), channel, ask, events, drains }
 }
 
-/** Starts a proxy to `target` that records everything dialers send. */
+/** Starts a proxy to `target` that records everything diallers send. */
 const proxyTo = async (target: Address) => {
   const { server, address } = await rawServer()
   const chunks: Buffer[] = []
@@ -167,7 +167,7 @@ test.each<[string, Partial<GossipOptions>, Diagnostic['kind'], string]>([
   ['a different key', { encryptionKeys: [generateKey()] }, 'other-key', 'the sender uses the key'],
   ['a different cluster name', { encryptionKeys, cluster: 'other' }, 'refused-message', 'different clusters'],
   ['a name that "admit" rejects', { encryptionKeys, name: 'mallory' }, 'not-admitted', '"admit"'],
-])('a dialer with %s is rejected, and both nodes report why', async (_, options, kind, why) => {
+])('a dialler with %s is rejected, and both nodes report why', async (_, options, kind, why) => {
   const a = await start('a', options)
   const b = await start('b', { encryptionKeys, admit: ({ name }) => name === 'a' })
   expect((await dial(a, b)).outcome).toContain(why)
@@ -176,7 +176,7 @@ test.each<[string, Partial<GossipOptions>, Diagnostic['kind'], string]>([
   expect(b.accepted).toEqual([])
 })
 
-test('"admit" receives the dialer\'s address, and can close a channel that\'s already open', async () => {
+test('"admit" receives the dialler\'s address, and can close a channel that\'s already open', async () => {
   let blocked = '10.0.0.1'
   const { ask } = await dial(await start('a'), await start('b', { admit: ({ address }) => address !== blocked }))
   expect(await ask('hello')).toBe('hello')

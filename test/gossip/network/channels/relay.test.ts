@@ -95,7 +95,7 @@ describe.each([1, 80])('with %i ms of latency,', (latencyMs) => {
     ['crashes', (cluster, relay) => cluster.crash(relay)],
     ['leaves', (cluster, relay) => cluster.leave(relay)],
     ['is paused', (cluster, relay) => cluster.pause(relay)],
-    ['is cut off from the dialer', ({ network }, relay) => network.cut('a', relay)],
+    ['is cut off from the dialler', ({ network }, relay) => network.cut('a', relay)],
     ['is cut off from the peer', ({ network }, relay) => network.cut('b', relay)],
   ])('the next channel uses another relay if the first relay %s [slow]', (_, fault) => {
     const { cluster, network, reach, reported } = startCluster(['a', 'b', 'c', 'd'], { link: { latencyMs } })
@@ -131,8 +131,8 @@ test.each<[string, (cluster: SimulatedCluster) => void, number]>([
 )
 
 test.each<[string, (applicant: { name: string; address: string }, at: string) => boolean]>([
-  ["the peer rejects the dialer's address", ({ address }, at) => at !== 'b' || address !== 'a'],
-  ["the dialer rejects the peer's address", ({ address }, at) => at !== 'a' || address !== 'b'],
+  ["the peer rejects the dialler's address", ({ address }, at) => at !== 'b' || address !== 'a'],
+  ["the dialler rejects the peer's address", ({ address }, at) => at !== 'a' || address !== 'b'],
 ])('a relay doesn\'t bypass "admit" when %s', (_, admits) => {
   const cluster = new SimulatedCluster()
   const start = (name: string) => cluster.start(name, { options: { admit: (applicant) => admits(applicant, name) } })

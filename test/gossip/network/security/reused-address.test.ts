@@ -1,5 +1,5 @@
 // In Kubernetes, a crashed pod's address is soon reassigned to another application's pod, while the crashed pod's peers
-// keep dialing it.
+// keep dialling it.
 import { BehaviorSubject } from 'rxjs'
 import { createGossip, type Gossip, type GossipOptions, nssocketTransport } from '../../../../src/gossip/index.js'
 import { generateKey } from '../../../../src/gossip/network/security/keyring.js'

@@ -120,7 +120,7 @@ describe.each(['keys', 'TLS'])('with %s, after an overdue handshake', (security)
 })
 
 describe('renewing a certificate mid-handshake closes the connection', () => {
-  test('when the dialing node renews', async () => {
+  test('when the dialling node renews', async () => {
     const { node, address, queued, accept } = await make('TLS')
     node.transport.send(address, message(1))
     const socket = await queued(0)

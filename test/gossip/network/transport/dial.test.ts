@@ -22,7 +22,7 @@ const silentPort = async (): Promise<number> => {
   return address.port
 }
 
-describe('when dialing a host, the transport', () => {
+describe('when dialling a host, the transport', () => {
   test('resolves its name again for each new connection [needs 127.0.0.2]', async () => {
     const one = await rawServer(await unusedAddress())
     const port = one.address.port

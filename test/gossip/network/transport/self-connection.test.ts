@@ -7,7 +7,7 @@ afterEach(async () => {
   await closeAll()
 })
 
-/** Forces the source port to equal the dialed port, which the OS can do by chance if nothing is listening there. */
+/** Forces the source port to equal the dialled port, which the OS can do by chance if nothing is listening there. */
 const takeTheDialledPort = (): void => {
   const connect = net.connect
   jest

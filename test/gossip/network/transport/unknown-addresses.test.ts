@@ -42,7 +42,7 @@ test("a burst of dials that never connect doesn't evict connections to real peer
   expect(pool.add(dialling('known:1'), 60_000)).toEqual({})
 })
 
-test('only the first reply from an unknown address frees a slot for dialing another unknown address', () => {
+test('only the first reply from an unknown address frees a slot for dialling another unknown address', () => {
   const pool = new ConnectionPool(nssocketDefaults)
   const dials = (port: number) => pool.add(dialling(`host:${port}`), 0).refusal === undefined
   for (let port = 1; port <= 128; port++) dials(port)

@@ -47,7 +47,7 @@ export class ConnectionPool<Connection extends Pooled> {
     return connection
   }
 
-  /** Adds a connection that's about to be dialed, or returns a refusal if that would exceed a limit. */
+  /** Adds a connection that's about to be dialled, or returns a refusal if that would exceed a limit. */
   add(connection: Connection, nowMs: number): { readonly refusal?: string } {
     const refuse = (why: string) => ({ refusal: `${why}; the message was dropped` })
     if (!this.#unknown.tryAcquire(connection.address, nowMs))

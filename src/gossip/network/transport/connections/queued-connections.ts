@@ -10,7 +10,7 @@ const newRouteGapsMs = [0, 1000, 4000, 10_000]
 /**
  * Tracks connections that the remote machine has accepted but its process hasn't answered yet.
  *
- * Node accepts one connection per event loop turn, so a busy process builds up an accept queue. A dialer that
+ * Node accepts one connection per event loop turn, so a busy process builds up an accept queue. A dialler that
  * reconnects goes to the back of that queue. If all peers did so, the process would only ever see abandoned connections
  * and never catch up. That's why we keep a queued connection even after its messages time out.
  */
