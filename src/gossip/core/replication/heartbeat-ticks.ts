@@ -3,7 +3,10 @@ import { handle } from '../../../lib/pure/operators.js'
 import type { Heartbeat } from '../state/events.js'
 import type { State } from '../state/node-state.js'
 
-/** Raises this node's heartbeat every `heartbeatIntervalMs`, and emits it. Digests carry it to the peers. Never completes. */
+/**
+ * Raises this node's heartbeat every `heartbeatIntervalMs`, and emits it. Digests carry it to the peers. Never
+ * completes.
+ */
 export const heartbeatTicks = (state: State<'own'>, scheduler: SchedulerLike): Observable<Heartbeat> =>
   interval(state.settings.heartbeatIntervalMs, scheduler).pipe(handle((_, emit) => emit(raiseHeartbeat(state))))
 
