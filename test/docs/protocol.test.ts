@@ -67,7 +67,7 @@ describe('the wire format in docs/internals/protocol.md', () => {
   })
 
   it('is followed by the sample frame in how-a-write-travels.md', () => {
-    const line = /```text\n(\["grapevine".*)\n```/.exec(read('docs/internals/how-a-write-travels.md'))?.[1] ?? ''
+    const line = /```text\n(\["grapevine".*)\n```/.exec(read('docs/concepts/how-a-write-travels.md'))?.[1] ?? ''
     const message = pipe(fromLine(line), chain(jsonCodec().decode))
     expect(message).toMatchObject({ _tag: 'Right', right: { type: 'rumor', deltas: [{ name: 'ada', toVersion: 7 }] } })
   })
