@@ -45,16 +45,15 @@ test('every page in docs is listed in the user index or the internals index', ()
   expect(pages.filter((page) => page.startsWith('docs/') && !listed.includes(page))).toEqual([])
 })
 
+const manifest = JSON.parse(read('package.json')) as { version: string; exports: object; files: string[] }
+
 test('pages shipped in the package link only to files that are also shipped', () => {
-  const packedSources = ['examples/caches/recipes.ts', 'examples/io-ts-and-fp-ts.ts', 'src/gossip/core/protocol.ts']
   const isPacked = (path: string) =>
     /^(docs\/(?!(internals|site)\/)|(README|SECURITY|CHANGELOG)\.md$|LICENSE$)/.test(path) ||
-    packedSources.includes(path)
+    manifest.files.includes(path)
   const outside = (page: string) => linkedFrom(page).flatMap((path) => (isPacked(path) ? [] : `${page}: ${path}`))
   expect(pages.filter(isPacked).flatMap(outside)).toEqual([])
 })
-
-const manifest = JSON.parse(read('package.json')) as { version: string; exports: object }
 
 test('install commands name the current tarball, and their pages link to the install guide', () => {
   const guide = 'docs/guides/install.md'

@@ -7,6 +7,9 @@ import type { DefaultTheme } from 'vitepress'
 export const root = fileURLToPath(new URL('../../..', import.meta.url))
 export const cacheDir = join(root, 'docs/site/.vitepress/cache')
 
+const read = (path: string): string => readFileSync(join(root, path), 'utf8')
+const manifest = JSON.parse(read('package.json')) as { files: string[] }
+
 /** Markdown files that aren't meant for users, and are left out of the site. */
 export const otherFiles = ['CONTRIBUTING.md', 'THIRD-PARTY-NOTICES.md', 'docs/{internals,site}/**', '!(docs)/**/*.md']
 
@@ -15,9 +18,7 @@ export const attachments = [
   'LICENSE',
   'docs/operations/alerts.yml',
   'docs/operations/grafana.json',
-  'examples/caches/recipes.ts',
-  'examples/io-ts-and-fp-ts.ts',
-  'src/gossip/core/protocol.ts',
+  ...manifest.files.filter((path) => path.endsWith('.ts')),
 ]
 
 /** Renames README.md to index.md in a path. GitHub shows a folder's README, but a web server looks for its index. */
@@ -28,8 +29,6 @@ const linksIn = (page: string, text: string): DefaultTheme.SidebarItem[] =>
     text: title.replaceAll('`', ''),
     link: withIndex(posix.join('/', posix.dirname(page), path)),
   }))
-
-const read = (page: string): string => readFileSync(join(root, page), 'utf8')
 
 /** The sidebar groups: one per heading in docs/README.md, with an entry for the first link in each list item. */
 const groups = read('docs/README.md')
