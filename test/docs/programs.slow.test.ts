@@ -11,6 +11,7 @@ import { createGossip, type Peer } from '../../src/gossip/index.js'
 import { generateKey } from '../../src/gossip/network/security/keyring.js'
 import { closeAll } from '../gossip/network/transport/sockets.js'
 import { startLoad } from '../support/http-load.js'
+import { until } from '../support/polling.js'
 import { reservePorts } from '../support/ports.js'
 import { sourceFlags } from '../support/node-flags.js'
 import { runNode } from '../support/processes.js'
@@ -20,17 +21,24 @@ import { blockWith, codeSpans, read, root } from './support.js'
 
 afterEach(closeAll)
 
-test('README: two processes share values, the CLI lists them, and one notices when the other exits', async () => {
+const isListening = (port: number): Promise<boolean> =>
+  new Promise((resolve) => {
+    const socket = connect(port, '127.0.0.1').on('error', () => resolve(false))
+    socket.on('connect', () => socket.end(() => resolve(true)))
+  })
+
+test("README: two processes share values, the CLI lists them, and one sees the other's value expire and then its failure", async () => {
   const port = await reservePorts()
   const ports = `${port}-${port + 9}`
   const program = blockWith('README.md', '// first-program.mjs')
   expect(read('examples/first-program.mjs')).toBe(program)
   const code = program.replaceAll('7820-7829', ports)
   const ada = start(code, ['ada'])
+  await until(() => isListening(port)) // otherwise bob's activity could expire before ada starts
   const bob = start(code, ['bob'])
-  await ada.prints('bob set mood to happy')
   await bob.prints('ada set mood to happy')
-  const span = codeSpans(read('README.md')).find((span) => span.startsWith('npx grapevine-rx'))!
+  await ada.prints("bob's activity expired")
+  const span = codeSpans(read('docs/guides/install.md')).find((span) => span.startsWith('npx grapevine-rx'))!
   const [, , ...args] = span.replace('7820-7829', ports).split(' ')
   const command = [...sourceFlags, 'src/tools/cli/grapevine-rx.ts', ...args]
   const { stdout } = await runNode(command, { cwd: root })
