@@ -10,7 +10,7 @@ import { defaults, derivedSettings } from '../../src/gossip/node/options/config.
 import { codeSpans, read, rowsUnder } from './support.js'
 
 const page = read('docs/internals/protocol.md')
-const wire = page.slice(page.indexOf('## The wire format'), page.indexOf('## Where it differs'))
+const wire = page.slice(page.indexOf('## The wire format'), page.indexOf('## Differences from the papers'))
 
 interface Vectors {
   readonly accepted: readonly { readonly text: string; readonly message: Message }[]
@@ -104,7 +104,7 @@ describe('docs/internals/protocol.md', () => {
   it('lists the real default of every gossip setting that it names', () => {
     const { limits, tuning } = defaults
     const settings = { ...limits, ...tuning, ...fixedSettings, ...derivedSettings({}), ...nssocketDefaults }
-    const named = codeSpans(page.slice(0, page.indexOf('## Formats of the features')))
+    const named = codeSpans(page.slice(0, page.indexOf('## Feature formats')))
     const expected = Object.entries(settings).filter(([name]) => named.includes(name))
     // Each row of the table holds two settings.
     const listed = rowsUnder(page, /^setting$/)

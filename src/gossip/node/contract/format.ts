@@ -22,7 +22,7 @@ export const versionOf = (json: unknown): unknown => (Object(json) as { readonly
  *
  * Never treat unreadable data as missing. Keep it, skip anything that depends on it, and notify the operator.
  *
- * @see docs/internals/protocol.md#formats-of-the-features
+ * @see docs/internals/protocol.md#feature-formats
  */
 export class Format {
   /** @param name Also used for the golden file: `test/compatibility/formats/NAME-vVERSION.json`. */
