@@ -142,7 +142,7 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
       '100 nodes on real sockets going through a cold start, writes, crashes and replacements, compared with Serf (Linux, needs serf)',
     page: 'docs/reference/at-scale.md',
     needsBuild: true,
-    load: async () => ({ run: (await import('./cluster/large.js')).runBesideSerf }),
+    load: async () => ({ run: (await import('./cluster/large.js')).runWithSerf }),
   },
   'slow-clocks': {
     description: 'like --large-cluster, but with 300 nodes on slowed-down clocks and no Serf comparison (Linux)',

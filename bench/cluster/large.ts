@@ -47,7 +47,7 @@ const describe = ({ size, settleS, restS, writingS, kills, replacements }: Plan)
   `Then ${kills} nodes are killed at once, and ${replacements} are replaced one by one. ` +
   `CPU and traffic are per node per second. Where a cell has two times, they are the median and the maximum.`
 
-export const runBesideSerf: Run = async (options) => {
+export const runWithSerf: Run = async (options) => {
   requireSerf()
   // Settle and measure for longer: our startup connections stay open for 120 s, and with 100 agents, Serf only does a
   // full state sync every 90 s.
@@ -85,7 +85,7 @@ const measure = async (hosts: Hosts, plan: Plan): Promise<Record<string, string>
     return {
       [`${phase}: CPU`]: milliseconds((sum(cpuMsPerSecond) * slowdown) / size),
       [`${phase}: traffic`]: kilobytes((loopbackBytes() - before.bytes) / size / durationS),
-      [`${phase}: sockets of the busiest node`]: mostSocketsFrom(before.samples),
+      [`${phase}: sockets on the busiest node`]: mostSocketsFrom(before.samples),
     }
   }
 
@@ -94,7 +94,7 @@ const measure = async (hosts: Hosts, plan: Plan): Promise<Record<string, string>
   await delay(settleS * secondMs)
   const start = {
     'cold start: all know each other': seconds(startMs / slowdown),
-    'cold start: sockets of the busiest node': mostSocketsFrom(0),
+    'cold start: sockets on the busiest node': mostSocketsFrom(0),
   }
   const rest = await costsOf('at rest', restS)
   const [writing, arrivedShare] = await Promise.all([

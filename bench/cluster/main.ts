@@ -56,8 +56,8 @@ export const measure = async ({ system, nodes, writes, crashes, settleS, idleS }
   const before = { bytes: traffic.bytes, cpuMs: cpuMs() }
   await delay(idleS * 1000)
   const idle = {
-    'CPU of an idle node per second': milliseconds((cpuMs() - before.cpuMs) / nodes / idleS),
-    'sent by an idle node per second': kilobytes((traffic.bytes - before.bytes) / nodes / idleS),
+    'CPU per second per idle node': milliseconds((cpuMs() - before.cpuMs) / nodes / idleS),
+    'traffic per second per idle node': kilobytes((traffic.bytes - before.bytes) / nodes / idleS),
     'heap per node': kilobytes((liveHeapBytes() - emptyHeapBytes) / nodes),
   }
 

@@ -11,24 +11,24 @@ type Figure = {
 type Row = readonly [title: string, unit: string, figure: Figure, reference?: readonly [name: string, figure: Figure]]
 
 const rows: readonly Row[] = [
-  ['HTTP response during such events, 99th percentile', 'ms', 'p99Ms', ['no library', 'bareP99Ms']],
-  ['HTTP response during such events, the longest', 'ms', 'longestMs', ['no library', 'bareLongestMs']],
+  ['HTTP response time, 99th percentile', 'ms', 'p99Ms', ['no library', 'bareP99Ms']],
+  ['HTTP response time, maximum', 'ms', 'longestMs', ['no library', 'bareLongestMs']],
   ['stall while a node joins and lists presence', 'ms', 'joinStallMs', ['Redis mirror', 'redisStallMs']],
   ['stall when a peer with presence entries fails', 'ms', 'failureStallMs'],
   ['stall when it recovers', 'ms', 'recoveryStallMs'],
   ['stall during a resync', 'ms', 'resyncStallMs'],
   ['stall when all values expire at once', 'ms', 'expiryStallMs'],
-  ['stall when `values$` of a family gets a subscriber', 'ms', 'familyStallMs'],
-  ['stall when the writer of that family fails', 'ms', 'familyFailureStallMs'],
+  ["stall on subscribing to a key family's `values$`", 'ms', 'familyStallMs'],
+  ["stall when that family's only writer fails", 'ms', 'familyFailureStallMs'],
   ["stall when that family's only writer recovers", 'ms', 'familyRecoveryStallMs'],
-  ["stall for a save of a map's file", 'ms', 'saveStallMs'],
+  ["stall while saving a map's file", 'ms', 'saveStallMs'],
   ['stall while a node starts with that file', 'ms', 'loadStallMs'],
   ['stall while a node copies a map from its peers', 'ms', 'copyStallMs'],
-  ['stall for the feed of a map', 'ms', 'mapFeedStallMs'],
-  ['stall for the feed of a room with half of the entries', 'ms', 'roomFeedStallMs'],
+  ["stall while sending a map's feed", 'ms', 'mapFeedStallMs'],
+  ['stall while sending the feed of a room with half the entries', 'ms', 'roomFeedStallMs'],
   ['CPU to join and list presence', 'ms', 'joinCpuMs', ['Redis mirror', 'redisCpuMs']],
-  ['heap for a presence entry', 'B', 'entryBytes', ['Redis mirror', 'redisBytes']],
-  ['heap for each of 1,000 schedules with equal expressions', 'B', 'equalBytes'],
+  ['heap per presence entry', 'B', 'entryBytes', ['Redis mirror', 'redisBytes']],
+  ['heap per schedule, for 1,000 with the same expression', 'B', 'equalBytes'],
   ['the same with different expressions', 'B', 'differentBytes'],
   ['`owner()` among 100 nodes', 'µs', 'ownerUs', ['bare hash', 'bareOwnerUs']],
 ]
@@ -63,6 +63,9 @@ export const run: Run = async ({ quick, runs, baseline }) => {
   return paragraphs(
     `Each data set has ${entries.toLocaleString('en')} entries. The processes communicate over loopback, with encryption. ` +
       `Each figure is the median of ${samples} runs, with the range in parentheses.`,
-    markdown(['', 'with grapevine-rx', 'beside', ...(baseline === undefined ? [] : [baseline, 'ratio'])], table),
+    markdown(
+      ['', 'with grapevine-rx', 'for comparison', ...(baseline === undefined ? [] : [baseline, 'ratio'])],
+      table,
+    ),
   )
 }

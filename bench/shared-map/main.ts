@@ -22,11 +22,11 @@ const nodes = 30
 const writes = 4
 
 const rows = {
-  steadyBytes: [`bytes for a confirmed write, ${nodes} nodes, a write every 2 s`, kilobytes],
+  steadyBytes: [`bytes per confirmed write, ${nodes} nodes, a write every 2 s`, kilobytes],
   rareBytes: ['the same with a write every 12 s, which opens new connections', kilobytes],
-  readyMs: ['time until `ready()` with the large map, round trips of 80 ms', seconds],
-  stallMs: ['longest stall of a node when the writer of the large map is killed', milliseconds],
-  heapBytes: ['heap for an entry of the large map', (bytes: number) => `${whole(bytes)} B`],
+  readyMs: ['time until `ready()` with the large map, 80 ms round trips', seconds],
+  stallMs: ["longest stall when the large map's writer is killed", milliseconds],
+  heapBytes: ['heap per entry in the large map', (bytes: number) => `${whole(bytes)} B`],
 } as const
 type Figures = Record<keyof typeof rows, number>
 

@@ -138,7 +138,7 @@ const catchUp =
     const heapBytes = (await call(newcomer, 'heapBytes')) - heapBefore
     return [
       { title: `catching up with ${count(entries)} entries`, value: ms, unit: 'ms' },
-      { title: 'heap for an entry', value: heapBytes / entries, unit: 'B' },
+      { title: 'heap per entry', value: heapBytes / entries, unit: 'B' },
     ]
   }
 
