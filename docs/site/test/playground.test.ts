@@ -48,7 +48,7 @@ test('a run created with the keyboard replays from its link, and exports as a pa
   const [download] = await Promise.all([page.waitForEvent('download'), page.getByText('Download').press('Enter')])
   await page.keyboard.press('Escape')
   await button(page, 'Link to this run').press('Enter')
-  const link = await page.getByRole('textbox', { name: 'This link repeats' }).inputValue()
+  const link = await page.getByRole('textbox', { name: 'This link replays' }).inputValue()
   expect(link).toMatch(/#seed=\d+&nodes=10&end=\d+&do=\d+-write-bob,\d+-crash-bob&watch=ada$/)
 
   const other = await visit(link)
@@ -107,7 +107,7 @@ test("the playground recovers from an invalid or hanging pipe, and runs the next
   await editor.fill('updates$.pipe(')
   await page.getByText('not a valid JavaScript expression').waitFor()
   await editor.fill('defer(() => { for (;;); })')
-  await page.getByText('Does it have an endless loop?').waitFor()
+  await page.getByText('Check it for an infinite loop.').waitFor()
   await editor.fill('timer(1500).pipe(map(() => "rings"))')
   await shows(page, 'your pipe', '1.5 s: rings')
   expect(await page.locator('#pipe-problem').textContent()).toBe('')
@@ -125,7 +125,7 @@ test.each([
   [
     'hangs in a promise callback',
     'from(Promise.resolve()).pipe(map(() => { for (;;); }))',
-    'Does it have an endless loop?',
+    'Check it for an infinite loop.',
   ],
   ['throws an uncaught error', '(updates$.subscribe(() => { throw Error("oops") }), NEVER)', 'Error: oops'],
 ])('the run continues after a pipe %s', async (_title, code, problem) => {
@@ -162,7 +162,7 @@ test('clicks on a node from the previous cluster are ignored after switching to 
       buttons.find(({ innerText }) => innerText.startsWith(name))!.click()
   })
   await button(page, 'Link to this run').click()
-  expect(await page.getByRole('textbox', { name: 'This link repeats' }).inputValue()).toMatch(
+  expect(await page.getByRole('textbox', { name: 'This link replays' }).inputValue()).toMatch(
     /nodes=3&end=\d+&do=&watch=ada$/,
   )
 })
@@ -180,7 +180,9 @@ test('a slider registers every arrow key press while the simulation is busy', as
 
 test('a truncated link shows an error, and the scenes still play afterwards', async () => {
   const page = await visit(`${playground}#seed=1&nodes=5&end=9000&do=1000-wri`)
-  expect(await page.getByRole('alert').textContent()).toContain('This link is damaged: the part "watch" is missing')
+  expect(await page.getByRole('alert').textContent()).toContain(
+    'This link is invalid: the "watch" parameter is missing',
+  )
   await button(page, 'Play').click()
   await page.getByRole('alert').waitFor({ state: 'detached' })
   await button(page, 'A deploy loses nothing').click()

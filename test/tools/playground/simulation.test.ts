@@ -147,8 +147,8 @@ describe('a pipe that a visitor enters in the playground', () => {
 
   it.each([
     ['of({ count: 1n })', '{"count":"1"}'],
-    ['of({ toJSON: () => undefined })', 'a value that has no JSON'],
-    ['defer(() => { const ring = {}; ring.next = ring; return of(ring) })', 'a value that has no JSON'],
+    ['of({ toJSON: () => undefined })', 'an unserializable value'],
+    ['defer(() => { const ring = {}; ring.next = ring; return of(ring) })', 'an unserializable value'],
   ])("keeps running if it emits a value that can't be serialized as JSON: %s", (code, text) => {
     expect(texts(outputOf(code).marbles)).toEqual([text, 'the pipe completes'])
   })
@@ -165,10 +165,10 @@ describe('a pipe that a visitor enters in the playground', () => {
 
   it.each([
     ['updates$.pipe(', 'not a valid JavaScript expression. SyntaxError'],
-    ['updates$.pipe(fliter(() => true))', 'has thrown an error. ReferenceError: fliter is not defined'],
-    ['updates$.subscribe()', 'must result in an Observable'],
-    ['', 'must result in an Observable'],
-    ['updates$.pipe(map(({ a }) => a.b))', 'has ended with an error. TypeError'],
+    ['updates$.pipe(fliter(() => true))', 'threw an error. ReferenceError: fliter is not defined'],
+    ['updates$.subscribe()', 'must evaluate to an Observable'],
+    ['', 'must evaluate to an Observable'],
+    ['updates$.pipe(map(({ a }) => a.b))', 'Your pipe errored. TypeError'],
   ])('produces an error that explains the problem if its code is "%s"', (code, problem) => {
     expect(outputOf(code).problem).toContain(problem)
   })

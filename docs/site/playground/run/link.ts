@@ -31,12 +31,12 @@ const argumentsOf = (command: Command): readonly (string | number)[] => {
 /** Parses a link's fragment. Throws a `DamagedLinkError` if it's malformed or describes an impossible run. */
 export const parseRun = (text: string): Run => {
   const fields = new URLSearchParams(text)
-  const field = (name: string): string => fields.get(name) ?? refuse(`the part "${name}" is missing`)
+  const field = (name: string): string => fields.get(name) ?? refuse(`the "${name}" parameter is missing`)
   const seed = wholeNumber('the seed', field('seed'), 0, limits.maxSeed)
   const nodeCount = wholeNumber('the number of nodes', field('nodes'), limits.minNodes, limits.maxNodes)
   const hasJob = fields.has('job')
   const names = namesOf({ nodeCount })
-  const endMs = wholeNumber('the end', field('end'), 0, limits.maxEndMs)
+  const endMs = wholeNumber('the end time', field('end'), 0, limits.maxEndMs)
   const watched = nameAmong(names, field('watch'))
   const written = field('do') === '' ? [] : field('do').split(',')
   if (written.length > limits.maxActions) refuse(`it has more than ${limits.maxActions} actions`)
@@ -44,7 +44,7 @@ export const parseRun = (text: string): Run => {
   const actions: Action[] = []
   let situation = firstSituation({ nodeCount })
   for (const [time = '', ...words] of written.map((action) => action.split('-'))) {
-    const atMs = wholeNumber('the time of an action', time, actions.at(-1)?.atMs ?? 0, endMs)
+    const atMs = wholeNumber("an action's time", time, actions.at(-1)?.atMs ?? 0, endMs)
     const command = parseCommand(words, names)
     if (!isPossible(situation, command)) refuse(`"${describe(command)}" is not possible at ${inSeconds(atMs)}`)
     situation = after(situation, command)
@@ -58,7 +58,7 @@ const parseCommand = ([kind = '', first = '', second = '']: readonly string[], n
     case 'heal':
       return { kind }
     case 'split':
-      return { kind, size: wholeNumber('the size of a split', first, 1, names.length - 1) }
+      return { kind, size: wholeNumber('the split size', first, 1, names.length - 1) }
     case 'loss':
       return { kind, percent: wholeNumber('the loss', first, 0, limits.maxLossPercent) }
     case 'latency':
@@ -78,9 +78,9 @@ const wholeNumber = (subject: string, text: string, min: number, max: number): n
 }
 
 const nameAmong = (names: readonly string[], name: string): string =>
-  names.includes(name) ? name : refuse(`it names a node that is none of ${names.join(', ')}`)
+  names.includes(name) ? name : refuse(`it names a node other than ${names.join(', ')}`)
 
 // Reasons must not quote arbitrary text from the link, or its author could inject their own message into the page.
 const refuse = (reason: string): never => {
-  throw new DamagedLinkError(`This link is damaged: ${reason}. Check that you have copied all of it.`)
+  throw new DamagedLinkError(`This link is invalid: ${reason}. Check that you copied the whole link.`)
 }

@@ -85,9 +85,9 @@ export const describe = (command: Command): string => {
     case 'heal':
       return 'the network heals'
     case 'loss':
-      return `the network loses ${command.percent} % of the packets`
+      return `the network loses ${command.percent}% of packets`
     case 'latency':
-      return `a packet takes ${command.ms} ms`
+      return `the latency changes to ${command.ms} ms`
     default:
       return `${command.node} ${command.kind}s`
   }

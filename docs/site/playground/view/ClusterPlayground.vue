@@ -51,9 +51,7 @@ onUnmounted(() => {
     </div>
     <p v-if="state.problem" class="problem" role="alert">{{ state.problem }}</p>
     <p v-else-if="scene" class="caption" v-html="scene.html" />
-    <p v-else class="caption">
-      This run is your own. Write values, break nodes and links, and watch how the streams answer.
-    </p>
+    <p v-else class="caption">You're in control. Write values, break nodes and links, and watch the streams react.</p>
 
     <div class="stage">
       <Ring :frame="state.frame" @choose="player.watch($event)" />

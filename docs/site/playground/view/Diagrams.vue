@@ -40,7 +40,7 @@ const captionStyleOf = ({ atMs }: Marble) => ({ left: leftOf(atMs), translate: `
 <template>
   <div class="diagrams">
     <p class="heading">
-      The streams of <b>{{ frame.watched }}</b>{{ isDown(frame.situation, frame.watched) ? ' have ended' : '' }}. Click
+      <b>{{ frame.watched }}</b>'s streams{{ isDown(frame.situation, frame.watched) ? ' have ended' : '' }}. Click
       another node to select it.
     </p>
     <div v-for="{ title, marbles } in rows" :key="title" class="stream" :data-stream="title">
@@ -74,7 +74,7 @@ const captionStyleOf = ({ atMs }: Marble) => ({ left: leftOf(atMs), translate: `
       >
     </p>
     <details>
-      <summary>The same events as a list</summary>
+      <summary>Show these events as a list</summary>
       <ol tabindex="0" aria-label="Events">
         <li v-for="({ atMs, title, text }, index) in events" :key="index">
           {{ inSeconds(atMs) }} <code>{{ title }}</code> {{ text }}

@@ -47,7 +47,7 @@ const isSuspect = ({ peer }: PhiLine) => suspects.value.some((suspect) => suspec
 
 const description = computed(() => {
   const names = suspects.value.map(({ peer }) => peer).join(', ') || 'no peer'
-  return `Phi of each peer. It has crossed the threshold of ${frame.suspectPhi} for ${names}.`
+  return `Phi per peer. It has crossed the threshold of ${frame.suspectPhi} for ${names}.`
 })
 </script>
 

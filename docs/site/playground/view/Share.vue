@@ -39,7 +39,7 @@ const copy = async () => {
     await navigator.clipboard.writeText(text.value)
     copyResult.value = 'Copied.'
   } catch {
-    copyResult.value = 'The browser does not allow that. Select the text, and copy it yourself.'
+    copyResult.value = "Couldn't access the clipboard. Select the text and copy it manually."
   }
 }
 
@@ -67,8 +67,8 @@ const startOver = () => player.startOver(nodeCount.value, Math.floor(Math.random
   <dialog ref="dialog" aria-labelledby="share-title">
     <form method="dialog">
       <label id="share-title" for="shared">
-        <template v-if="shown === 'link'">This link repeats the run up to now. It does not carry your pipe.</template>
-        <template v-else>This test repeats the run up to now under jest.</template>
+        <template v-if="shown === 'link'">This link replays the run so far. Your pipe isn't included.</template>
+        <template v-else>This Jest test replays the run so far.</template>
       </label>
       <textarea
         id="shared"

@@ -56,7 +56,7 @@ export class Player {
       pipeStopped: (code, problem) => this.#goOnWithout(code, problem),
       failed: (message) => {
         this.state.output = { marbles: [] }
-        this.#stopWith(`The playground has stopped: ${message}. Reload the page to try again.`)
+        this.#stopWith(`The playground stopped: ${message}. Reload the page to try again.`)
       },
     })
   }
@@ -127,7 +127,7 @@ export class Player {
     const { played } = this
     if (!isPossible(this.situation, command)) return
     if (played.actions.length >= limits.maxActions) {
-      return this.#stopWith(`A run has at most ${limits.maxActions} actions. Start a new cluster to go on.`)
+      return this.#stopWith(`Runs are limited to ${limits.maxActions} actions. Start a new cluster to continue.`)
     }
     const actions = [...played.actions, { ...command, atMs: played.endMs }]
     const run = { ...played, actions, endMs: limits.maxEndMs, watched: this.#watchedAfter(command) }
@@ -176,7 +176,7 @@ export class Player {
     const { endMs } = this.state.run
     const nowMs = Math.min(endMs, this.state.nowMs + Math.round(ms))
     this.#change({ nowMs, isPlaying: nowMs < endMs })
-    if (nowMs === limits.maxEndMs) this.#stopWith('A run lasts at most ten minutes. Start a new cluster to go on.')
+    if (nowMs === limits.maxEndMs) this.#stopWith('Runs are limited to ten minutes. Start a new cluster to continue.')
   }
 
   #ask(): void {

@@ -58,7 +58,7 @@ export class WorkerClient {
         this.events.failed(message)
       } else {
         event.preventDefault()
-        this.#stopPipe(this.#runningCode, `The pipe has thrown an error, so it was stopped. ${message}`)
+        this.#stopPipe(this.#runningCode, `Your pipe threw an error and was stopped. ${message}`)
       }
     }
     return worker
@@ -75,7 +75,7 @@ export class WorkerClient {
     clearTimeout(this.#watchdog)
     const code = this.#runningCode
     if (!this.isBusy || code === undefined) return
-    const problem = `The pipe has not returned for ${pipeTimeoutMs / 1000} s, so it was stopped. Does it have an endless loop?`
+    const problem = `Your pipe was stopped after blocking for ${pipeTimeoutMs / 1000} s. Check it for an infinite loop.`
     this.#watchdog = setTimeout(() => this.#stopPipe(code, problem), pipeTimeoutMs)
   }
 

@@ -49,20 +49,21 @@ export class Pipe {
     try {
       const result = evaluate(this.code, { ...rxjs, ...this.#inputs, gossip: { ...this.#inputs } })
       if (!rxjs.isObservable(result)) {
-        this.#problem = 'The code must result in an Observable, such as updates$.pipe(take(3)). Do not subscribe to it.'
+        this.#problem =
+          "The code must evaluate to an Observable, such as updates$.pipe(take(3)). Don't subscribe to it."
         return
       }
       const subscription = result.pipe(rxjs.map(textOf)).subscribe({
         next: (text) => this.#show(labelOf(text), text, 'value'),
         complete: () => this.#show('|', 'the pipe completes', 'plain'),
         error: (error: unknown) => {
-          this.#problem = `The pipe has ended with an error. ${textOf(error)}`
+          this.#problem = `Your pipe errored. ${textOf(error)}`
           this.#show('!', textOf(error), 'bad')
         },
       })
       this.#subscription.add(subscription)
     } catch (error) {
-      const fault = error instanceof SyntaxError ? 'is not a valid JavaScript expression' : 'has thrown an error'
+      const fault = error instanceof SyntaxError ? 'is not a valid JavaScript expression' : 'threw an error'
       this.#problem = `The code ${fault}. ${textOf(error)}`
     }
   }
@@ -96,7 +97,7 @@ const textOf = (value: unknown): string => {
   try {
     return (isData(value) ? JSON.stringify(value, asJson) : String(value)).slice(0, maxTextLength)
   } catch {
-    return 'a value that has no JSON'
+    return 'an unserializable value'
   }
 }
 

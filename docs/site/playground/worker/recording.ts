@@ -32,7 +32,7 @@ export const updateMarbles = (recording: Recording): Marble[] =>
     .map(({ atMs, value: { peer, key, value } }) => ({
       atMs,
       label: value === undefined ? '–' : `${value}`,
-      text: value === undefined ? `the ${key} of ${peer} is gone` : `${peer} set ${key} to ${value}`,
+      text: value === undefined ? `${peer}'s ${key} was removed` : `${peer} set ${key} to ${value}`,
       tone: value === undefined ? 'plain' : 'value',
     }))
 

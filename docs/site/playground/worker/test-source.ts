@@ -19,7 +19,7 @@ export const testSource = (run: Run, simulation: Simulation): string => {
 // npm install --save-dev jest && npx jest --testMatch '**/playground.test.cjs'
 const { SimulatedCluster } = require('grapevine-rx/testing')${run.hasJob ? jobImports : ''}
 
-test('${run.watched} sees what it saw in the playground', async () => {
+test('${run.watched} sees the same events as in the playground', async () => {
   const names = ${listOf(namesOf(run))}
   const cluster = new SimulatedCluster({ seed: ${run.seed}, link: { latencyMs: ${firstLatencyMs} } })
   for (const name of names) cluster.start(name, { seeds: names, options: { name } })${run.hasJob ? jobSource : ''}
