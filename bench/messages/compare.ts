@@ -39,7 +39,7 @@ export const compare = async (
   const typical = (row: number, figure: keyof Sample) =>
     median(rows[row]!.samples.slice(warmUpTurns).map((one) => one[figure]))
   return markdown(
-    [title, 'per second', `compared with ${rows[0]!.name}`, 'CPU per call', 'allocated by Node'],
+    [title, 'per second', `compared with ${rows[0]!.name}`, 'CPU per operation', 'allocated by Node'],
     rows.map(({ name }, i) => [
       name,
       digits(typical(i, 'perSecond')),

@@ -91,7 +91,7 @@ const tableOf = (contenders: readonly Contender[], rounds: number): string => {
     return `${digits(median(values))}${unit} (${ratio(median(ratios))})`
   }
   return markdown(
-    ['store', `requests a second, ${inFlight} in flight`, 'CPU per call', 'a single request'],
+    ['store', `requests a second, ${inFlight} in flight`, 'CPU per request', 'a single request'],
     contenders.map((contender) => [
       contender.title,
       cellOf(contender, 'perSecond', ''),
