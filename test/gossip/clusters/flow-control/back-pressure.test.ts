@@ -41,13 +41,15 @@ const held = (cluster: SimulatedCluster, by: string, of: string): number =>
   cluster.gossip(by).entries(cluster.gossip(of).name).size
 
 describe("maps that exceed the receiver's limits", () => {
+  // The last column is each node's traffic in bytes per second if the maps are resent in every exchange, which we
+  // measured by disabling the backoff. With the backoff, the traffic is under 1% of that, and we allow up to 5%.
   it.each([
-    ['at `maxStateBytes`', names, { maxStateBytes: 150_000 }, 142_000],
-    ['at `maxKeysPerPeer`', ['a'], { maxKeysPerPeer: 10 }, 29_000],
-  ])('are resent with increasing backoff while the receiver is %s [slow]', (_, writers, limits, inEachExchange) => {
+    ['at `maxStateBytes`', names, { maxStateBytes: 150_000 }, 203_000],
+    ['at `maxKeysPerPeer`', ['a'], { maxKeysPerPeer: 10 }, 72_000],
+  ])('are resent with increasing backoff while the receiver is %s [slow]', (_, writers, limits, withoutBackoff) => {
     const cluster = filled(writers, limits)
     expect(held(cluster, 'b', 'a')).toBeLessThan(keys.length)
-    expect(traffic(cluster, 64)).toBeLessThan(inEachExchange / 6)
+    expect(traffic(cluster, 64)).toBeLessThan(0.05 * withoutBackoff)
   })
 
   it("don't block other peers' writes [slow]", () => {
