@@ -1,7 +1,7 @@
 import { chain } from 'fp-ts/lib/Either.js'
 import { pipe } from 'fp-ts/lib/function.js'
 import type { Message } from '../../src/gossip/core/state/messages/message.js'
-import { protocolVersions } from '../../src/gossip/core/state/messages/codec.js'
+import { protocolVersions } from '../../src/gossip/core/state/messages/versions.js'
 import { fixedSettings } from '../../src/gossip/core/state/settings.js'
 import { fromLine } from '../../src/gossip/network/transport/tcp/lines.js'
 import { nssocketDefaults } from '../../src/gossip/network/transport/tcp/options.js'
@@ -10,7 +10,7 @@ import { defaults, derivedSettings } from '../../src/gossip/node/options/config.
 import { codeSpans, read, rowsUnder } from './support.js'
 
 const page = read('docs/internals/protocol.md')
-const wire = page.slice(page.indexOf('## The wire format'), page.indexOf('## Where it differs'))
+const wire = page.slice(page.indexOf('## The wire format'), page.indexOf('## Differences from the papers'))
 
 interface Vectors {
   readonly accepted: readonly { readonly text: string; readonly message: Message }[]
@@ -67,7 +67,7 @@ describe('the wire format in docs/internals/protocol.md', () => {
   })
 
   it('is followed by the sample frame in how-a-write-travels.md', () => {
-    const line = /```text\n(\["grapevine".*)\n```/.exec(read('docs/internals/how-a-write-travels.md'))?.[1] ?? ''
+    const line = /```text\n(\["grapevine".*)\n```/.exec(read('docs/concepts/how-a-write-travels.md'))?.[1] ?? ''
     const message = pipe(fromLine(line), chain(jsonCodec().decode))
     expect(message).toMatchObject({ _tag: 'Right', right: { type: 'rumor', deltas: [{ name: 'ada', toVersion: 7 }] } })
   })
@@ -104,7 +104,7 @@ describe('docs/internals/protocol.md', () => {
   it('lists the real default of every gossip setting that it names', () => {
     const { limits, tuning } = defaults
     const settings = { ...limits, ...tuning, ...fixedSettings, ...derivedSettings({}), ...nssocketDefaults }
-    const named = codeSpans(page.slice(0, page.indexOf('## Formats of the features')))
+    const named = codeSpans(page.slice(0, page.indexOf('## Feature formats')))
     const expected = Object.entries(settings).filter(([name]) => named.includes(name))
     // Each row of the table holds two settings.
     const listed = rowsUnder(page, /^setting$/)
