@@ -57,7 +57,9 @@ const simulated = (): Partial<GossipEnvironment> => {
 }
 
 const configIn = async (module: DynamicModule): Promise<unknown> => {
-  const gossip = (await simulation.settle(compile({ imports: [module] }))).get<Gossip>(GossipService)
+  const time = simulation.autoAdvance() // `settle` wouldn't wait for the packages that Nest loads on first use
+  const app = await compile({ imports: [module] }).finally(() => time.unsubscribe())
+  const gossip = app.get<Gossip>(GossipService)
   await simulation.settle(gossip.stop())
   return configOf(gossip)
 }
