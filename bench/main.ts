@@ -81,6 +81,12 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
     needsBuild: true,
     load: () => import('./import/main.js'),
   },
+  jest: {
+    description: "a marble test and a simulated hour, under Jest's default configuration and in plain Node",
+    page: 'docs/reference/benchmarks.md',
+    needsBuild: true,
+    load: () => import('./jest/main.js'),
+  },
   pages: {
     description: 'one server streaming to many browser clients, compared with plain writes and a Socket.IO broadcast',
     page: 'docs/reference/benchmarks.md',
@@ -183,6 +189,9 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
   },
 }
 
+/** The benchmarks that can compare this checkout with a `--baseline`. */
+const comparable = ['scale', 'host', 'shared-map', 'subscribers', 'members', 'import', 'jest', 'pages']
+
 interface Flags extends RunOptions {
   readonly build: boolean
 }
@@ -204,7 +213,7 @@ export const parseFlags = (argv: readonly string[], program = new Command('npm r
     .addOption(
       new Option(
         '--baseline <folder>',
-        'compare with another built checkout, using real processes (Linux) unless combined with --scale, --host, --shared-map, --subscribers, --members, --import or --pages',
+        `compare with another built checkout, using real processes (Linux) unless combined with one of ${comparable.map((name) => `--${name}`).join(', ')}`,
       ).conflicts('write'),
     )
     .option('--nodes <list>', 'the cluster sizes for --scale, --growth and --serf, such as 10,100', (list) =>
@@ -253,10 +262,7 @@ export const main = async (argv: readonly string[]): Promise<void> => {
     console.error('building the package')
     execaSync(process.execPath, ['scripts/build.mjs'])
   }
-  if (
-    baseline !== undefined &&
-    !names.some((name) => ['scale', 'host', 'shared-map', 'subscribers', 'members', 'import', 'pages'].includes(name))
-  ) {
+  if (baseline !== undefined && !names.some((name) => comparable.includes(name))) {
     const { compareWith } = await import('./baseline/main.js')
     await print('baseline', () => compareWith(baseline, options))
   }
