@@ -4,7 +4,7 @@ import { SimulatedCluster, withCluster } from 'grapevine-rx/testing'
 import { distinctUntilChanged, map, of, switchMap, timer } from 'rxjs'
 import { TestScheduler } from 'rxjs/testing'
 
-const seed = Number(process.env.SEED ?? 1)
+const seed = Number(process.env['SEED'] ?? 1)
 const inSeconds = { nodes: ['a', 'b'], columnMs: 1000, seed }
 
 test('a node increments its heartbeat every second', () => {
