@@ -92,6 +92,7 @@ export default defineConfig(
           // Exempt RxJS's usual names for callbacks that return an Observable, and options that accept a value or a stream.
           names: {
             '^(create|factory|handler|project|selector|keys|tls|credentials|seeds|seedSource|hot|cold)$': false,
+            '^(allow|closeServer|headers|lookup|useFactory)$': false,
           },
         },
       ],

@@ -1,10 +1,13 @@
+// Uses or refuses what application callbacks return. This file also runs in browsers, so it must not load Node modules.
 /* eslint-disable rxjs-x/finnish -- a result is usually not a stream */
 import { defer, from, isObservable, noop, type Observable, of, switchMap } from 'rxjs'
-import { isThenable } from './arguments.js'
 import { withSafeTeardown$ } from './safe-teardown.js'
 
 /** What an application callback can return: a value, a promise, an Observable or a promise of an Observable. */
 export type Awaitable<T> = T | Observable<T> | PromiseLike<T | Observable<T>>
+
+export const isThenable = (value: unknown): value is PromiseLike<unknown> =>
+  typeof (value as Partial<PromiseLike<unknown>> | null | undefined)?.then === 'function'
 
 /**
  * Calls `call` on each subscription and emits whatever its result produces. If it throws, the stream errors.
@@ -26,3 +29,19 @@ export const awaited$ = <T>(
   )
 
 const valuesOf$ = <T>(result: T | Observable<T>): Observable<T> => (isObservable(result) ? result : of(result))
+
+/** Calls `call` immediately, and settles when the work that it returns has finished. */
+export const finished = (call: () => unknown): Promise<void> => awaited$(call).forEach(noop)
+
+/**
+ * Returns the result of a callback that we can't wait for, or throws a `TypeError` if it's a promise or an Observable.
+ * Both are truthy and serialize to an object, so they would otherwise pass for an answer.
+ *
+ * @param subject Names the callback in the error message.
+ */
+export const synchronous = <T>(subject: string, result: T, advice = 'return the result directly'): T => {
+  if (!isThenable(result) && !isObservable(result)) return result
+  Promise.resolve(result).catch(noop) // nobody else will handle a rejection, which would crash the process
+  const kind = isThenable(result) ? 'a promise' : 'an Observable'
+  throw new TypeError(`${subject} must be synchronous, but it returned ${kind}; ${advice}`)
+}

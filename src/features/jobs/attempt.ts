@@ -12,6 +12,7 @@ import {
   isObservable,
   map,
   merge,
+  mergeMap,
   NEVER,
   Observable,
   of,
@@ -22,7 +23,7 @@ import {
   tap,
   timer,
 } from 'rxjs'
-import { isThenable } from '../../lib/arguments.js'
+import { isThenable } from '../../lib/awaited.js'
 import { inEmptyContext } from '../../lib/async-context.js'
 import { formatDuration } from '../../lib/pure/clock.js'
 import { perform } from '../../lib/pure/operators.js'
@@ -174,7 +175,12 @@ const endOf$ = (result: unknown, signal: AbortSignal): Observable<never> => {
     const aborted$ = fromEvent(signal, 'abort').pipe(tap(() => signal.throwIfAborted()))
     return result.pipe(ignoreElements(), takeUntil(aborted$))
   }
-  return (isThenable(result) ? from(result) : of(result)).pipe(tap(refuseLazy), ignoreElements())
+  if (!isThenable(result)) return of(result).pipe(tap(refuseLazy), ignoreElements())
+  const follow$ = (value: unknown): Observable<never> => {
+    if (isObservable(value)) signal.throwIfAborted() // don't start more work for an aborted run
+    return endOf$(value, signal)
+  }
+  return from(Promise.resolve(result)).pipe(mergeMap(follow$))
 }
 
 /** Throws if the result is lazy, such as a generator. Otherwise, work that never ran would count as completed. */
@@ -182,11 +188,10 @@ const refuseLazy = (result: unknown): void => {
   const object = Object(result) as { readonly [Symbol.toStringTag]?: string; readonly constructor?: { name: string } }
   const type = object[Symbol.toStringTag] ?? object.constructor?.name ?? ''
   const isEffect = Symbol.for('effect/Effect') in object || '~effect/Effect' in object
-  const isLazy =
-    typeof result === 'function' || isObservable(result) || isEffect || /^(Observable|(Async)?Generator)$/.test(type)
+  const isLazy = typeof result === 'function' || isEffect || /^(Observable|(Async)?Generator)$/.test(type)
   if (!isLazy) return
   throw new TypeError(
-    'the job returned a lazy value that was never started, such as a function, a generator, an Effect, a non-RxJS Observable ' +
-      'or a promise of an Observable; run it inside the job and return a promise that settles when it finishes',
+    'the job returned a lazy value that was never started, such as a function, a generator, an Effect ' +
+      'or a non-RxJS Observable; run it inside the job and return a promise that settles when it finishes',
   )
 }

@@ -88,8 +88,8 @@ export interface LastRun {
 }
 
 /**
- * The function that does a job's work. If it returns a promise or an RxJS Observable, the run lasts until that
- * finishes. Returning any other lazy value, such as a generator or an Effect, fails the run.
+ * The function that does a job's work. If it returns a promise, an RxJS Observable or a promise of one, the run
+ * lasts until that finishes. Returning any other lazy value, such as a generator or an Effect, fails the run.
  */
 export type JobWork = (run: JobRun) => unknown
 

@@ -99,7 +99,7 @@ export class Feed {
     } catch (cause) {
       if (this.#hasReportedFilter) return false
       this.#hasReportedFilter = true
-      const message = `a feed's codec, "select" or "keys" function threw, so the affected entries are hidden: ${stackOf(cause)}`
+      const message = `a feed's codec, "select" or "keys" function failed, so the affected entries are hidden: ${stackOf(cause)}`
       this.#services.namespace.report({ kind: 'handler-failed', message })
       return false
     }

@@ -8,6 +8,7 @@
 import { readFile } from 'node:fs/promises'
 import { setTimeout } from 'node:timers/promises'
 import { createGossip, type GossipOptions } from '../../gossip/index.js'
+import { finished } from '../../lib/awaited.js'
 import { printable } from '../../lib/printable.js'
 import { messageOf } from '../../lib/show.js'
 import { SharedTags, type TagHandler } from './shared-tags.js'
@@ -46,7 +47,7 @@ export const shareTags = async <H extends TagHandler>(handler: H, options: Gossi
   // put them slightly in the future, and it ignores a revalidation until its time has come.
   await setTimeout(2)
   const updateTags: TagHandler['updateTags'] = async (tags, durations) => {
-    await Promise.all([handler.updateTags(tags, durations), sharedTags.publish(tags, durations)])
+    await Promise.all([finished(() => handler.updateTags(tags, durations)), sharedTags.publish(tags, durations)])
   }
   return new Proxy(handler, {
     get: (target, name) => {

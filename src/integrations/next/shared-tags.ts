@@ -3,6 +3,7 @@ import * as t from 'io-ts'
 import { firstValueFrom, race, Subject } from 'rxjs'
 import type { Gossip, Namespace } from '../../gossip/index.js'
 import { Format, versionOf } from '../../gossip/for-features.js'
+import { finished } from '../../lib/awaited.js'
 import { fnv, mixed } from '../../lib/pure/hash.js'
 import { randomId } from '../../lib/random.js'
 import { show } from '../../lib/show.js'
@@ -119,7 +120,7 @@ export class SharedTags {
     await this.#started
     const update = async ({ tags, durations }: TagUpdate): Promise<void> => {
       try {
-        await (durations === undefined ? handler.updateTags(tags) : handler.updateTags(tags, durations))
+        await finished(() => (durations === undefined ? handler.updateTags(tags) : handler.updateTags(tags, durations)))
       } catch (cause) {
         this.warn(`cannot revalidate ${show(tags)}`, cause)
       }

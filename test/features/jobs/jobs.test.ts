@@ -3,7 +3,7 @@ import * as Task from 'fp-ts/lib/Task.js'
 import { ConfigError, LifecycleError } from 'grapevine-rx'
 import { createJobs, type JobStatus, type JobWork, type OnceOptions, type ScheduleOptions } from 'grapevine-rx/jobs'
 import { SimulatedCluster, withCluster } from 'grapevine-rx/testing'
-import { Subject, timer } from 'rxjs'
+import { Observable, Subject, timer } from 'rxjs'
 import { Schedule } from '../../../src/features/jobs/schedule.js'
 import { countPerTurn } from '../../support/turns.js'
 import { JobFleet } from './fleet.js'
@@ -154,7 +154,7 @@ describe("a work function's return value", () => {
     ['a standard Observable', () => standard],
     ['an Effect', () => ({ [Symbol.for('effect/Effect')]: {} })],
     ['an fp-ts Task', () => Task.of(1)],
-    ['an Observable in a promise', () => Promise.resolve(timer(1))],
+    ['a function in a promise', () => Promise.resolve(nothing)],
   ])("fails the run if it's a lazy value that would never be started (%s)", async (_, work) => {
     expect(await failureOf(work)).toMatch(/^JobError: .*returned a lazy value that was never started/)
   })
@@ -165,6 +165,14 @@ describe("a work function's return value", () => {
       expect(await failureOf(() => Promise.resolve(result))).toBeUndefined()
     },
   )
+})
+
+test("an Observable isn't subscribed to if its promise resolves after the run was aborted", async () => {
+  const subscribed = jest.fn()
+  const work: JobWork = ({ signal }) =>
+    new Promise((resolve) => signal.addEventListener('abort', () => resolve(new Observable(subscribed))))
+  expect(await failureOf(work, { timeoutMs: 500 })).toMatch(/took longer than "timeoutMs"/)
+  expect(subscribed).not.toHaveBeenCalled()
 })
 
 test('work that exceeds timeoutMs fails, and its signal is aborted', async () => {

@@ -29,6 +29,9 @@ test.each([
   expect(admit).toHaveBeenCalledWith({ name: 'b', ...expected })
 })
 
+const notSynchronous =
+  ', which failed with TypeError: "admit" must be synchronous, but it returned a promise; return the result directly'
+
 const fail = (): never => {
   throw new Error('no list')
 }
@@ -36,9 +39,9 @@ const fail = (): never => {
 test.each<[string, () => unknown, string]>([
   ['returns false', () => false, ''],
   ['returns a truthy value other than true', () => 'yes', ''],
-  ['resolves to true', async () => true, ', which must return a boolean, not a promise'],
-  ['rejects', async () => fail(), ', which must return a boolean, not a promise'],
-  ['throws', fail, ', which threw Error: no list'],
+  ['resolves to true', async () => true, notSynchronous],
+  ['rejects', async () => fail(), notSynchronous],
+  ['throws', fail, ', which failed with Error: no list'],
 ])('a message is rejected if "admit" %s', (_, admit, hint) => {
   const refusal = { reason: 'admission', expected: 'a node that "admit" accepts', received: 'b' }
   const content = left({ kind: 'not-admitted', detail: `b was rejected by the "admit" option${hint}`, refusal })

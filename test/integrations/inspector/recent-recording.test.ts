@@ -55,7 +55,7 @@ describe("the inspector's recording", () => {
     const recording = new RecentRecording(ada, { keys: 'all', redact: (value) => decodeURI(value as string) })
     const reported = firstValueFrom(ada.diagnostics$)
     write('%')
-    expect((await reported).message).toContain('"record.redact" threw')
+    expect((await reported).message).toContain('"record.redact" failed')
     expect(marblesOf(recording.lines.join(''))).toBe('bob:7000  -')
   })
 

@@ -1,9 +1,9 @@
 import { isIP } from 'node:net'
-import { types } from 'node:util'
 import { isLeft, left } from 'fp-ts/lib/Either.js'
 import { parseAddress } from '../../../lib/pure/address.js'
 import type { WireError } from '../../core/state/messages/codec.js'
 import type { PeerName } from '../../core/state/messages/message.js'
+import { synchronous } from '../../../lib/awaited.js'
 import { canonicalIp } from '../../../lib/hosts.js'
 import { messageOf } from '../../../lib/show.js'
 import type { Received } from '../../network/transport/transport.js'
@@ -46,18 +46,15 @@ export const admissionFault = (
 const maxReceivedLength = 200
 
 /**
- * Calls `admit` and returns the reason for a rejection, if any. Requires exactly `true`, because a promise is truthy
- * and would admit everyone.
+ * Calls `admit` and returns the reason for a rejection, if any. Requires exactly `true`, since untyped code could
+ * return any truthy value.
  */
 const refusalBy = (admit: Admit, sender: Applicant): string | undefined => {
   const refused = `${sender.name} was rejected by the "admit" option`
   try {
-    const answer: unknown = admit(sender)
-    if (!types.isPromise(answer)) return answer === true ? undefined : refused
-    answer.catch(() => undefined) // an unhandled rejection would crash the process
-    return `${refused}, which must return a boolean, not a promise`
+    return synchronous<unknown>('"admit"', admit(sender)) === true ? undefined : refused
   } catch (cause) {
-    return `${refused}, which threw ${messageOf(cause)}`
+    return `${refused}, which failed with ${messageOf(cause)}`
   }
 }
 

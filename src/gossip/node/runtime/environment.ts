@@ -6,6 +6,7 @@ import type { Address } from '../../../lib/pure/address.js'
 import type { PeerName } from '../../core/state/messages/message.js'
 import type { Effect } from '../../core/state/journal.js'
 import { aFunction, anObject, checkValue, hasMethod, type Overrides, type Rule, where } from '../../../lib/arguments.js'
+import { synchronous } from '../../../lib/awaited.js'
 import { ConfigError } from '../../../lib/errors.js'
 import { uniqueRandom } from '../../../lib/random.js'
 import { processScheduler } from '../../../lib/schedulers.js'
@@ -42,11 +43,15 @@ export const completeEnvironment = (given: Overrides<GossipEnvironment>): Gossip
   return {
     transport: given.transport ?? nssocketTransport(),
     scheduler: given.scheduler ?? processScheduler,
-    clock: given.clock ?? (() => ({ monotonicMs: performance.now(), wallMs: Date.now() })),
-    random: given.random ?? uniqueRandom(),
+    clock: checkingResults('"clock"', given.clock) ?? (() => ({ monotonicMs: performance.now(), wallMs: Date.now() })),
+    random: checkingResults('"random"', given.random) ?? uniqueRandom(),
     watch: given.watch ?? (() => undefined),
   }
 }
+
+/** Checks each result, because an extra call up front would change a seeded sequence. */
+const checkingResults = <T>(subject: string, read: (() => T) | undefined): (() => T) | undefined =>
+  read && (() => synchronous(subject, read()))
 
 const withMethods = (...methods: string[]): Rule =>
   where(`an object with the methods ${methods.join(', ')}`, (part) => methods.every((name) => hasMethod(part, name)))
