@@ -45,3 +45,7 @@ export const synchronous = <T>(subject: string, result: T, advice = 'return the 
   const kind = isThenable(result) ? 'a promise' : 'an Observable'
   throw new TypeError(`${subject} must be synchronous, but it returned ${kind}; ${advice}`)
 }
+
+/** Whether this is a function that isn't declared `async`. Unlike `util.types`, the tag also works for a bound method. */
+export const isSynchronous = (test: unknown): boolean =>
+  typeof test === 'function' && Reflect.get(test, Symbol.toStringTag) !== 'AsyncFunction'

@@ -2,7 +2,7 @@
 import { SimulatedCluster, withCluster } from 'grapevine-rx/testing'
 import { defer } from 'rxjs'
 import { problemsOf } from './node.js'
-import { attempt, fail, notSynchronous, type Row, type Rows } from './row.js'
+import { attempt, containing, fail, notSynchronous, type Row, type Rows } from './row.js'
 
 const condition = (wait: (cluster: SimulatedCluster, isMet: () => boolean) => unknown): Row => ({
   treatment: 'refused',
@@ -32,9 +32,13 @@ export const testingRows: Rows = {
     },
     {
       treatment: 'refused',
-      only: ['a promise', 'a promise that rejects'],
-      outcome: notSynchronous('the action "a"'),
-      observe: (later) => runAction(() => later(() => undefined)),
+      only: ['a promise'],
+      outcome: containing('the action "a" must not be async'),
+      observe: (later) => runAction(async () => void (await Promise.resolve(later(() => undefined)))),
+    },
+    {
+      treatment: 'exempt',
+      reason: 'an action such as `() => gossip.leave()` has done its part when it returns its promise',
     },
   ],
   'Links.intercept(interceptor)': {
