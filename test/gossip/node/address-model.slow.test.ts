@@ -141,7 +141,7 @@ test('after a permanent change, each node is reachable or has warned, unless its
   const isReachableOrWarns = fc.asyncProperty(layouts, changes, async (layout, change) => {
     const model = await start(layout)
     await applyChange(model, change)
-    await model.run(6) // 30 s
+    await model.run(7) // one check to notice, then 30 s
     const lost = model.nodes.filter((node) => listed(node.machine).length > 0 && !model.isReachable(node))
     expect(hostsOf(lost.filter(({ hasWarned }) => !hasWarned))).toEqual([])
   })

@@ -31,11 +31,11 @@ afterEach(() => cluster.stop())
  * Starts a node and its seed. Returns a function that changes the machine's addresses and resolves with the host that
  * the node then advertises.
  */
-const startOn = async (addresses: readonly string[], seed = '192.168.1.1') => {
+const startOn = async (addresses: readonly string[], seed = '192.168.1.1', host = '0.0.0.0') => {
   machineHas(addresses, original)
   cluster.network.setDns(seed, ['peer'])
   await cluster.start('peer', { advertise: seed })
-  const node = await cluster.start('node', { host: '0.0.0.0', port: 9001, seeds: [`${seed}:9000`] })
+  const node = await cluster.start('node', { host, port: 9001, seeds: [`${seed}:9000`] })
   node.diagnostics$.subscribe(({ kind, message }) => kind === 'address-unreachable' && warnings.push(message))
   return async (...change: Parameters<typeof machineHas>): Promise<string> => {
     machineHas(...change)
@@ -133,9 +133,9 @@ test('if its seeds are on loopback, a node that loses its address switches to th
 
 test("a node warns if its address has been gone for 30 seconds and it can't choose another", async () => {
   const hostAfter = await startOn([original, bridge])
-  for (let check = 0; check < 5; check++) await hostAfter([bridge])
+  for (let check = 0; check < 6; check++) await hostAfter([bridge]) // it's been missing for 25 s since the first check
   expect(warnings).toEqual([])
-  for (let check = 0; check < 3; check++) await hostAfter([bridge])
+  for (let check = 0; check < 2; check++) await hostAfter([bridge])
   expect(warnings).toEqual([expect.stringContaining(`no longer has the advertised address ${original}`)])
 })
 
@@ -150,4 +150,10 @@ test("a node doesn't warn about its address while the machine has none, or still
 test("a node that loses its IPv4 address doesn't switch to an IPv6 one", async () => {
   const hostAfter = await startOn([original])
   expect(await hostAfter(['fd12::7'], 'fd12::7')).toBe(original)
+})
+
+test('a node warns if it loses its IPv4 address for good, and only has an IPv6 one left', async () => {
+  const hostAfter = await startOn([original], '192.168.1.1', '::')
+  for (let check = 0; check < 7; check++) await hostAfter(['fd12::7'])
+  expect(warnings).toEqual([expect.stringContaining('still has fd12::7')])
 })

@@ -20,7 +20,7 @@ import { type Address, formatAddress } from '../../../lib/pure/address.js'
 import { isLoopback } from '../../../lib/hosts.js'
 import { messageOf } from '../../../lib/show.js'
 import type { Driver } from '../runtime/driver.js'
-import { addressesOf, externalLinks } from './local-address.js'
+import { addressesOf, externalHosts, externalLinks } from './local-address.js'
 import { type AddressFacts, planHost } from './next-host.js'
 import { sourceAddressesFor } from './routes.js'
 
@@ -55,7 +55,8 @@ export const addressMoves$ = (
   const landmarks = [...new Set([...seeds, ...seedIpsAtStart, original])].filter(hasSameVersion)
   let atStart: readonly string[] | undefined
   let lastAvailable: readonly string[] = []
-  let lastFoundMs = scheduler.now()
+  /** When a check first failed to find the advertised address, or `undefined` if the last check found it. */
+  let missingSinceMs: number | undefined
 
   /** Reads the machine's addresses, and updates the history that later checks rely on. */
   const gatherFacts = (): AddressFacts => {
@@ -66,23 +67,22 @@ export const addressMoves$ = (
     const facts = { original, current: host, landmarks, isLocalCluster, links, atStart, lastAvailable }
     if (available.includes(host)) {
       lastAvailable = available
-      lastFoundMs = scheduler.now()
-    }
+      missingSinceMs = undefined
+    } else missingSinceMs ??= scheduler.now()
     return facts
   }
 
-  const warnIfMissing = ({ links }: AddressFacts): void => {
-    if (links.length === 0 || scheduler.now() - lastFoundMs < missingAddressMs) return
+  const warnIfMissing = (): void => {
+    if (missingSinceMs === undefined || scheduler.now() - missingSinceMs < missingAddressMs) return
+    const remaining = externalHosts(bound) // of either IP version
+    if (remaining.length === 0) return
     const message =
-      `this machine no longer has the advertised address ${current().host}, and the node cannot tell whether to use ${addressesOf(links).join(' or ')}; ` +
+      `this machine no longer has the advertised address ${current().host}, and the node cannot choose another (the machine still has ${remaining.join(', ')}); ` +
       'if the address is gone for good, restart the node or set "advertise"'
     report({ kind: 'address-unreachable', message, address: formatAddress(current()) })
   }
 
-  const check$ = defer(() => {
-    const facts = gatherFacts()
-    return bestHost$(facts).pipe(tap((host) => host === undefined && warnIfMissing(facts)))
-  })
+  const check$ = defer(() => bestHost$(gatherFacts())).pipe(tap((host) => host === undefined && warnIfMissing()))
   const reportError$ = (cause: unknown): Observable<never> => {
     report({ kind: 'transport', message: `keeping the current address for now: ${messageOf(cause)}` })
     return EMPTY
