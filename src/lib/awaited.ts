@@ -1,6 +1,6 @@
 // Uses or refuses what application callbacks return. This file also runs in browsers, so it must not load Node modules.
 /* eslint-disable rxjs-x/finnish -- a result is usually not a stream */
-import { defer, from, isObservable, noop, type Observable, of, switchMap } from 'rxjs'
+import { defer, from, isObservable, noop, type Observable, switchMap } from 'rxjs'
 import { withSafeTeardown$ } from './safe-teardown.js'
 
 /** What an application callback can return: a value, a promise, an Observable or a promise of an Observable. */
@@ -28,7 +28,14 @@ export const awaited$ = <T>(
     teardownFailed,
   )
 
-const valuesOf$ = <T>(result: T | Observable<T>): Observable<T> => (isObservable(result) ? result : of(result))
+/**
+ * Like `isObservable`, but rejects the automatic mocks that NestJS tests often use. They have every method, and we'd
+ * wait forever for one to complete. A real Observable's `pipe` returns that Observable if there are no operators.
+ */
+export const isStream = (value: unknown): value is Observable<unknown> => isObservable(value) && value.pipe() === value
+
+// `of` would mistake a result with a `schedule` method for a scheduler.
+const valuesOf$ = <T>(result: T | Observable<T>): Observable<T> => (isStream(result) ? result : from([result]))
 
 /** Calls `call` immediately, and settles when the work that it returns has finished. */
 export const finished = (call: () => unknown): Promise<void> => awaited$(call).forEach(noop)

@@ -175,7 +175,7 @@ const endOf$ = (result: unknown, signal: AbortSignal): Observable<never> => {
     const aborted$ = fromEvent(signal, 'abort').pipe(tap(() => signal.throwIfAborted()))
     return result.pipe(ignoreElements(), takeUntil(aborted$))
   }
-  if (!isThenable(result)) return of(result).pipe(tap(refuseLazy), ignoreElements())
+  if (!isThenable(result)) return from([result]).pipe(tap(refuseLazy), ignoreElements())
   const follow$ = (value: unknown): Observable<never> => {
     if (isObservable(value)) signal.throwIfAborted() // don't start more work for an aborted run
     return endOf$(value, signal)

@@ -1,4 +1,6 @@
 // A callback's result is used or refused, never ignored. The table has a row for every callback in the public API.
+import { createJobs } from 'grapevine-rx/jobs'
+import { SimulatedCluster } from 'grapevine-rx/testing'
 import ts from 'typescript'
 import { exemptRows } from './callbacks/exempt.js'
 import { featureRows } from './callbacks/features.js'
@@ -54,4 +56,20 @@ test("callbacksOf finds functions in parameters, options and aliases, but not th
     'Options.nested.pick',
     'Thing.each(visit)',
   ])
+})
+
+test("an automatic mock, which has every method, isn't mistaken for an Observable that never completes", async () => {
+  const autoMock = (): object => new Proxy({}, { get: (_, name) => (name === 'then' ? undefined : autoMock) })
+  const cluster = new SimulatedCluster()
+  const gossip = cluster.prepare('a')
+  gossip.delayReady('the cache', Promise.resolve(autoMock()))
+  cluster.run('a')
+  await cluster.advanceByAsync(1000)
+  expect(gossip.status).toBe('ready')
+})
+
+test("a job's result isn't mistaken for a scheduler if it has a schedule method", async () => {
+  const cluster = new SimulatedCluster()
+  const jobs = createJobs(cluster.start('a'))
+  await expect(cluster.settle(jobs.once('set up', () => Promise.resolve(jobs)))).resolves.toBeUndefined()
 })

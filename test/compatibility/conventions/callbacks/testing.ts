@@ -34,7 +34,7 @@ export const testingRows: Rows = {
       treatment: 'refused',
       only: ['a promise'],
       outcome: containing('the action "a" must not be async'),
-      observe: (later) => runAction(async () => void (await Promise.resolve(later(() => undefined)))),
+      observe: (later) => runAction(async () => await Promise.resolve<unknown>(later(() => undefined))),
     },
     {
       treatment: 'exempt',
