@@ -19,7 +19,7 @@ interface Slot {
   read(): unknown
 }
 
-const nodeWith = (schema?: Schema): Gossip => new SimulatedCluster().start('a', { options: { schema } }) as Gossip
+const nodeWith = (schema?: Schema): Gossip => new SimulatedCluster().start('a', { options: { schema } })
 
 const slotIn = (store: Pick<Gossip, 'set' | 'get'>, key = 'key'): Slot => ({
   write: (value) => store.set(key, value),

@@ -29,7 +29,8 @@ import { sampled, table } from './table.js'
 /** Returns an iterator's first result, after its node's peer has crashed and the node has published an event. */
 const eventWith = async (options: PubSubOptions): Promise<unknown> => {
   const { cluster, a, b } = twoNodes()
-  const [pubSub] = [createPubSub(a, options), createPubSub(b)]
+  const pubSub = createPubSub(a, options)
+  createPubSub(b)
   const next = pubSub.asyncIterableIterator('price').next().catch(String)
   await cluster.advanceByAsync(2000)
   cluster.crash('b')
@@ -94,8 +95,8 @@ export const adapterTables = [
     failsOn: (given) => eventWith(given('possible-loss')),
     reviver: (given) => {
       const options = given(() => 'revived')
-      // In an object literal, a reviver's `this` is what `JSON.parse` makes it.
-      return eventWith(Object.hasOwn(options, 'reviver') && options.reviver ? { reviver: () => 'revived' } : options)
+      // In an object literal, a reviver gets its `this` from `JSON.parse`, so it has to be bound to use its own.
+      return eventWith(Object.hasOwn(options, 'reviver') ? { reviver: options.reviver?.bind(options) } : options)
     },
   }),
   table<AdapterOptions>(

@@ -47,7 +47,8 @@ export const messagesSamples = { schema: { note: t.number }, maxPayloadBytes: 50
 const callTables = (suffix: string, wrap: (messages: Messages) => Messages): Table[] => {
   const twoSides = async <T>(use: (ofA: Messages, ofB: Messages) => T): Promise<T> => {
     const { cluster, a, b } = twoNodes()
-    const [ofA, ofB] = [wrap(createMessages(a)), createMessages(b)]
+    const ofA = wrap(createMessages(a))
+    const ofB = createMessages(b)
     ofB.answer('headers', (_, { headers }) => ({ ...headers }))
     ofB.answer('never', () => NEVER)
     await cluster.advanceByAsync(2000)
@@ -154,8 +155,9 @@ const rateLimitTable = (
     ['RateLimitOptions'],
     sampled<RateLimitOptions>({ timeoutMs: 3000, tolerance: 1 }, async (options) => {
       const { cluster, a, b } = twoNodes()
-      const [hit] = [create(a, options), create(b, options)]
-      const hitAll = () => Promise.all([...'abcdefgh'].map(hit))
+      const hit = create(a, options)
+      create(b, options)
+      const hitAll = () => Promise.all('a b c d e f g h'.split(' ').map(hit))
       await cluster.advanceByAsync(3000)
       await cluster.settle(hitAll())
       cluster.pause('b')

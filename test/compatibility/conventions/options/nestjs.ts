@@ -1,4 +1,5 @@
 // The options of the NestJS entry points.
+/* eslint-disable @typescript-eslint/no-unsafe-class-instance-assignment -- Nest uses classes as interfaces */
 import 'reflect-metadata'
 import { mock } from 'node:test'
 import { type DynamicModule, Module, type ModuleMetadata, type Type } from '@nestjs/common'
@@ -34,13 +35,15 @@ import type { SharedMap } from 'grapevine-rx/shared-map'
 import type { AdapterOptions } from 'grapevine-rx/socket.io'
 import { SimulatedCluster } from 'grapevine-rx/testing'
 import * as t from 'io-ts'
-import type { Server } from 'socket.io'
-import { readShutdownOptions } from '../../../../src/integrations/nestjs/options.js'
+import { HttpConnections } from '../../../../src/gossip/shutdown/http-connections.js'
+import { KillDeadline } from '../../../../src/gossip/shutdown/kill-deadline.js'
 import { adapterSamples, emissionsOf } from './adapters.js'
 import { burstOf, messagesSamples } from './features.js'
 import { configOf, nodeRows } from './node.js'
 import { responseOf, serverRows, token } from './outputs.js'
 import { type Rows, sampled, table } from './table.js'
+
+const quiet = { logger: false } as const
 
 const compile = (metadata: ModuleMetadata): Promise<TestingModule> => Test.createTestingModule(metadata).compile()
 
@@ -80,7 +83,7 @@ const featureRows = <O extends GossipFeatureOptions>(
     presence: row({ schema: t.number }, (app) => void app.get(PresenceService).track('lobby', 'ada', 'away')),
     shutdown: row({ timeoutMs: -1 }, () => 'valid'),
     waitsForListen: row(true, async (module) => {
-      const app = await module.createNestApplication({ logger: false }).init()
+      const app = await module.createNestApplication(quiet).init()
       return app.get(GossipService).statusDetails.waitsFor
     }),
   } satisfies Record<keyof GossipFeatureOptions, unknown>
@@ -117,6 +120,19 @@ const messagesRows = (
   }
 }
 
+/** Closes an application with a real node, and returns the time that each step was given. */
+const closeWith = async (shutdown: ModuleShutdownOptions): Promise<unknown> => {
+  const module = await compile({ imports: [GossipModule.forRoot({ cluster: 'test', shutdown })] })
+  const app = await module.createNestApplication(quiet).init()
+  const delay = mock.method(KillDeadline.prototype, 'drain')
+  const drain = mock.method(app.get<Gossip>(GossipService), 'drain')
+  const finish = mock.method(HttpConnections.prototype, 'finish$')
+  await app.close()
+  const times = [delay.mock.calls[0]?.arguments[1], drain.mock.calls[1]?.arguments, finish.mock.calls[0]?.arguments]
+  mock.restoreAll()
+  return times
+}
+
 class Config {
   createGossipOptions = (): GossipModuleOptions => ({ cluster: 'from a class', environment: simulated() })
 }
@@ -148,7 +164,7 @@ const microserviceWith = async (options: GossipTransportOptions): Promise<unknow
   }
   const cluster = new SimulatedCluster()
   const module = await compile({ imports: [testing({ autoAdvance: false }, cluster)], controllers: [Orders] })
-  const app = module.createNestApplication({ logger: false })
+  const app = module.createNestApplication(quiet)
   app.connectMicroservice(gossipTransport(options))
   await app.startAllMicroservices()
   await cluster.advanceByAsync(2000)
@@ -202,7 +218,7 @@ export const nestTables = [
   table<ModuleShutdownOptions>(
     'GossipModule.forRoot({ shutdown })',
     ['ModuleShutdownOptions'],
-    sampled<ModuleShutdownOptions>({ delayMs: 9, timeoutMs: 9, eventStreamsMs: 9 }, readShutdownOptions),
+    sampled<ModuleShutdownOptions>({ delayMs: 9, timeoutMs: 9000, eventStreamsMs: 9 }, closeWith),
   ),
   table<Async>('forRootAsync', ['AsyncOptions', 'AsyncClassOptions'], {
     useFactory: (given) => asyncWith(given(useFactory)),
@@ -241,7 +257,7 @@ export const nestTables = [
     sampled<Omit<AdapterOptions, 'name'>>(adapterSamples, (options) =>
       emissionsOf(async (gossip) => {
         const module = await compile({ providers: [{ provide: GossipService, useValue: gossip }] })
-        return new GossipIoAdapter(module.createNestApplication({ logger: false }), options).createIOServer(0) as Server
+        return new GossipIoAdapter(module.createNestApplication(quiet), options).createIOServer(0)
       }),
     ),
   ),

@@ -91,7 +91,7 @@ export const serverRows = (
     return opened
       .then(
         (inspector) => inspector.close(),
-        (error: Error) => error.name,
+        (error: unknown) => (error as Error).name,
       )
       .finally(() => taken.close())
   },

@@ -48,7 +48,7 @@ const define = (options: Options, holder: object, self: object, enumerable: bool
         return (ifSelf(this, value) as (...parameters: unknown[]) => unknown)(...parameters)
       },
     }
-    const { get, method } = members // eslint-disable-line @typescript-eslint/unbound-method -- they move to `holder`
+    const { get, method } = members
     Object.defineProperty(holder, name, isCallback(value) ? { value: method, enumerable } : { get, enumerable })
   }
   return self

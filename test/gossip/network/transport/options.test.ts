@@ -9,8 +9,8 @@ test('a transport option set to undefined falls back to its default', () => {
 })
 
 test('an explicit transport option overrides its default', () => {
-  const random = () => 0
-  expect(completeNssocketOptions({ lingerMs: 1, random })).toEqual({ ...nssocketDefaults, lingerMs: 1, random })
+  const { random, ...others } = completeNssocketOptions({ lingerMs: 1, random: () => 0 })
+  expect({ ...others, random: random() }).toEqual({ ...nssocketDefaults, lingerMs: 1, random: 0 })
 })
 
 describe('nssocketTransport rejects', () => {

@@ -1,10 +1,12 @@
-import { createGossip, nssocketTransport, ValueError } from 'grapevine-rx'
+import { clusterFeed, createGossip, type MapFeedOptions, nssocketTransport, ValueError } from 'grapevine-rx'
 import { Gossiper } from 'grapevine-rx/gossiper'
 import { createJobs } from 'grapevine-rx/jobs'
+import { createPresence } from 'grapevine-rx/presence'
 import { createSharedMap } from 'grapevine-rx/shared-map'
 import { memoryStore, SimulatedCluster } from 'grapevine-rx/testing'
 import { firstValueFrom } from 'rxjs'
 import { reservePorts } from '../../../support/ports.js'
+import { record } from '../../../support/virtual-cluster.js'
 
 const withGetters = <O extends object>(options: O): O => {
   const getters = Object.entries(options).map(([name, value]) => [name, { get: (): unknown => value }] as const)
@@ -97,4 +99,37 @@ test('createJobs reads a getter once, since each read may open a database', () =
   }
   createJobs(new SimulatedCluster().start('a'), new Options())
   expect(openStore).toHaveBeenCalledTimes(1)
+})
+
+test('a Gossiper still reads its options again after stopLegacy', async () => {
+  const options = { port: await reservePorts(), legacy: true, encryptionKeys: ['plain'] }
+  const gossiper = new Gossiper(options)
+  await new Promise((resolve) => gossiper.start(resolve))
+  gossiper.stopLegacy()
+  options.encryptionKeys = ['not a key']
+  await new Promise<void>((resolve) => gossiper.stop(resolve))
+  const error = await new Promise((resolve) => gossiper.start(resolve))
+  await new Promise<void>((resolve) => gossiper.stop(resolve))
+  expect(String(error)).toMatch(/^ConfigError: option "encryptionKeys"/)
+})
+
+test('a getter can return a class whose static methods make it a store', () => {
+  const store = Object.assign(class StaticStore {}, memoryStore()) // eslint-disable-line @typescript-eslint/no-extraneous-class -- only has static members
+  expect(() => createJobs(new SimulatedCluster().start('a'), withGetters({ store }))).not.toThrow()
+})
+
+test("a feed sees changes to its map and presence options, such as a user's demotion", () => {
+  const cluster = new SimulatedCluster()
+  const a = cluster.start('a')
+  const from = createPresence(a)
+  const presence = { from, url: '/?topic=lobby', allow: () => true, select: 'all' as 'all' | (() => string) }
+  const maps: Record<string, MapFeedOptions> = {}
+  const feed$ = clusterFeed(a, { presence, maps })
+  maps['flags'] = { from: createSharedMap(a, 'flags'), keys: 'all' }
+  const messages = record(feed$, (message) => message)
+  presence.select = () => 'hidden'
+  from.track('lobby', 'ada', 'secret')
+  cluster.advanceBy(2000)
+  expect(JSON.stringify(messages).match(/flags|hidden|secret/g)).toEqual(expect.arrayContaining(['flags', 'hidden']))
+  expect(JSON.stringify(messages)).not.toContain('secret')
 })

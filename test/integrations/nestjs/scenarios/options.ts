@@ -1,16 +1,20 @@
 import { logged, moduleOf, quiet } from './support.js'
-import { type DynamicModule, Inject, Injectable, Scope } from '@nestjs/common'
+import { type DynamicModule, Inject, Injectable, type ModuleMetadata, Scope } from '@nestjs/common'
 import { ModuleRef, NestFactory } from '@nestjs/core'
 import { Test } from '@nestjs/testing'
 import {
   GossipModule,
   type GossipModuleOptions,
   GossipService,
+  GossipTestingModule,
   JobsModule,
   MessagesService,
   PresenceService,
   SharedMapModule,
 } from 'grapevine-rx/nestjs'
+import { InspectorModule } from 'grapevine-rx/nestjs/inspector'
+import { GossipClient } from 'grapevine-rx/nestjs/microservices'
+import { SimulatedCluster } from 'grapevine-rx/testing'
 import { noop } from 'rxjs'
 
 const nameFrom = async (...imports: DynamicModule[]): Promise<string> => {
@@ -101,4 +105,22 @@ export const requestScopedOptions = () => {
     useFactory: (cluster: string) => ({ cluster }),
   })
   return nameFrom(node).catch(String)
+}
+
+/** Returns the errors for options that the modules can't use. */
+export const unusableOptions = () => {
+  const errorOf = (node: Partial<GossipModuleOptions>, { imports = [], providers = [] }: ModuleMetadata) => {
+    const all = [
+      GossipTestingModule.forRoot(new SimulatedCluster(), 'app', { ...node, autoAdvance: false }),
+      ...imports,
+    ]
+    return Test.createTestingModule({ imports: all, providers })
+      .compile()
+      .then(() => 'accepted', String)
+  }
+  const wrap = (messages: unknown) => Promise.resolve(messages) as never
+  return Promise.all([
+    errorOf({}, { imports: [InspectorModule.forRootAsync({ useFactory: () => ({ port: 0, maps: ['flags'] }) })] }),
+    errorOf({ messages: { wrap } }, { providers: [GossipClient] }),
+  ])
 }
