@@ -1,6 +1,6 @@
 // Uses or refuses what application callbacks return. This file also runs in browsers, so it must not load Node modules.
 /* eslint-disable rxjs-x/finnish -- a result is usually not a stream */
-import { defer, from, isObservable, noop, type Observable, switchMap } from 'rxjs'
+import { defer, from, isObservable, noop, Observable, switchMap } from 'rxjs'
 import { withSafeTeardown$ } from './safe-teardown.js'
 
 /** What an application callback can return: a value, a promise, an Observable or a promise of an Observable. */
@@ -13,7 +13,7 @@ export const isThenable = (value: unknown): value is PromiseLike<unknown> =>
  * Calls `call` on each subscription and emits whatever its result produces. If it throws, the stream errors.
  *
  * @param teardownFailed Called if the application's Observable throws during teardown. Without it, the error would be
- * thrown at whoever unsubscribes. By default, it's ignored.
+ * thrown at the code that unsubscribes. By default, it's ignored.
  */
 export const awaited$ = <T>(
   call: () => Awaitable<T>,
@@ -30,9 +30,11 @@ export const awaited$ = <T>(
 
 /**
  * Like `isObservable`, but rejects the automatic mocks that NestJS tests often use. They have every method, and we'd
- * wait forever for one to complete. A real Observable's `pipe` returns that Observable if there are no operators.
+ * wait forever for one to complete. To recognize an Observable from another copy of RxJS, we rely on an empty
+ * `pipe` returning the Observable itself.
  */
-export const isStream = (value: unknown): value is Observable<unknown> => isObservable(value) && value.pipe() === value
+export const isStream = (value: unknown): value is Observable<unknown> =>
+  value instanceof Observable || (isObservable(value) && value.pipe() === value)
 
 // `of` would mistake a result with a `schedule` method for a scheduler.
 const valuesOf$ = <T>(result: T | Observable<T>): Observable<T> => (isStream(result) ? result : from([result]))

@@ -9,7 +9,6 @@ import {
   from,
   fromEvent,
   ignoreElements,
-  isObservable,
   map,
   merge,
   mergeMap,
@@ -23,7 +22,7 @@ import {
   tap,
   timer,
 } from 'rxjs'
-import { isThenable } from '../../lib/awaited.js'
+import { isStream, isThenable } from '../../lib/awaited.js'
 import { inEmptyContext } from '../../lib/async-context.js'
 import { formatDuration } from '../../lib/pure/clock.js'
 import { perform } from '../../lib/pure/operators.js'
@@ -171,13 +170,13 @@ const refuseStall$ = ({ name }: JobRun, scheduler: SchedulerLike): Observable<ne
  * have to wait for a promise to settle.
  */
 const endOf$ = (result: unknown, signal: AbortSignal): Observable<never> => {
-  if (isObservable(result)) {
+  if (isStream(result)) {
     const aborted$ = fromEvent(signal, 'abort').pipe(tap(() => signal.throwIfAborted()))
     return result.pipe(ignoreElements(), takeUntil(aborted$))
   }
   if (!isThenable(result)) return from([result]).pipe(tap(refuseLazy), ignoreElements())
   const follow$ = (value: unknown): Observable<never> => {
-    if (isObservable(value)) signal.throwIfAborted() // don't start more work for an aborted run
+    if (isStream(value)) signal.throwIfAborted() // don't start more work for an aborted run
     return endOf$(value, signal)
   }
   return from(Promise.resolve(result)).pipe(mergeMap(follow$))

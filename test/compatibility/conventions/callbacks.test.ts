@@ -58,8 +58,11 @@ test("callbacksOf finds functions in parameters, options and aliases, but not th
   ])
 })
 
-test("an automatic mock, which has every method, isn't mistaken for an Observable that never completes", async () => {
-  const autoMock = (): object => new Proxy({}, { get: (_, name) => (name === 'then' ? undefined : autoMock) })
+/** Creates an object that has every method, as mocking libraries do. */
+const autoMock = (): object =>
+  new Proxy({}, { get: (_, name) => (name === 'then' || typeof name === 'symbol' ? undefined : autoMock) })
+
+test("delayReady doesn't mistake an automatic mock for an Observable that never completes", async () => {
   const cluster = new SimulatedCluster()
   const gossip = cluster.prepare('a')
   gossip.delayReady('the cache', Promise.resolve(autoMock()))
@@ -68,8 +71,11 @@ test("an automatic mock, which has every method, isn't mistaken for an Observabl
   expect(gossip.status).toBe('ready')
 })
 
-test("a job's result isn't mistaken for a scheduler if it has a schedule method", async () => {
+test.each([
+  ['an automatic mock', autoMock],
+  ['an object with a schedule method, like a scheduler', () => ({ schedule: () => undefined })],
+])('a job finishes if it resolves with %s', async (_, result) => {
   const cluster = new SimulatedCluster()
   const jobs = createJobs(cluster.start('a'))
-  await expect(cluster.settle(jobs.once('set up', () => Promise.resolve(jobs)))).resolves.toBeUndefined()
+  await expect(cluster.settle(jobs.once('set up', () => Promise.resolve(result())))).resolves.toBeUndefined()
 })
