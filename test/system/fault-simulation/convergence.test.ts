@@ -1,6 +1,8 @@
+import { MutableReplica } from '../../../src/gossip/core/state/peers/replica.js'
 import { SimulatedCluster } from '../../../src/tools/testing/simulated-cluster.js'
 import { FaultInjector } from './simulation/apply.js'
 import { collectionDelayMs, convergenceBoundMs } from './simulation/bound.js'
+import { GcComparisons } from './simulation/comparisons.js'
 import { smallMessages } from './simulation/families.js'
 import { drawSimulation, runSimulation, type FaultSimulation } from './simulation/index.js'
 import { timeToConverge } from './simulation/run.js'
@@ -24,6 +26,41 @@ test('a large simulation with tiny messages gets extra time for tombstone collec
   const large = { ...quiet, nodes, options: smallMessages(1024) }
   expect([convergenceBoundMs(large), collectionDelayMs(large)]).toEqual([60_000, 120_000])
   expect(collectionDelayMs({ ...large, nodes: quiet.nodes })).toBe(0)
+})
+
+/** Returns a simulation in which every node deletes a key, and collects its tombstone after the faults end. */
+const collecting = (nodes: readonly string[], options: FaultSimulation['options'] = {}): FaultSimulation => ({
+  ...quiet,
+  nodes,
+  zones: {},
+  encode: false,
+  options: { ...options, tombstoneGraceMs: 20_000 },
+  actions: [
+    ...nodes.map((node) => ({ atMs: 3000, kind: 'write' as const, node, keys: ['k'], bytes: 0 })),
+    ...nodes.map((node) => ({ atMs: 4000, kind: 'delete' as const, node, keys: ['k'] })),
+  ],
+  endsMs: 20_000,
+})
+
+// A small version of simulation 610000238: digests are short, and half of the nodes have no room for most writers.
+test('a gc version may miss the convergence bound if no exchange has compared it with a higher one [slow]', () => {
+  const nodes = Array.from({ length: 16 }, (_, i) => `n${i}`)
+  const simulation = {
+    ...collecting(nodes, { fanout: 1, partners: 1, maxDigestBytes: 400 }),
+    own: Object.fromEntries(nodes.slice(8).map((host) => [host, { maxPeers: 6 }])),
+  }
+  expect(runSimulation(simulation).violations).toEqual([])
+  jest.spyOn(GcComparisons.prototype, 'wasCompared').mockReturnValue(true)
+  const { violations } = runSimulation(simulation)
+  jest.restoreAllMocks()
+  expect(violations[0]?.detail).toMatch(/within 60000 ms: n\d+: collects/)
+})
+
+test('a gc version gets no extra time once an exchange has compared it with a higher one [slow]', () => {
+  const stuck = jest.spyOn(MutableReplica.prototype, 'gcVersion', 'get').mockReturnValue(0)
+  const { violations } = runSimulation(collecting(quiet.nodes))
+  stuck.mockRestore()
+  expect(violations[0]?.detail).toMatch(/within 60000 ms: n0: collects n1/)
 })
 
 test.each<[string, (ms: number) => boolean, number | undefined]>([

@@ -60,10 +60,13 @@ export const convergenceBoundMs = (simulation: FaultSimulation): number => {
   return slowdown * tunedBoundMs + forgettingMs + silenceMs + discoveryMs
 }
 
+/** Returns the time within which even a gc version that is allowed to lag must converge. */
+export const collectionBoundMs = (simulation: FaultSimulation): number => 3 * convergenceBoundMs(simulation)
+
 /**
  * Returns how much longer a gc version may take to converge than the values. It only spreads through digests, and
  * applications never see it. If digests list only a tenth of a large cluster, it gets three times the bound in total
  * (simulation 43000188 needs 178 s).
  */
 export const collectionDelayMs = (simulation: FaultSimulation): number =>
-  hasTinyDigests(simulation) ? 2 * convergenceBoundMs(simulation) : 0
+  hasTinyDigests(simulation) ? collectionBoundMs(simulation) - convergenceBoundMs(simulation) : 0

@@ -11,6 +11,9 @@ type Caps = Pick<Settings, 'failedGraceMs' | 'maxPeers' | 'maxKeysPerPeer' | 'ma
 
 export type Scope = 'values' | 'values and tombstones'
 
+/** Returns whether the replica on a host may still have a lower gc version than its owner. */
+export type MayLag = (observer: string, replica: Replica) => boolean
+
 /**
  * Returns the reasons why a cluster hasn't converged, or an empty array if it has. In a converged cluster:
  *
@@ -27,6 +30,7 @@ export const unsettled = (
   capsOn: (host: string) => Caps,
   lastWritten: (host: string) => LastWritten,
   scope: Scope,
+  mayLag: MayLag = () => false,
 ): string[] => {
   const hostOf = new Map<string, string>()
   for (const host of cluster.names) {
@@ -38,7 +42,7 @@ export const unsettled = (
   const unpublished = cluster.names.flatMap((host) => notPublished(cluster, host, lastWritten(host)))
   return unpublished.length > 0
     ? unpublished
-    : cluster.names.flatMap((host) => notKnown(cluster, host, hostOf, capsOn, scope)).slice(0, 10)
+    : cluster.names.flatMap((host) => notKnown(cluster, host, hostOf, capsOn, scope, mayLag)).slice(0, 10)
 }
 
 const notPublished = (cluster: SimulatedCluster, host: string, written: LastWritten): string[] => {
@@ -64,6 +68,7 @@ const notKnown = (
   hostOf: ReadonlyMap<string, string>,
   capsOn: (host: string) => Caps,
   scope: Scope,
+  mayLag: MayLag,
 ): string[] => {
   const { peers } = cluster.node(observer)
   const caps = capsOn(observer)
@@ -75,7 +80,7 @@ const notKnown = (
       const mayRemain = status !== 'alive' && !mustForget(caps)
       if (!mayRemain) found.push(`${observer}: ${name} is ${status} and does not run`)
     } else if (status !== 'alive') found.push(`${observer}: ${name} is ${status} and runs`)
-    else found.push(...notCopied(cluster, observer, host, replica, caps, scope))
+    else found.push(...notCopied(cluster, observer, host, replica, caps, scope, mayLag))
   }
   const { name: self } = cluster.node(observer).own
   const isHeld = cluster.names.some((host) => cluster.node(host).peers.get(self) !== undefined)
@@ -97,6 +102,7 @@ const notCopied = (
   replica: Replica,
   { maxStateBytes, maxKeysPerPeer }: Caps,
   scope: Scope,
+  mayLag: MayLag,
 ): string[] => {
   const { own } = cluster.node(owner)
   const { name, generation, resync, gcVersion, entries } = replica
@@ -105,7 +111,7 @@ const notCopied = (
   if (growthBytes(replica, own) > maxStateBytes - cluster.node(observer).peers.bytes) return []
   const found = mapDifferences(cluster, observer, owner)
   if ((resync ?? replica.old) !== undefined) found.push(`${observer}: copies ${name} again`)
-  if (scope === 'values') return found
+  if (scope === 'values' || (gcVersion < own.gcVersion && mayLag(observer, replica))) return found
   if (own.gcVersion !== gcVersion) found.push(`${observer}: collects ${name} up to ${gcVersion}, not ${own.gcVersion}`)
   else if (own.entries.size !== entries.size) {
     found.push(`${observer}: holds ${entries.size - own.entries.size} tombstones of ${name} too many`)
