@@ -1,4 +1,6 @@
+import { Owner } from '../../../src/features/rate-limit/owner.js'
 import { Replication } from '../../../src/features/rate-limit/replication.js'
+import { Router } from '../../../src/features/rate-limit/router.js'
 import { drawOverloadPlan, drawPlan, faultKinds } from './plan.js'
 import { brokenRules, describeHistory } from './report.js'
 import { runHistory } from './run.js'
@@ -116,6 +118,49 @@ describe("a rate limit's counter that waits for a connection to its new owner", 
       receive.call(this, peer, younger)
     })
     expect(brokenRules(await runHistory(rateLimits, seed))).toContain('no client is refused below its limit')
+  })
+})
+
+describe("hits that are counted locally while a rate limit's owner is replaced", () => {
+  const seed = 610_000_003
+  afterEach(() => void jest.restoreAllMocks())
+
+  test('may undo a reset', async () => {
+    const history = await runHistory(rateLimits, seed)
+    expect(brokenRules(history)).toEqual([])
+    expect(history.counts.get('resets that have overtaken hits delayed by a failover')).toBe(1)
+  })
+
+  test('do not excuse a mutant that ignores resets', async () => {
+    const answer = Reflect.get(Owner.prototype, 'answer')
+    jest.spyOn(Owner.prototype, 'answer').mockImplementation(function (this: Owner, { command, ...update }) {
+      const kind = command.kind === 'reset' ? 'read' : command.kind
+      return answer.call(this, { ...update, command: { ...command, kind } })
+    })
+    const history = await runHistory(rateLimits, seed)
+    expect(brokenRules(history)).toContain('a reset takes effect')
+    // The reset that overtook its hits had nothing to clear, so ignoring that one makes no difference.
+    expect(history.counts.get('resets that have overtaken hits delayed by a failover')).toBe(1)
+  })
+})
+
+describe('a rate-limited process that starts during a partition', () => {
+  const seed = 610_000_014
+  afterEach(() => void jest.restoreAllMocks())
+
+  test('may count locally until it has declared the other side failed', async () => {
+    expect(brokenRules(await runHistory(rateLimits, seed))).toEqual([])
+  })
+
+  test('does not excuse a mutant that keeps counting locally after the owner is replaced', async () => {
+    const isCircuitOpen = Reflect.get(Router.prototype, 'isCircuitOpen')
+    const stuckKeys = new Map<Router, Set<string>>()
+    jest.spyOn(Router.prototype, 'isCircuitOpen').mockImplementation(function (this: Router, key) {
+      const keys = stuckKeys.get(this) ?? new Set()
+      if (isCircuitOpen.call(this, key)) stuckKeys.set(this, keys.add(key))
+      return keys.has(key)
+    })
+    expect(brokenRules(await runHistory(rateLimits, seed))).toContain('no client exceeds the bound')
   })
 })
 

@@ -12,7 +12,12 @@ const delayedHitsMs = 10_000
 const reportIntervalMs = 10_000
 
 /** Checks whether the process reported a `rate-limit-local` diagnostic that covers the request. */
-export const hasWarned = ({ diagnostics }: Process, store: string, sentMs: number, answeredMs: number): boolean =>
+export const hasWarned = (
+  { diagnostics }: Pick<Process, 'diagnostics'>,
+  store: string,
+  sentMs: number,
+  answeredMs: number,
+): boolean =>
   diagnostics.some(
     ({ kind, key, atMs }) =>
       kind === 'rate-limit-local' && key === store && sentMs <= atMs + reportIntervalMs && atMs <= answeredMs,
@@ -88,6 +93,8 @@ interface Reset extends Lockout {
   readonly resolvedMs: number
   /** How long the first hit after the reset took to be answered. */
   hitWaitMs: number
+  /** The count in that answer. */
+  hitsAfterReset?: number
 }
 
 /**
@@ -128,9 +135,9 @@ export class ResetChecker {
     }
     await store.resetKey(locked.user)
     history.trace(process, `has reset ${locked.user}`)
-    const reset = { ...locked, caller: process, resolvedMs: history.nowMs, hitWaitMs: Infinity }
+    const reset: Reset = { ...locked, caller: process, resolvedMs: history.nowMs, hitWaitMs: Infinity }
     this.#resets.push(reset)
-    await store.increment(locked.user)
+    reset.hitsAfterReset = (await store.increment(locked.user)).totalHits
     reset.hitWaitMs = history.nowMs - reset.resolvedMs
   }
 
@@ -162,6 +169,10 @@ export class ResetChecker {
       history.count('hits after a reset that a partition has repeated')
       return
     }
+    if (totalHits === 3 && this.#hasOvertakenFailover(reset)) {
+      history.count('resets that have overtaken hits delayed by a failover')
+      return
+    }
     const excuse = fault && this.#excuseFor(reset, fault)
     if (excuse === undefined) history.violate('a reset takes effect', `${user} has ${totalHits} hits`)
     else history.count(excuse)
@@ -175,6 +186,19 @@ export class ResetChecker {
     const roundTripMs = 2.2 * this.history.plan.latencyMs
     const hasLostAnswer = kind === 'partition' && resolvedMs <= fromMs && fromMs <= resolvedMs + roundTripMs
     return hasLostAnswer && hitWaitMs > transitMs(this.history) && hitWaitMs < this.options.timeoutMs
+  }
+
+  /**
+   * Checks whether a reset took effect before another process reported the hits that it counted during a failover. A
+   * process that declares an owner failed in mid-request warns, and then counts locally until the next owner answers.
+   */
+  #hasOvertakenFailover({ caller, countedAloneBy = caller, firstHitMs, hitsAfterReset }: Reset): boolean {
+    if (countedAloneBy === caller || hitsAfterReset !== 1) return false
+    const { diagnostics, membership } = countedAloneBy
+    const killed = this.history.processes.filter(({ wasKilled }) => wasKilled).map(({ name }) => name)
+    const failures = membership.filter(({ kind, peer }) => kind === 'failed' && killed.includes(peer))
+    const atFailures = diagnostics.filter(({ atMs }) => failures.some((failure) => failure.atMs === atMs))
+    return hasWarned({ diagnostics: atFailures }, 'logins', firstHitMs, firstHitMs)
   }
 
   /** Returns the reason, if any, why the guide allows earlier hits to survive a reset during this fault. */

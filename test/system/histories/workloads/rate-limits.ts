@@ -28,6 +28,8 @@ const bothSides = 'both sides'
 interface Burst {
   readonly process: Process
   readonly wasIsolated: boolean
+  /** Whether the process started during a partition and still listed a peer on the other side as alive. */
+  readonly wasDetecting: boolean
   readonly size: number
   readonly allowed: number
   readonly sentMs: number
@@ -108,14 +110,28 @@ class RateLimitRun implements Run {
     const { history } = this
     const sentMs = history.nowMs
     const wasIsolated = process === this.#isolated
+    const wasDetecting = this.#isDetectingPartition(process)
     const answers = await Promise.all(Array.from({ length: size }, () => this.#limiters.get(process)!(client)))
     const allowed = answers.filter(({ isAllowed }) => isAllowed).length
-    const burst = { process, wasIsolated, size, allowed, sentMs, answeredMs: history.nowMs }
+    const burst = { process, wasIsolated, wasDetecting, size, allowed, sentMs, answeredMs: history.nowMs }
     // The simulator still runs a killed process's timers, but a real client would never get these answers.
     if (process.wasKilled) return burst
     this.#burstsByClient.set(client, [...(this.#burstsByClient.get(client) ?? []), burst])
     history.trace(process, `allows ${allowed} of ${size} requests of ${client} after ${history.nowMs - sentMs} ms`)
     return burst
+  }
+
+  /**
+   * Checks whether a process that started during the partition has yet to detect it. It can learn about an unreachable
+   * peer from its own side, and only starts waiting for that peer then.
+   */
+  #isDetectingPartition(process: Process): boolean {
+    const { fault, processes } = this.history
+    if (fault?.kind !== 'partition' || process.startMs <= fault.fromMs) return false
+    const isCutOff = ({ host }: Process): boolean => fault.victims.some((victim) => victim.host === host)
+    return processes.some(
+      (other) => isCutOff(other) !== isCutOff(process) && process.gossip.members.get(other.name)?.status === 'alive',
+    )
   }
 
   async #isolate(process: Process): Promise<void> {
@@ -243,7 +259,7 @@ class RateLimitRun implements Run {
     const detectedMs = fromMs + detectWithinMs + transitMs(history) + this.#timeoutMs
     const endMs = untilMs === fromMs ? detectedMs : untilMs + mergeWithinMs
     if (answeredMs + transitMs(history) < fromMs || sentMs > endMs) return undefined
-    const isSettled = kind === 'partition' && sentMs > detectedMs && answeredMs < untilMs
+    const isSettled = kind === 'partition' && sentMs > detectedMs && answeredMs < untilMs && !burst.wasDetecting
     if (!isSettled && hasWarned(process, 'api', sentMs, answeredMs)) {
       if (this.#hasTimedOut(burst)) return `the lost hits of ${process.id}`
       // A process decides locally either immediately, or when there's no time left for another attempt.
