@@ -144,8 +144,22 @@ describe('with two Next.js builds running during a deploy', () => {
   })
 })
 
+/**
+ * Waits until both running instances list only each other as alive. If a peer fails while a new instance is starting,
+ * that instance deliberately expires every page, because it may have missed some revalidations.
+ */
+const untilOthersAreGone = async (): Promise<void> => {
+  for (const { gossipPort } of Object.values(running)) {
+    const observer = createGossip({ cluster: 'shop', observer: true, seeds: `127.0.0.1:${gossipPort}` })
+    await observer.start()
+    await until(() => [...observer.members.values()].filter(({ status }) => status === 'alive').length === 2)
+    await observer.stop()
+  }
+}
+
 describe('after a rolling deploy replaces the earlier instances', () => {
   beforeAll(() => seed.stop())
+  beforeEach(untilOthersAreGone)
 
   test.each(variants)(
     'a new instance of the %s build re-renders the revalidated page, but not the untouched one',
