@@ -1,3 +1,4 @@
+import { Cluster } from '../../../src/features/rate-limit/cluster.js'
 import { Owner } from '../../../src/features/rate-limit/owner.js'
 import { Replication } from '../../../src/features/rate-limit/replication.js'
 import { Router } from '../../../src/features/rate-limit/router.js'
@@ -141,6 +142,25 @@ describe("hits that are counted locally while a rate limit's owner is replaced",
     expect(brokenRules(history)).toContain('a reset takes effect')
     // The reset that overtook its hits had nothing to clear, so ignoring that one makes no difference.
     expect(history.counts.get('resets that have overtaken hits delayed by a failover')).toBe(1)
+  })
+})
+
+describe('a rate limit reset that its slow owner has not confirmed', () => {
+  const seed = 610_000_046
+  afterEach(() => void jest.restoreAllMocks())
+
+  test('may erase the next hit', async () => {
+    const history = await runHistory(rateLimits, seed)
+    expect(brokenRules(history)).toEqual([])
+    expect(history.counts.get('hits that a pending reset has erased')).toBe(1)
+  })
+
+  test('does not excuse a mutant that erases the hit without a warning', async () => {
+    jest.spyOn(Cluster.prototype, 'warn').mockImplementation()
+    const { violations } = await runHistory(rateLimits, seed)
+    expect(violations).toContainEqual(
+      expect.objectContaining({ rule: 'a hit after a reset counts', detail: 'user-21' }),
+    )
   })
 })
 

@@ -98,6 +98,13 @@ interface Reset extends Lockout {
 }
 
 /**
+ * Checks whether the caller may still have been retrying a reset when the next hit came. If so, it had warned about the
+ * owner, and it counted that hit locally without waiting.
+ */
+const mayBePending = ({ caller, resolvedMs, hitWaitMs }: Reset): boolean =>
+  hitWaitMs === 0 && hasWarned(caller, 'logins', resolvedMs, resolvedMs)
+
+/**
  * Checks that resets take effect. Each user is locked out, is reset by an arbitrary process, and then tries once more.
  */
 export class ResetChecker {
@@ -162,6 +169,7 @@ export class ResetChecker {
         ({ kind, victims, untilMs }) => kind === 'partition' && victims.length > 1 && firstHitMs < untilMs,
       )
       if (fault !== undefined || mayLoseBoth) history.count('hits after a reset that a fault has lost')
+      else if (mayBePending(reset)) history.count('hits that a pending reset has erased')
       else history.violate('a hit after a reset counts', user)
       return
     }
