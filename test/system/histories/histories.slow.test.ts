@@ -2,6 +2,7 @@ import { Cluster } from '../../../src/features/rate-limit/cluster.js'
 import { Owner } from '../../../src/features/rate-limit/owner.js'
 import { Replication } from '../../../src/features/rate-limit/replication.js'
 import { Router } from '../../../src/features/rate-limit/router.js'
+import type { History } from './history.js'
 import { drawOverloadPlan, drawPlan, faultKinds } from './plan.js'
 import { brokenRules, describeHistory } from './report.js'
 import { runHistory } from './run.js'
@@ -181,6 +182,18 @@ describe('a rate-limited process that starts during a partition', () => {
       return keys.has(key)
     })
     expect(brokenRules(await runHistory(rateLimits, seed))).toContain('no client exceeds the bound')
+  })
+
+  // In seed 64, the partition heals at 43 s, n5 starts at 48 s, and n3 is isolated from 76 to 93 s.
+  test('does not excuse a mutant that starts after the partition, and counts locally during a later fault', async () => {
+    let history: History
+    const isCircuitOpen = Reflect.get(Router.prototype, 'isCircuitOpen')
+    jest.spyOn(Router.prototype, 'isCircuitOpen').mockImplementation(function (this: Router, key) {
+      const { name } = (Reflect.get(this, 'cluster') as Cluster).gossip
+      return (name === 'n5:7000' && 77_000 <= history.nowMs && history.nowMs < 93_000) || isCircuitOpen.call(this, key)
+    })
+    const begin: Workload['begin'] = (begun) => rateLimits.begin((history = begun))
+    expect(brokenRules(await runHistory({ ...rateLimits, begin }, 64))).toContain('no client exceeds the bound')
   })
 })
 

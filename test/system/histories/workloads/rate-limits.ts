@@ -15,6 +15,8 @@ const limit = 12
 const windowMs = 365 * 86_400_000
 const newClientEveryMs = 1000
 const detectWithinMs = 10_000
+/** A node that joins just before a failure is declared can report it late (see docs/reference/exceptions.md). */
+const newcomerDetectsWithinMs = 2 * detectWithinMs
 const mergeWithinMs = 20_000
 
 const sides = ['the side of the victims', 'the other side'] as const
@@ -126,8 +128,9 @@ class RateLimitRun implements Run {
    * peer from its own side, and only starts waiting for that peer then.
    */
   #isDetectingPartition(process: Process): boolean {
-    const { fault, processes } = this.history
+    const { fault, processes, nowMs } = this.history
     if (fault?.kind !== 'partition' || process.startMs <= fault.fromMs) return false
+    if (nowMs >= Math.min(fault.untilMs, process.startMs + newcomerDetectsWithinMs)) return false
     const isCutOff = ({ host }: Process): boolean => fault.victims.some((victim) => victim.host === host)
     return processes.some(
       (other) => isCutOff(other) !== isCutOff(process) && process.gossip.members.get(other.name)?.status === 'alive',
