@@ -192,7 +192,10 @@ describe('a rate-limited process that starts during a partition', () => {
       const { name } = (Reflect.get(this, 'cluster') as Cluster).gossip
       return (name === 'n5:7000' && 77_000 <= history.nowMs && history.nowMs < 93_000) || isCircuitOpen.call(this, key)
     })
-    const begin: Workload['begin'] = (begun) => rateLimits.begin((history = begun))
+    const begin: Workload['begin'] = (begun) => {
+      history = begun
+      return rateLimits.begin(begun)
+    }
     expect(brokenRules(await runHistory({ ...rateLimits, begin }, 64))).toContain('no client exceeds the bound')
   })
 })

@@ -98,8 +98,8 @@ interface Reset extends Lockout {
 }
 
 /**
- * Checks whether the caller may still have been retrying a reset when the next hit came. If so, it had warned about the
- * owner, and it counted that hit locally without waiting.
+ * Checks whether the caller may still have been retrying a reset when the next hit came. If so, it had recently
+ * reported `rate-limit-local`, and it counted that hit without waiting.
  */
 const mayBePending = ({ caller, resolvedMs, hitWaitMs }: Reset): boolean =>
   hitWaitMs === 0 && hasWarned(caller, 'logins', resolvedMs, resolvedMs)
