@@ -50,6 +50,10 @@ export const createHandler = (gossip: Gossip): RequestListener => {
   const limit = createRateLimitStore(gossip, 'api')
   limit.init({ windowMs: 60_000 })
   printEachLocalCount(gossip)
+  void gossip.joined().then(
+    () => console.log(`address ${gossip.address.host}`),
+    () => undefined,
+  )
   // A node can only have one set of jobs, so the machine events run the job with the store and all other events run it
   // without.
   const jobs = createJobs(gossip, { store: process.env['JOB_STORE'] === undefined ? undefined : store })

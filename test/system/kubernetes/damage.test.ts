@@ -1,5 +1,6 @@
 // The Kubernetes chaos test has no control run, so these tests show that its checks can fail.
-import { exceededLimits, isNearWarning, isRepeatOfLostRun, missingKeys } from './damage.js'
+import { exceededLimits, isAboutDepartedSeed, isNearWarning, isRepeatOfLostRun, missingKeys } from './damage.js'
+import type { Line } from './logs.js'
 import type { Request } from './users.js'
 
 test('missingKeys reports a confirmed save that is missing from one copy, and ignores failed saves', () => {
@@ -21,6 +22,23 @@ test.each([
 ])('isRepeatOfLostRun %s %s', (result, _title, attempts) => {
   const starts = Object.entries<number>(attempts).map(([pod, attempt]) => ({ pod, attempt }))
   expect(isRepeatOfLostRun({ second: 0, starts }, ['lost'])).toBe(result === 'excuses')
+})
+
+const warning = 'new: grapevine-rx warning (unreachable): the seed 10.0.0.1:7820 does not answer (no answer in 2000 ms)'
+
+test.each([
+  ['excuses', 'has left', ['old: address 10.0.0.1', 'ada: old left', warning]],
+  ['rejects', 'is running', ['old: address 10.0.0.1', 'ada: bob left', warning]],
+  ['rejects', 'has failed', ['old: address 10.0.0.1', 'ada: old failed', warning]],
+  ['rejects', 'only leaves later', ['old: address 10.0.0.1', warning, 'ada: old left']],
+  ['rejects', 'reuses the address', ['old: address 10.0.0.1', 'ada: old left', 'bob: address 10.0.0.1', warning]],
+  ['rejects', 'is unknown', ['old: address 10.0.0.10', 'ada: old left', warning]],
+])('isAboutDepartedSeed %s a warning about a pod that %s', (result, _title, printed) => {
+  const lines = printed.map((line, atMs) => {
+    const [, pod, text] = /(\w+): (.*)/.exec(line)!
+    return { pod, text, atMs } as Line
+  })
+  expect(isAboutDepartedSeed(lines[printed.indexOf(warning)]!, lines)).toBe(result === 'excuses')
 })
 
 /** Returns `count` hits on one key, each taking 50 ms. They all passed the rate limit, since each got a count of 1. */

@@ -41,6 +41,18 @@ const afterWarningMs = 10_000
 export const isNearWarning = ({ startMs, endMs }: Request, warnings: readonly Pick<Line, 'atMs'>[]): boolean =>
   warnings.some(({ atMs }) => endMs >= atMs - beforeWarningMs && startMs <= atMs + afterWarningMs)
 
+/**
+ * Returns whether a line warns about an unresponsive seed whose pod had already left. If rollouts follow each other
+ * quickly, a cached DNS answer can list only such pods, and a new pod then has to wait for that answer to expire.
+ */
+export const isAboutDepartedSeed = (warning: Line, lines: readonly Line[]): boolean => {
+  const host = /\(unreachable\): the seed (\S+):\d+ does not answer/.exec(warning.text)?.[1]
+  if (host === undefined) return false
+  const earlier = lines.filter(({ atMs }) => atMs <= warning.atMs)
+  const seed = earlier.findLast(({ text }) => text === `address ${host}`)
+  return seed !== undefined && earlier.some(({ text }) => text === `${seed.pod} left`)
+}
+
 /** The job's run for one second of the event. */
 export interface Run {
   readonly second: number

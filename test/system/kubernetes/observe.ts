@@ -9,6 +9,7 @@ import {
   type Copies,
   exceededLimits,
   hasSucceeded,
+  isAboutDepartedSeed,
   isNearWarning,
   isRepeatOfLostRun,
   missingKeys,
@@ -106,8 +107,12 @@ export const observe = async (event: KubernetesEvent, logs: Logs): Promise<Outco
       .map(({ second, starts }) => `the job of second ${second} started as ${JSON.stringify(starts)}`),
   )
   if (!isFault) {
-    const warnings = warningsSince(logs(), startMs)
-    const localCounts = logs().filter(({ text }) => text === 'rate-limit-local')
+    const lines = logs()
+    const warnings = warningsSince(
+      lines.filter((line) => !isAboutDepartedSeed(line, lines)),
+      startMs,
+    )
+    const localCounts = lines.filter(({ text }) => text === 'rate-limit-local')
     problems.push(
       ...exceededLimits(requests.filter((request) => !isNearWarning(request, localCounts))),
       ...warnings.filter((warning) => !expectedWarnings.some((pattern) => pattern.test(warning))),
