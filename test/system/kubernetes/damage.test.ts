@@ -32,11 +32,13 @@ test.each([
   ['rejects', 'has failed', ['old: address 10.0.0.1', 'ada: old failed', warning]],
   ['rejects', 'only leaves later', ['old: address 10.0.0.1', warning, 'ada: old left']],
   ['rejects', 'reuses the address', ['old: address 10.0.0.1', 'ada: old left', 'bob: address 10.0.0.1', warning]],
+  ['rejects', 'reuses the name', ['old: address 10.0.0.9', 'ada: old left', 'old: address 10.0.0.1', warning]],
+  ['rejects', 'left over a minute ago', ['old: address 10.0.0.1', 'ada: old left', 'ada: job', 'ada: job', warning]],
   ['rejects', 'is unknown', ['old: address 10.0.0.10', 'ada: old left', warning]],
 ])('isAboutDepartedSeed %s a warning about a pod that %s', (result, _title, printed) => {
-  const lines = printed.map((line, atMs) => {
+  const lines = printed.map((line, index) => {
     const [, pod, text] = /(\w+): (.*)/.exec(line)!
-    return { pod, text, atMs } as Line
+    return { pod, text, atMs: index * 25_000 } as Line
   })
   expect(isAboutDepartedSeed(lines[printed.indexOf(warning)]!, lines)).toBe(result === 'excuses')
 })

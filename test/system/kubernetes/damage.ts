@@ -41,8 +41,11 @@ const afterWarningMs = 10_000
 export const isNearWarning = ({ startMs, endMs }: Request, warnings: readonly Pick<Line, 'atMs'>[]): boolean =>
   warnings.some(({ atMs }) => endMs >= atMs - beforeWarningMs && startMs <= atMs + afterWarningMs)
 
+/** How long a pod may keep trying a seed that has left: the 30 s DNS cache, plus time to exit and to time out. */
+const staleSeedMs = 60_000
+
 /**
- * Returns whether a line warns about an unresponsive seed whose pod had already left. If rollouts follow each other
+ * Returns whether a line warns about an unresponsive seed whose pod had recently left. If rollouts follow each other
  * quickly, a cached DNS answer can list only such pods, and a new pod then has to wait for that answer to expire.
  */
 export const isAboutDepartedSeed = (warning: Line, lines: readonly Line[]): boolean => {
@@ -50,7 +53,8 @@ export const isAboutDepartedSeed = (warning: Line, lines: readonly Line[]): bool
   if (host === undefined) return false
   const earlier = lines.filter(({ atMs }) => atMs <= warning.atMs)
   const seed = earlier.findLast(({ text }) => text === `address ${host}`)
-  return seed !== undefined && earlier.some(({ text }) => text === `${seed.pod} left`)
+  const left = seed && earlier.find(({ atMs, text }) => atMs > seed.atMs && text === `${seed.pod} left`)
+  return left !== undefined && warning.atMs - left.atMs <= staleSeedMs
 }
 
 /** The job's run for one second of the event. */
