@@ -248,6 +248,7 @@ export const unlistedNodeRows: Rows = {
   },
   'the work passed to delayLeave': {
     treatment: 'awaited',
+    only: ['a promise', 'an Observable'],
     outcome: [containing('"upload" failed: Error: boom')],
     observe: async (later) => {
       const cluster = new SimulatedCluster()
