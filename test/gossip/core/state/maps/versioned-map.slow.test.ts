@@ -47,6 +47,15 @@ describe('VersionedMap', () => {
     expect(since(map, 3)).toEqual([4, 5])
   })
 
+  it('selects entries by key, including tombstones', () => {
+    const map = new VersionedMap()
+    for (const [i, key] of ['a', 'x', 'b', 'b', 'y'].entries()) map.put(entry(i + 1, key))
+    map.put(entry(6, 'c', 'deleted'))
+    map.put(entry(7, 'z', 'set', 100))
+    const versions = (after: number) => [...map.since(after, (key) => key < 'x')].map(({ version }) => version)
+    expect([versions(0), versions(1), versions(6)]).toEqual([[1, 4, 6], [4, 6], []])
+  })
+
   it('replaces an entry in place', () => {
     const map = new VersionedMap()
     const held = entry(2, 'b', 'set', 50)
