@@ -1,0 +1,183 @@
+import { isPlatformBrowser } from '@angular/common'
+import {
+  computed,
+  DestroyRef,
+  effect,
+  ErrorHandler,
+  inject,
+  InjectionToken,
+  Injector,
+  NgZone,
+  PLATFORM_ID,
+  runInInjectionContext,
+  signal,
+  untracked,
+} from '@angular/core'
+import {
+  BehaviorSubject,
+  distinctUntilChanged,
+  finalize,
+  map,
+  type Observable,
+  of,
+  Subject,
+  type Subscription,
+  switchMap,
+} from 'rxjs'
+import { type ClusterFeedMessage, keepAliveMs, topicParameter } from '../../gossip/feed/message.js'
+import type { MembershipEvent } from '../../gossip/core/state/events.js'
+import { type ConnectionState, serverSentEvents$ } from './server-sent-events.js'
+import { checkUrl, type GossipFeedOptions, type GossipFeedStream, hasOwnFeed } from './feed-options.js'
+import { FeedReader } from './feed-reader.js'
+import { decoderOf } from './feed-schema.js'
+import { applyMessage, emptyState, type FeedState, versionError } from './feed-state.js'
+import { IS_PAGE_ACTIVE } from './page-activity.js'
+
+export const CONNECTION = new InjectionToken<Connection>('the feed connection from provideGossip()')
+
+/** The connection is considered dead after two missed keep-alives, plus a margin. */
+const silenceMs = 2.5 * keepAliveMs
+const maxEvents = 100
+
+/** Holds the feed connection and the data received. Reconnects when the requested topics change. */
+export class Connection {
+  readonly state = signal<ConnectionState>('connecting')
+  readonly data = signal(emptyState)
+  readonly data$: Observable<FeedState>
+  readonly events = signal<readonly MembershipEvent[]>([])
+  readonly #eventSubject = new Subject<MembershipEvent>()
+  readonly events$ = this.#eventSubject.asObservable()
+  /** One entry per active request, so a topic may appear more than once. */
+  readonly #requests = signal<readonly { readonly topic: string }[]>([])
+  /** Error messages already reported to the `ErrorHandler` since the feed last worked. */
+  readonly #reported = new Set<string>()
+  /**
+   * The data we had when the credentials changed. It may belong to another user, so it's cleared if a connection
+   * attempt fails. Clearing it right away would make the page flicker on every token refresh.
+   */
+  #dataOfLastLogin: FeedState | undefined
+  readonly #reader: FeedReader
+  readonly #zone = inject(NgZone)
+  readonly #errors = inject(ErrorHandler)
+
+  constructor(readonly options: GossipFeedOptions | GossipFeedStream) {
+    const decode = options.schema && decoderOf(options.schema, (error) => this.#errors.handleError(error))
+    this.#reader = new FeedReader(decode)
+    this.data$ = this.#reader.state$
+    inject(DestroyRef).onDestroy(() => {
+      this.#reader.close()
+      this.#eventSubject.complete()
+    })
+    this.data$.subscribe((data) => this.data.set(data))
+    if (hasOwnFeed(options)) this.#follow(options)
+    else if (isPlatformBrowser(inject(PLATFORM_ID))) this.#connect(options)
+    else {
+      // There is no data during server-side rendering. Angular waits for every resource and resolver before it sends
+      // the page, and those may be waiting on our streams, so all streams must complete.
+      this.data$ = of(applyMessage(emptyState, { kind: 'all' }, Date.now()))
+      this.#eventSubject.complete()
+    }
+  }
+
+  /** Asks for a presence topic until the returned function is called. */
+  requestTopic(topic: string): () => void {
+    const request = { topic }
+    this.#requests.update((requests) => [...requests, request])
+    return () => this.#requests.update((requests) => requests.filter((other) => other !== request))
+  }
+
+  #follow({ feed$ }: GossipFeedStream): void {
+    const subscription = this.#read(
+      feed$.pipe(
+        map((message) => JSON.parse(JSON.stringify(message)) as ClusterFeedMessage),
+        finalize(() => this.state.set('lost')),
+      ),
+    )
+    inject(DestroyRef).onDestroy(() => subscription.unsubscribe())
+  }
+
+  #connect(given: GossipFeedOptions): void {
+    const { url, withCredentials } = given
+    const headers = given.headers?.bind(given) ?? (() => ({}))
+    checkUrl(url)
+    const injector = inject(Injector)
+    const fullUrl = computed(() => withTopics(url, new Set(this.#requests().map(({ topic }) => topic))))
+    const options = {
+      headers: () => runInInjectionContext(injector, headers),
+      withCredentials,
+      isActive$: inject(IS_PAGE_ACTIVE),
+      silenceMs,
+      checkFirst: checkVersion,
+      onEnd: (state: ConnectionState) => this.#zone.run(() => this.#end(state)),
+      onLastingError: (error: Error) => this.#reportOnce(error),
+    }
+    const urls = new BehaviorSubject(untracked(fullUrl))
+    effect(() => {
+      const current = fullUrl()
+      untracked(() => this.#zone.runOutsideAngular(() => urls.next(current)))
+    })
+    const messages$ = urls.pipe(
+      distinctUntilChanged(),
+      switchMap((current) => serverSentEvents$<ClusterFeedMessage>(current, options)),
+    )
+    // The first connection attempt calls `headers` inside this effect. The effect therefore tracks any signals that
+    // `headers` reads, and runs again when they change.
+    effect((onCleanup) => {
+      this.#dataOfLastLogin = untracked(this.data)
+      const subscription = this.#read(messages$)
+      onCleanup(() => subscription.unsubscribe())
+    })
+  }
+
+  /**
+   * Subscribes outside Angular's zone. Otherwise, the request and timers would keep the app from becoming stable,
+   * blocking hydration.
+   */
+  #read(messages$: Observable<ClusterFeedMessage>): Subscription {
+    return this.#zone.runOutsideAngular(() =>
+      messages$.subscribe({
+        next: (message) => this.#zone.run(() => this.#receive(message)),
+        error: (error: unknown) => this.#errors.handleError(error),
+      }),
+    )
+  }
+
+  #receive(message: ClusterFeedMessage): void {
+    // Don't report `open` while still showing old data: keep-alives and partial snapshots may arrive first.
+    if (message.hasMore !== true) this.state.set('open')
+    this.#reported.clear()
+    this.#reader.receive(message, Date.now())
+    const { events } = message
+    if (events === undefined) return
+    this.events.update((past) => Object.freeze([...past, ...events].slice(-maxEvents)))
+    for (const event of events) this.#eventSubject.next(event)
+  }
+
+  #reportOnce(error: Error): void {
+    if (this.#reported.has(error.message)) return
+    this.#reported.add(error.message)
+    this.#errors.handleError(error)
+  }
+
+  #end(state: ConnectionState): void {
+    this.state.set(state)
+    if (state !== 'denied' && untracked(this.data) !== this.#dataOfLastLogin) return
+    this.#reader.clear()
+    this.events.set([])
+  }
+}
+
+/**
+ * Throws on a version mismatch. The client keeps its data and retries, since another server may still be compatible
+ * during a deploy.
+ */
+const checkVersion = (message: ClusterFeedMessage): void => {
+  const error = versionError(message)
+  if (error !== undefined) throw error
+}
+
+const withTopics = (url: string, topics: ReadonlySet<string>): string => {
+  if (topics.size === 0) return url
+  const query = new URLSearchParams([...topics].sort().map((topic): [string, string] => [topicParameter, topic]))
+  return `${url}${url.includes('?') ? '&' : '?'}${query.toString()}`
+}

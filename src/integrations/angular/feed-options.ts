@@ -1,0 +1,56 @@
+import type { Observable } from 'rxjs'
+import type { ClusterFeedMessage } from '../../gossip/feed/message.js'
+import type { Awaitable } from '../../lib/awaited.js'
+import { ConfigError } from '../../lib/errors.js'
+import { bareValidatorMessage, isCodec, type Schema } from '../../lib/schema.js'
+
+/** Where to find the cluster feed, and how the browser authenticates. */
+export interface GossipFeedOptions {
+  /** The URL that serves a `clusterFeed` as server-sent events. Can be absolute or relative to the page. */
+  readonly url: string
+  /**
+   * Returns the headers for each connection attempt. Runs in an injection context. If it returns an Observable, only
+   * the first value counts, and later ones don't cause a reconnect.
+   *
+   * If the function reads a signal before its first `await`, the client reconnects whenever that signal changes, such
+   * as on login or logout. If that reconnect fails, the client clears its data. If the function throws, the error is
+   * reported to the `ErrorHandler` once and the client keeps retrying.
+   *
+   * @example () => ({ authorization: `Bearer ${inject(Session).token()}` })
+   */
+  readonly headers?: (() => Awaitable<Record<string, string>>) | undefined
+  /** Whether to send cookies with cross-origin requests. Default `false`. Same-origin requests always include them. */
+  readonly withCredentials?: boolean | undefined
+  /**
+   * The node's schema, whose io-ts codecs decode member values. Invalid values are hidden, and each codec's first error
+   * is reported to the `ErrorHandler`. Output from Standard Schema validators arrives as JSON and isn't validated
+   * again.
+   */
+  readonly schema?: Schema | undefined
+}
+
+/** Supplies a feed directly instead of over HTTP, for example from a simulated or replayed node in a test. */
+export interface GossipFeedStream extends Pick<GossipFeedOptions, 'schema'> {
+  /**
+   * The result of `clusterFeed`. Messages are round-tripped through JSON, as they would be over a network. When the
+   * feed ends, the connection becomes `lost` and any error goes to the `ErrorHandler`. Presence topics come from the
+   * feed's own `url` option, regardless of what the page requests.
+   */
+  readonly feed$: Observable<ClusterFeedMessage>
+}
+
+export const checked = <O extends Pick<GossipFeedOptions, 'schema'>>(options: O): O => {
+  if (isCodec(options.schema)) throw new ConfigError(bareValidatorMessage)
+  return options
+}
+
+export const hasOwnFeed = (options: GossipFeedOptions | GossipFeedStream): options is GossipFeedStream =>
+  (options as Partial<GossipFeedStream>).feed$ !== undefined
+
+/** Throws if the URL is missing, for example because the configuration hasn't loaded. We'd request `/undefined`. */
+export const checkUrl = (url: unknown): void => {
+  if (typeof url === 'string' || url instanceof URL) return
+  const advice =
+    "if it's only known at runtime, load it first and use provideGossip(() => ({ url: inject(Config).url }))"
+  throw new ConfigError(`option "url" of provideGossip must be a string, but its type is ${typeof url}; ${advice}`)
+}
