@@ -58,13 +58,14 @@ export class Connection {
   #dataOfLastLogin: FeedState | undefined
   readonly #reader: FeedReader
   readonly #zone = inject(NgZone)
-  readonly #errors = inject(ErrorHandler)
+  readonly #injector = inject(Injector)
+  readonly #destroyRef = inject(DestroyRef)
 
   constructor(readonly options: GossipFeedOptions | GossipFeedStream) {
-    const decode = options.schema && decoderOf(options.schema, (error) => this.#errors.handleError(error))
+    const decode = options.schema && decoderOf(options.schema, (error) => this.#report(error))
     this.#reader = new FeedReader(decode)
     this.data$ = this.#reader.state$
-    inject(DestroyRef).onDestroy(() => {
+    this.#destroyRef.onDestroy(() => {
       this.#reader.close()
       this.#eventSubject.complete()
     })
@@ -93,17 +94,16 @@ export class Connection {
         finalize(() => this.state.set('lost')),
       ),
     )
-    inject(DestroyRef).onDestroy(() => subscription.unsubscribe())
+    this.#destroyRef.onDestroy(() => subscription.unsubscribe())
   }
 
   #connect(given: GossipFeedOptions): void {
     const { url, withCredentials } = given
     const headers = given.headers?.bind(given) ?? (() => ({}))
     checkUrl(url)
-    const injector = inject(Injector)
     const fullUrl = computed(() => withTopics(url, new Set(this.#requests().map(({ topic }) => topic))))
     const options = {
-      headers: () => runInInjectionContext(injector, headers),
+      headers: () => runInInjectionContext(this.#injector, headers),
       withCredentials,
       isActive$: inject(IS_PAGE_ACTIVE),
       silenceMs,
@@ -137,7 +137,7 @@ export class Connection {
     return this.#zone.runOutsideAngular(() =>
       messages$.subscribe({
         next: (message) => this.#zone.run(() => this.#receive(message)),
-        error: (error: unknown) => this.#errors.handleError(error),
+        error: (error: unknown) => this.#report(error),
       }),
     )
   }
@@ -156,7 +156,15 @@ export class Connection {
   #reportOnce(error: Error): void {
     if (this.#reported.has(error.message)) return
     this.#reported.add(error.message)
-    this.#errors.handleError(error)
+    this.#report(error)
+  }
+
+  /**
+   * Looks up the handler only now, because it may depend on the feed, for example to read a flag. A feed may fail while
+   * the application is being destroyed, when the lookup would throw.
+   */
+  #report(error: unknown): void {
+    if (!this.#destroyRef.destroyed) this.#injector.get(ErrorHandler).handleError(error)
   }
 
   #end(state: ConnectionState): void {

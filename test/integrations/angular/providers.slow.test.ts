@@ -2,7 +2,7 @@ import { buildSync } from 'esbuild'
 import { join } from 'node:path'
 import { execaSync } from 'execa'
 
-test('provideGossip accepts a factory, and rejects a missing URL in a browser', () => {
+test('provideGossip accepts a factory, rejects a missing URL in a browser, and lets the ErrorHandler read the feed', () => {
   const { outputFiles } = buildSync({
     entryPoints: [join(__dirname, 'providers.ts')],
     bundle: true,
@@ -15,5 +15,6 @@ test('provideGossip accepts a factory, and rejects a missing URL in a browser', 
     factory: 'open',
     withoutUrl: expect.stringMatching(/^ConfigError: option "url" of provideGossip must be a string/) as string,
     withoutUrlOnServer: 'connecting',
+    errors: ['failed while connecting'],
   })
 })
