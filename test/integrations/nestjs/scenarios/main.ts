@@ -4,11 +4,21 @@ import * as features from './features.js'
 import * as handlers from './handlers.js'
 import * as inspector from './inspector.js'
 import * as options from './options.js'
+import * as order from './order.js'
 import * as startup from './startup.js'
 import * as transport from './transport.js'
 import * as shutdown from './shutdown.js'
 
-const scenarios = { ...startup, ...transport, ...shutdown, ...inspector, ...features, ...handlers, ...options }
+const scenarios = {
+  ...startup,
+  ...transport,
+  ...shutdown,
+  ...inspector,
+  ...features,
+  ...handlers,
+  ...options,
+  ...order,
+}
 export type Scenarios = typeof scenarios
 
 process.on('message', ([name, ...parameters]: [keyof Scenarios, ...never[]]) => {
