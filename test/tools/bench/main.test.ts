@@ -1,4 +1,4 @@
-import { markdown, ratioOfMeans } from '../../../bench/lib/report.js'
+import { digits, markdown, ratioOfMeans } from '../../../bench/lib/report.js'
 import { benchmarks, parseFlags, withResult } from '../../../bench/main.js'
 import { read } from '../../docs/support.js'
 
@@ -32,4 +32,8 @@ test('markdown aligns table columns and makes them at least three characters wid
 
 test('ratioOfMeans reports a margin of two standard errors', () => {
   expect(ratioOfMeans([9, 11], [5, 5])).toBe('2.00 ± 0.40')
+})
+
+test("digits doesn't use an exponent for a number that rounds to 1,000", () => {
+  expect([999.4, 999.6].map(digits)).toEqual(['999', '1000'])
 })
