@@ -28,7 +28,7 @@ test('a node bootstraps immediately if the store is empty, if it restarts as the
   await shop.form(['b', 'c'])
   await shop.leaveAll(['a', 'b', 'c'])
   await shop.joinAll(['d'], 100)
-  expect(shop.diagnostics.filter(({ kind }) => kind !== 'unencrypted')).toEqual([])
+  expect(shop.diagnostics).toEqual([])
 })
 
 test("the last listed member doesn't leave until a remaining peer has added itself to the seed list", async () => {

@@ -7,7 +7,7 @@ afterEach(closeAll)
 
 test('a node can reach a peer for the first time even while DNS lookups hang', async () => {
   const start = async (options: object, transport: Transport) => {
-    const node = createGossip({ cluster: 'test', ...options }, { transport })
+    const node = createGossip({ cluster: 'test', encryptionKeys: ['plain'], ...options }, { transport })
     cleanUp(() => node.stop())
     await node.start()
     return node

@@ -29,7 +29,13 @@ test('a node on Windows bootstraps a cluster even if a seed on another machine i
   delayRefusals()
   const port = await reservePorts()
   const advertise = `192.0.2.1:${port}`
-  const gossip = createGossip({ cluster: 'orders', port, advertise, seeds: () => [advertise, `192.0.2.2:${port + 1}`] })
+  const gossip = createGossip({
+    cluster: 'orders',
+    port,
+    advertise,
+    encryptionKeys: ['plain'],
+    seeds: () => [advertise, `192.0.2.2:${port + 1}`],
+  })
   try {
     await gossip.start()
     const ready$ = gossip.status$.pipe(filter((status) => status === 'ready'))

@@ -8,6 +8,7 @@ const gossip = createGossip({
   cluster: 'test',
   seeds,
   advertise: scenario === 'in a network' ? '192.0.2.1' : undefined,
+  encryptionKeys: ['plain'],
 })
 const keepAlive = setInterval(() => undefined, 1000)
 
