@@ -9,7 +9,7 @@ import { cpuMs, liveHeapBytes } from '../lib/usage.js'
 import { flagKeys, type NodePlan, type PagesNode, type Scene, startNode } from './node.js'
 
 const feedOf$ = ({ library, gossip, presence, flags }: PagesNode, scene: Scene, user?: string) => {
-  if (scene === 'leases') return library.clusterFeed(gossip, { keys: ['lease:*'] })
+  if (scene === 'leases') return library.clusterFeed(gossip, { families: ['lease:*'] })
   if (scene === 'flags') return library.clusterFeed(gossip, { maps: { flags: { from: flags, keys: flagKeys } } })
   return library.clusterFeed(gossip, {
     presence: {

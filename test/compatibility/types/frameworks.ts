@@ -15,7 +15,7 @@ const cluster = new SimulatedCluster({ options: { schema } })
 // A simulated or replayed node works in both NestJS and Angular without a cast.
 export const simulated: GossipService<Values> = cluster.start('a')
 export const replayed: GossipService<Values> = replay(cluster, '')
-provideGossip({ feed$: clusterFeed(replayed, { keys: ['load', 'lease:*'] }) })
+provideGossip({ feed$: clusterFeed(replayed, { keys: ['load'], families: ['lease:*'] }) })
 // @ts-expect-error -- the schema requires a number
 simulated.set('load', 'high')
 

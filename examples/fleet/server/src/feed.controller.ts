@@ -9,6 +9,6 @@ export class FeedController {
   @Get()
   feed(@Res() response: HttpResponse) {
     // List every key family that the page reads. Any other family looks empty there.
-    sendEvents(response, clusterFeed(this.gossip, { keys: ['lease:*'] }))
+    sendEvents(response, clusterFeed(this.gossip, { families: ['lease:*'] }))
   }
 }

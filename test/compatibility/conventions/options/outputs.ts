@@ -152,6 +152,7 @@ const shutdownRow =
 export const outputTables = [
   table<FeedOptions>('clusterFeed', ['ClusterFeedOptions'], {
     keys: (given) => feedWith(() => given('all')),
+    families: (given) => feedWith(() => given(['lo*'])),
     maps: (given) => feedWith((a) => given({ flags: mapOf(a) })),
     presence: (given) => feedWith((a) => given(presenceOf(a))),
     endsAt: (given) => feedWith(() => given('stopped', { keys: 'all' })),

@@ -31,7 +31,7 @@ class GatewayController {
 
   @Get('feed')
   feed(@Res() response: HttpResponse): void {
-    const feed$ = clusterFeed(this.gossip, { keys: ['lease:*', 'open:*'] })
+    const feed$ = clusterFeed(this.gossip, { families: ['lease:*', 'open:*'] })
     const platform = [ErrorHandler, { provide: NgZone, useClass: ɵNoopNgZone }]
     const injector = Injector.create({ providers: [platform, [provideGossip({ feed$, schema })]] })
     const double = runInInjectionContext(injector, () => injectCluster(schema))

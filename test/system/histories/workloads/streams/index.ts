@@ -81,7 +81,7 @@ class StreamsRun implements Run {
     const users = sources.map((source) => new User(history, { id, time, isEnding, pause }, source))
     const from = withReadHook(items, () => users.forEach((user) => user.noteExpiries()))
     const feed$ = clusterFeed(gossip, {
-      keys: ['item:*'],
+      families: ['item:*'],
       maps: { items: { from, keys: 'all' } },
       presence: { from: room, url: `/?topic=${topic}`, allow: () => true, select: 'all' },
     }).pipe(takeUntil(ended$))
