@@ -1,6 +1,7 @@
 import { bootstrapApplication } from '@angular/platform-browser'
 import { provideGossip } from 'grapevine-rx/angular'
 import { Chat } from './chat'
-import { authorization } from './user'
+import { authorization, user } from './user'
 
-void bootstrapApplication(Chat, { providers: [provideGossip({ url: '/feed', headers: () => ({ authorization }) })] })
+const feed = provideGossip({ url: '/feed', user: () => user, headers: () => ({ authorization }) })
+void bootstrapApplication(Chat, { providers: [feed] })

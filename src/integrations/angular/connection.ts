@@ -16,8 +16,10 @@ import {
 import {
   BehaviorSubject,
   distinctUntilChanged,
+  filter,
   finalize,
   map,
+  noop,
   type Observable,
   of,
   Subject,
@@ -27,7 +29,7 @@ import {
 import { type ClusterFeedMessage, keepAliveMs, topicParameter } from '../../gossip/feed/message.js'
 import type { MembershipEvent } from '../../gossip/core/state/events.js'
 import { type ConnectionState, serverSentEvents$ } from './server-sent-events.js'
-import { checkUrl, type GossipFeedOptions, type GossipFeedStream, hasOwnFeed } from './feed-options.js'
+import { checkedUser, checkUrl, type GossipFeedOptions, type GossipFeedStream, hasOwnFeed } from './feed-options.js'
 import { FeedReader } from './feed-reader.js'
 import { decoderOf } from './feed-schema.js'
 import { applyMessage, emptyState, type FeedState, versionError } from './feed-state.js'
@@ -39,7 +41,7 @@ export const CONNECTION = new InjectionToken<Connection>('the feed connection fr
 const silenceMs = 2.5 * keepAliveMs
 const maxEvents = 100
 
-/** Holds the feed connection and the data received. Reconnects when the requested topics change. */
+/** Holds the feed connection and the data received. Reconnects when the user or the requested topics change. */
 export class Connection {
   readonly state = signal<ConnectionState>('connecting')
   readonly data = signal(emptyState)
@@ -51,11 +53,6 @@ export class Connection {
   readonly #requests = signal<readonly { readonly topic: string }[]>([])
   /** Error messages already reported to the `ErrorHandler` since the feed last worked. */
   readonly #reported = new Set<string>()
-  /**
-   * The data we had when the credentials changed. It may belong to another user, so it's cleared if a connection
-   * attempt fails. Clearing it right away would make the page flicker on every token refresh.
-   */
-  #dataOfLastLogin: FeedState | undefined
   readonly #reader: FeedReader
   readonly #zone = inject(NgZone)
   readonly #injector = inject(Injector)
@@ -101,6 +98,7 @@ export class Connection {
     const { url, withCredentials } = given
     const headers = given.headers?.bind(given) ?? (() => ({}))
     checkUrl(url)
+    const { user, recheckUser } = this.#userOf(given)
     const fullUrl = computed(() => withTopics(url, new Set(this.#requests().map(({ topic }) => topic))))
     const options = {
       headers: () => runInInjectionContext(this.#injector, headers),
@@ -108,7 +106,10 @@ export class Connection {
       isActive$: inject(IS_PAGE_ACTIVE),
       silenceMs,
       checkFirst: checkVersion,
-      onEnd: (state: ConnectionState) => this.#zone.run(() => this.#end(state)),
+      onEnd: (state: ConnectionState) => {
+        recheckUser()
+        this.#zone.run(() => this.#end(state))
+      },
       onLastingError: (error: Error) => this.#reportOnce(error),
     }
     const urls = new BehaviorSubject(untracked(fullUrl))
@@ -120,13 +121,29 @@ export class Connection {
       distinctUntilChanged(),
       switchMap((current) => serverSentEvents$<ClusterFeedMessage>(current, options)),
     )
-    // The first connection attempt calls `headers` inside this effect. The effect therefore tracks any signals that
-    // `headers` reads, and runs again when they change.
+    // The connection and everything it delivers belong to one user. The filter holds back a message that arrives after
+    // the user has changed, but before this effect has run again.
     effect((onCleanup) => {
-      this.#dataOfLastLogin = untracked(this.data)
-      const subscription = this.#read(messages$)
+      untracked(() => this.#forgetUser())
+      const owner = user()
+      const isForOwner = (): boolean => {
+        recheckUser()
+        return Object.is(untracked(user), owner)
+      }
+      const subscription = untracked(() => this.#read(messages$.pipe(filter(isForOwner))))
       onCleanup(() => subscription.unsubscribe())
     })
+  }
+
+  /** `recheckUser` makes us ask again, since the function may read something other than a signal, such as a cookie. */
+  #userOf(given: GossipFeedOptions) {
+    const read = given.user?.bind(given) ?? noop
+    const checks = signal(0)
+    const user = computed(() => {
+      checks()
+      return checkedUser(runInInjectionContext<unknown>(this.#injector, read))
+    })
+    return { user, recheckUser: () => checks.update((count) => count + 1) }
   }
 
   /**
@@ -147,6 +164,9 @@ export class Connection {
     if (message.hasMore !== true) this.state.set('open')
     this.#reported.clear()
     this.#reader.receive(message, Date.now())
+    // A feed has events only if it has members. Without them, the server no longer lets us see the old events.
+    const { isSnapshot, members } = untracked(this.data)
+    if (message.hasMore !== true && isSnapshot && members.size === 0) this.#clearEvents()
     const { events } = message
     if (events === undefined) return
     this.events.update((past) => Object.freeze([...past, ...events].slice(-maxEvents)))
@@ -169,9 +189,22 @@ export class Connection {
 
   #end(state: ConnectionState): void {
     this.state.set(state)
-    if (state !== 'denied' && untracked(this.data) !== this.#dataOfLastLogin) return
+    if (state === 'denied') this.#clear()
+  }
+
+  #forgetUser(): void {
+    this.#clear()
+    // Keep `denied`. An effect that reacts to it by logging in again would otherwise loop without any backoff.
+    if (this.state() !== 'denied') this.state.set('connecting')
+  }
+
+  #clear(): void {
     this.#reader.clear()
-    this.events.set([])
+    this.#clearEvents()
+  }
+
+  #clearEvents(): void {
+    this.events.update((events) => (events.length === 0 ? events : []))
   }
 }
 

@@ -71,6 +71,7 @@ export const bootstrap = (serverProviders: EnvironmentProviders[] = [], context?
   const changeDetection = 'Zone' in globalThis ? provideZoneChangeDetection() : provideZonelessChangeDetection()
   const feed = provideGossip({
     url: '/cluster',
+    user: () => inject(Session).token(),
     headers: () => ({ authorization: `Bearer ${inject(Session).token()}` }),
   })
   const providers = [changeDetection, provideClientHydration(), feed, ...serverProviders]

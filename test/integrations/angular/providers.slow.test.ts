@@ -14,6 +14,7 @@ test('provideGossip accepts a factory, rejects a missing URL in a browser, and l
   expect(JSON.parse(stdout)).toEqual({
     factory: 'open',
     withoutUrl: expect.stringMatching(/^ConfigError: option "url" of provideGossip must be a string/) as string,
+    withoutUser: expect.stringMatching(/^ConfigError: option "headers" of provideGossip also needs "user"/) as string,
     withoutUrlOnServer: 'connecting',
     errors: ['failed while connecting'],
   })

@@ -67,6 +67,7 @@ process.stdout.write(
   JSON.stringify({
     factory: connectionWith(() => ({ feed$: inject(FEED) })),
     withoutUrl: connectionWith({ url: undefined as never }),
+    withoutUser: connectionWith({ url: '/feed', headers: () => ({}) }),
     withoutUrlOnServer: connectionWith({ url: undefined as never }, 'server'),
     errors: errorsOfHandlerThatReadsFeed(),
   }),

@@ -16,6 +16,7 @@ export const frameworkRows = {
   'AsyncClassOptions.useExisting': providesOptions,
   'ModuleMessagesOptions.wrap': { treatment: 'awaited', outcome: true },
 
+  'GossipFeedOptions.user': { treatment: 'refused', outcome: notSynchronous('option "user" of provideGossip') },
   'GossipFeedOptions.headers': { treatment: 'awaited', outcome: 'Bearer 1' },
   'provideGossip(options)': { treatment: 'refused', outcome: notSynchronous('the function passed to provideGossip') },
   'injectPresence(topic)': { treatment: 'refused', outcome: notSynchronous('the function passed to injectPresence') },

@@ -26,7 +26,7 @@ import {
 } from 'grapevine-rx/nestjs'
 import { InspectorModule } from 'grapevine-rx/nestjs/inspector'
 import { SimulatedCluster } from 'grapevine-rx/testing'
-import { filter, NEVER } from 'rxjs'
+import { filter, firstValueFrom, NEVER, ReplaySubject } from 'rxjs'
 import type { frameworkRows } from './frameworks.js'
 import { attempt, fail, type Form, forms, type Later, type Observe } from './row.js'
 
@@ -95,13 +95,17 @@ const optionsFromClass = (key: 'useClass' | 'useExisting') => (later: Later) =>
 const page = { window: new EventTarget(), document: { baseURI: 'http://shop/' } }
 
 /** Calls `use` in an injection context of a browser application. */
-const inPage = async (feed: EnvironmentProviders, use: () => unknown): Promise<unknown> => {
+const inPage = async (
+  feed: EnvironmentProviders,
+  use: () => unknown,
+  handleError: (error: unknown) => void = () => undefined,
+): Promise<unknown> => {
   Object.assign(globalThis, page)
   const app = await createApplication({
     providers: [
       provideZonelessChangeDetection(),
       { provide: PLATFORM_ID, useValue: 'browser' },
-      { provide: ErrorHandler, useValue: { handleError: () => undefined } },
+      { provide: ErrorHandler, useValue: { handleError } },
       feed,
     ],
   })
@@ -135,6 +139,15 @@ const observers: Record<keyof typeof frameworkRows, Observe> = {
     return withApp({ imports: [node] }, (app) => app.get(MessagesService) === wrapper)
   },
 
+  'GossipFeedOptions.user': (later) => {
+    const errors = new ReplaySubject<string>(1)
+    const firstError = () => {
+      injectCluster()
+      return firstValueFrom(errors)
+    }
+    const feed = provideGossip({ url: '/feed', user: () => later(() => 'ada') })
+    return inPage(feed, firstError, (error) => errors.next(String(error)))
+  },
   'GossipFeedOptions.headers': (later) => {
     const sent = new Promise((resolve) => {
       globalThis.fetch = (_, init) => {
@@ -142,7 +155,8 @@ const observers: Record<keyof typeof frameworkRows, Observe> = {
         return Promise.resolve(new Response(null, { status: 401 }))
       }
     })
-    return inPage(provideGossip({ url: '/feed', headers: () => later(() => ({ authorization: 'Bearer 1' })) }), () => {
+    const headers = () => later(() => ({ authorization: 'Bearer 1' }))
+    return inPage(provideGossip({ url: '/feed', user: () => 'ada', headers }), () => {
       injectCluster()
       return sent
     })

@@ -108,7 +108,12 @@ export const adapterTables = [
   ),
   table<GossipFeedOptions & Partial<GossipFeedStream>>('provideGossip', ['GossipFeedOptions', 'GossipFeedStream'], {
     url: (given) => requestWith(given('/feed')),
-    headers: (given) => requestWith(given(() => ({ tenant: 'acme' }), { url: '/feed' })),
+    user: async (given) => {
+      const user = mock.fn(() => 'ada')
+      await requestWith(given(user, { url: '/feed' }))
+      return user.mock.callCount()
+    },
+    headers: (given) => requestWith(given(() => ({ tenant: 'acme' }), { url: '/feed', user: () => 'ada' })),
     withCredentials: (given) => requestWith(given(true, { url: '/feed' })),
     feed$: (given) => pageWith(given(feedOf$())).cluster.members().size,
     schema: (given) => pageWith(given({ load: t.string }, { feed$: feedOf$() })).cluster.values('load')(),
