@@ -18,7 +18,7 @@ const rows: readonly Row[] = [
   ['stall when it recovers', 'ms', 'recoveryStallMs'],
   ['stall during a resync', 'ms', 'resyncStallMs'],
   ['stall when all values expire at once', 'ms', 'expiryStallMs'],
-  ["stall on subscribing to a key family's `values$`", 'ms', 'familyStallMs'],
+  ['stall on subscribing to `family$`', 'ms', 'familyStallMs'],
   ["stall when that family's only writer fails", 'ms', 'familyFailureStallMs'],
   ["stall when that family's only writer recovers", 'ms', 'familyRecoveryStallMs'],
   ["stall while saving a map's file", 'ms', 'saveStallMs'],

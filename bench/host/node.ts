@@ -151,7 +151,7 @@ const commands = {
   fillMap: () => writeAll((i) => map!.set(userOf(i), valueOf(i))),
   fillValues: (expiresAt?: number) => writeAll((i) => gossip.set(userOf(i), valueOf(i), expiresAt)),
   watchFamily(): void {
-    gossip.values$('user-*').subscribe(({ size }) => {
+    gossip.family$('user-*').subscribe(({ size }) => {
       held.family = size
     })
   },

@@ -85,7 +85,7 @@ export const measure = async ({ checkout, windowMs }: Plan): Promise<Figures> =>
     return cost
   }
 
-  const leases$ = () => reader.values$('lease:*')
+  const leases$ = () => reader.family$('lease:*')
   const read = () => subscribe(leases$().pipe(take(1)))
   const updates = withSubscribers(
     subscribers,

@@ -1,7 +1,7 @@
 // Runs a minimal gateway and two workers, then kills and restarts one worker. Pass a filename to record the incident.
 import { fork } from 'node:child_process'
 import { createWriteStream } from 'node:fs'
-import { createGossip, ofKey, record } from 'grapevine-rx'
+import { createGossip, ofFamily, record } from 'grapevine-rx'
 import { distinct, filter, merge, type Observable, take } from 'rxjs'
 import { lostJobs$ } from './server/src/leases.js'
 import { offers$ } from './server/src/offers.js'
@@ -33,7 +33,7 @@ const first = (events$: Observable<unknown>) => events$.pipe(take(1)).forEach(()
 const allLeases = (wanted: 'set' | 'deleted', verb: string) =>
   gateway.updates$
     .pipe(
-      ofKey('lease:*'),
+      ofFamily('lease:*'),
       filter(({ kind }) => kind === wanted),
       distinct(({ key }) => key),
       take(jobs.length),
@@ -45,7 +45,7 @@ await first(gateway.peers$.pipe(filter(() => gateway.owners('any job', { role: '
 
 if (recordingPath !== undefined) {
   const file = createWriteStream(recordingPath)
-  record(gateway, { keys: ['lease:*'] }).subscribe({ next: (line) => file.write(line), complete: () => file.end() })
+  record(gateway, { families: ['lease:*'] }).subscribe({ next: (line) => file.write(line), complete: () => file.end() })
 }
 
 offers$(gateway, merge(jobsWithoutLease$(gateway, jobs), lostJobs$(gateway))).subscribe(gateway.sink())

@@ -4,7 +4,7 @@ import { filter, map, type ObservedValueOf, of } from 'rxjs'
 import {
   createGossip,
   type Gossip,
-  ofKey,
+  ofFamily,
   type Update,
   type ValuesOf,
   type WithKey,
@@ -24,7 +24,7 @@ gossip.set(`leese:${job}`, 'mine')
 export const lease = gossip.value('a', `lease:${job}`)
 export type Lease = Expect<Equal<typeof lease, string | undefined>>
 
-const leases$ = gossip.updates$.pipe(ofKey('lease:*'))
+const leases$ = gossip.updates$.pipe(ofFamily('lease:*'))
 export type Key = Expect<Equal<ObservedValueOf<typeof leases$>['key'], `lease:${string}`>>
 export const lost$ = leases$.pipe(
   filter((update) => update.kind === 'expired'),
@@ -34,15 +34,19 @@ export type Lost = Expect<Equal<ObservedValueOf<typeof lost$>, string>>
 export const load$ = gossip.updates$.pipe(filter((update) => update.key === 'load' && update.kind === 'set'))
 export type Load = Expect<Equal<ObservedValueOf<typeof load$>['value'], number>>
 // @ts-expect-error -- no such family
-gossip.updates$.pipe(ofKey('leese:*'))
+gossip.updates$.pipe(ofFamily('leese:*'))
 
-export const family$ = gossip.values$('lease:*', { role: 'worker' })
+export const family$ = gossip.family$('lease:*', { role: 'worker' })
 export const one$ = gossip.values$(`lease:${job}`)
 type ByMember = ReadonlyMap<string, string>
 export type Family = Expect<Equal<ObservedValueOf<typeof family$>, ReadonlyMap<`lease:${string}`, ByMember>>>
 export type One = Expect<Equal<ObservedValueOf<typeof one$>, ByMember>>
 // @ts-expect-error -- no such family
-gossip.values$('leese:*')
+gossip.family$('leese:*')
+// @ts-expect-error -- a key is not a family
+gossip.family$(`lease:${job}`)
+// @ts-expect-error -- a key is not a family
+gossip.updates$.pipe(ofFamily('load'))
 
 const jobs$ = of('j1')
 jobs$.pipe(map((id) => ({ key: `lease:${id}`, value: 'mine', ttlMs: 5000 }) as const)).subscribe(gossip.sink())

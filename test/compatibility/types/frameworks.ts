@@ -1,5 +1,5 @@
 import { type AnyValues, clusterFeed, type Gossip, type Update, type ValuesOf } from 'grapevine-rx'
-import { injectCluster, ofKey, provideGossip } from 'grapevine-rx/angular'
+import { injectCluster, ofFamily, provideGossip } from 'grapevine-rx/angular'
 import type { GossipService } from 'grapevine-rx/nestjs'
 import type { ClusterPeer, ClusterStreams } from 'grapevine-rx/operators'
 import { replay, SimulatedCluster } from 'grapevine-rx/testing'
@@ -20,7 +20,7 @@ provideGossip({ feed$: clusterFeed(replayed, { keys: ['load'], families: ['lease
 simulated.set('load', 'high')
 
 export const { updates$ } = injectCluster<Values>()
-export const leases$ = updates$.pipe(ofKey('lease:*'))
+export const leases$ = updates$.pipe(ofFamily('lease:*'))
 
 export const bothSides: ClusterStreams<Values>[] = [simulated, injectCluster(schema), injectCluster<Values>()]
 export const untyped: ClusterStreams[] = [simulated, injectCluster(schema), injectCluster()]

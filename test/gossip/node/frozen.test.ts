@@ -13,7 +13,7 @@ test('a node, a shared map and presence keep working when a subscriber deep-free
   const ofNode = Object.entries(a).flatMap(([name, member]) =>
     name !== 'steps$' && isObservable(member) ? [member] : [],
   )
-  const all$ = merge(...ofNode, a.values$('*'), flags.entries$, presence.list$('room'))
+  const all$ = merge(...ofNode, a.family$('*'), flags.entries$, presence.list$('room'))
   const steps = [() => b.set('job', [1]), () => cluster.crash('b'), () => cluster.restart('b').set('job', [2])]
   for (const [index, step] of steps.entries()) {
     all$.subscribe(freezeDeeply)

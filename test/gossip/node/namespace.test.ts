@@ -52,6 +52,7 @@ describe.each([undefined, { load: t.number }])(
         get: (gossip) => gossip.get(key),
         value: (gossip) => gossip.value(gossip.name, key),
         values$: (gossip) => gossip.values$(key),
+        family$: (gossip) => gossip.family$(`${key}*`),
         clusterFeed: (gossip) => clusterFeed(gossip, { keys: [key] }),
       }),
     )('%s', (_, use) => {

@@ -22,9 +22,12 @@ describe('a worker that blocks and then renews its lease', () => {
     ['lease:report', 0],
     ['lease:*', 0],
     ['lease:*', 2500],
-  ])('sees the lease expire in values$(%j), with %i other overdue values', async (key, otherLeases) => {
+  ])('sees the lease expire when following %j, with %i other overdue values', async (key, otherLeases) => {
     const { worker, renew, block } = await leasing(otherLeases)
-    const sizes = record(worker.values$(key), ({ size }) => size)
+    const sizes = record<ReadonlyMap<string, unknown>, number>(
+      key === 'lease:*' ? worker.family$(key) : worker.values$(key),
+      ({ size }) => size,
+    )
     block(3000)
     renew()
     expect(sizes).toEqual([1, 0, 1])

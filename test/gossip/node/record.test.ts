@@ -24,11 +24,13 @@ const collect = (lines$: Observable<string>) => {
 
 describe('a recording', () => {
   it.each([
-    [['lease:*'], ['lease:1', 'lease:1']],
-    [[], []],
-    ['all', ['lease:1', 'token', 'lease:1', 'token']],
-    [['*'], ['lease:1', 'token', 'lease:1', 'token']],
-  ] as const)('includes only the keys selected by %j, and no namespace keys', (keys, recorded) => {
+    [{ families: ['lease:*'] }, ['lease:1', 'lease:1']],
+    [{ keys: [] }, []],
+    [{ keys: ['token'] }, ['token', 'token']],
+    [{ keys: ['token'], families: ['lease:*'] }, ['lease:1', 'token', 'lease:1', 'token']],
+    [{ keys: 'all' }, ['lease:1', 'token', 'lease:1', 'token']],
+    [{ families: ['*'] }, ['lease:1', 'token', 'lease:1', 'token']],
+  ] as const)('includes only the keys selected by %j, and no namespace keys', (options, recorded) => {
     const { ada, bob, write } = twoNodes()
     const writeAll = (value: string): void => {
       bob.namespace('feature').set('lease:1', value)
@@ -36,7 +38,7 @@ describe('a recording', () => {
       write('token', value)
     }
     writeAll('before')
-    const { events } = collect(record(ada, { keys }))
+    const { events } = collect(record(ada, options))
     writeAll('after')
     expect(events()).toMatchObject(recorded.map((key) => ({ key })))
   })
@@ -57,7 +59,7 @@ describe('a recording', () => {
       ada.namespace('feature').set('lease:1', 'secret')
     }
     writeAll()
-    const { lines } = collect(record(ada, { keys: ['lease:*'], redact: () => 'hidden' }))
+    const { lines } = collect(record(ada, { families: ['lease:*'], redact: () => 'hidden' }))
     ada.delete('lease:1')
     writeAll()
     const set = { kind: 'set', key: 'lease:1', value: 'hidden' }
@@ -127,6 +129,7 @@ test.each([
 test('record rejects a key that matches nothing in the schema', () => {
   const schema = { load: t.number, 'lease:*': t.string }
   const ada = new SimulatedCluster({ options: { schema } }).start('ada')
-  expect(() => record(ada, { keys: ['load', 'lo*', 'lease:*', 'lease:1', '*'] })).not.toThrow()
+  expect(() => record(ada, { keys: ['load', 'lease:1'], families: ['lo*', 'lease:*', '*'] })).not.toThrow()
+  expect(() => record(ada, { families: ['leese:*'] })).toThrow('option "families": "leese:*" does not match')
   expect(() => record(ada, { keys: ['load', 'lease'] })).toThrow('"lease" does not match any key in the schema')
 })

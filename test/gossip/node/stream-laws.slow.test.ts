@@ -40,7 +40,7 @@ class History {
     this.membership = record(this.reader.membership$)
     this.peers = record(this.reader.peers$)
     this.values = record(this.reader.values$('lease:1'))
-    this.families = record(this.reader.values$('lease:*'))
+    this.families = record(this.reader.family$('lease:*'))
     this.subscribe()
     this.cluster.run('reader')
     this.cluster.runUntilSettled()
@@ -177,7 +177,7 @@ test(
 )
 
 test(
-  'values$ for a key family matches values$ for each of its keys',
+  'family$ matches values$ for each of its keys',
   always(({ reader, families }) => {
     const byKey = keys.map((key) => [key, record(reader.values$(key).pipe(take(1)))[0]!] as const)
     expect([...families.at(-1)!]).toEqual(byKey.filter(([, values]) => values.size > 0))

@@ -1,10 +1,10 @@
-import { type ClusterStreams, ofKey } from 'grapevine-rx/operators'
+import { type ClusterStreams, ofFamily } from 'grapevine-rx/operators'
 import { filter, map, merge, type Observable } from 'rxjs'
 import { jobOf, type Values } from '../../../examples/fleet/server/src/schema.js'
 
 /** Emits the lease events that a gateway or the browser client sees, formatted as lines for `Ledger.record`. */
 export const reports$ = (cluster: Pick<ClusterStreams<Values>, 'updates$'>): Observable<string> => {
-  const leases$ = cluster.updates$.pipe(ofKey('lease:*'))
+  const leases$ = cluster.updates$.pipe(ofFamily('lease:*'))
   const seen$ = leases$.pipe(
     filter(({ previous }) => previous === undefined),
     map(({ key, peer }) => `saw ${jobOf(key)} ${peer}`),

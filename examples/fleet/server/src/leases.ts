@@ -1,4 +1,4 @@
-import { type ClusterStreams, ofKey } from 'grapevine-rx/operators'
+import { type ClusterStreams, ofFamily } from 'grapevine-rx/operators'
 import { endWith, filter, map, type Observable, withLatestFrom } from 'rxjs'
 import { jobOf, type Values } from './schema.js'
 
@@ -15,9 +15,9 @@ export const lease$ = (job: string, percent$: Observable<number>, ttlMs: number)
 /** Emits each job whose lease expires, unless another worker has taken it over. */
 export const lostJobs$ = (cluster: ClusterStreams<Values>) =>
   cluster.updates$.pipe(
-    ofKey('lease:*'),
+    ofFamily('lease:*'),
     filter(({ kind }) => kind === 'expired'),
-    withLatestFrom(cluster.values$('lease:*')),
+    withLatestFrom(cluster.family$('lease:*')),
     filter(([{ key }, leases]) => !leases.has(key)),
     map(([{ key }]) => jobOf(key)),
   )

@@ -6,7 +6,7 @@ import type { Values } from './schema.js'
 export const jobsWithoutLease$ = (cluster: ClusterStreams<Values>, openJobs: string[]) =>
   cluster.membersKnown$.pipe(
     switchMap(() =>
-      cluster.values$('lease:*').pipe(
+      cluster.family$('lease:*').pipe(
         takeUntil(timer(2000)),
         reduce((jobs, leases) => jobs.filter((job) => !leases.has(`lease:${job}`)), openJobs),
       ),

@@ -1,5 +1,5 @@
 import { createGossip, shutDownOnSignal } from 'grapevine-rx'
-import { ofKey } from 'grapevine-rx/operators'
+import { ofFamily } from 'grapevine-rx/operators'
 import { catchError, EMPTY, filter, finalize, map, mergeMap, NEVER, takeWhile, tap, timer } from 'rxjs'
 import { lease$ } from './leases.js'
 import { options } from './options.js'
@@ -34,7 +34,7 @@ const run$ = (job: string) => {
 
 gossip.updates$
   .pipe(
-    ofKey('offer:*'),
+    ofFamily('offer:*'),
     filter(({ value }) => value?.worker === gossip.name && gossip.status !== 'draining'),
     map(({ key }) => jobOf(key)),
     filter((job) => !running.has(job)),

@@ -4,7 +4,7 @@ import type { AllOptions } from '../../../gossip/node/options/options.js'
 import { copyNodeOptions } from '../../../gossip/node/options/parse.js'
 import { anObject, checkOptions, numberIn, withoutUndefined } from '../../../lib/arguments.js'
 import { ConfigError } from '../../../lib/errors.js'
-import { checkKeysOrFamilies, matchesKey } from '../../../lib/key-family.js'
+import { matchesKey, selectedNames } from '../../../lib/key-family.js'
 import type { NodeFor, NodeOptions } from '../simulated-cluster-options.js'
 import { SimulatedCluster } from '../simulated-cluster.js'
 import { readRecording } from './recording.js'
@@ -75,19 +75,27 @@ const maxColumns = 10_000
  * `l` (left), `r` (restarted) and `x` (forgotten). Each column shows its last event. The letter is uppercase if it
  * hides an event of a different kind.
  *
- * @param options `columnMs` is the duration of a column (default 1000). `keys` selects keys or key families (default
- * all).
+ * @param options `columnMs` is the duration of a column (default 1000). `keys` and `families` select the keys and
+ * key families to draw (default all).
  * @throws `ConfigError` if the recording is corrupt or comes from a newer release, or if a row would exceed 10,000
  * columns.
  * @example console.log(marblesOf(readFileSync('incident.jsonl', 'utf8'), { columnMs: 500 }))
  */
 export function marblesOf(
   recording: string,
-  options: { readonly columnMs?: number | undefined; readonly keys?: readonly string[] | undefined } = {},
+  options: {
+    readonly columnMs?: number | undefined
+    readonly keys?: readonly string[] | undefined
+    readonly families?: readonly string[] | undefined
+  } = {},
 ): string {
-  const rules = { columnMs: numberIn(1), keys: t.array(t.string, 'a list of keys') }
-  const { columnMs = 1000, keys = ['*'] } = checkOptions('marblesOf', options, rules)
-  checkKeysOrFamilies('option "keys"', keys)
+  const rules = {
+    columnMs: numberIn(1),
+    keys: t.array(t.string, 'a list of keys'),
+    families: t.array(t.string, 'a list of key families'),
+  }
+  const { columnMs = 1000, keys, families } = checkOptions('marblesOf', options, rules)
+  const names = keys === undefined && families === undefined ? ['*'] : selectedNames(keys, families)
   const steps = readRecording(recording)
   const durationMs = steps.at(-1)?.ms ?? 0
   const length = Math.floor(durationMs / columnMs) + 1
@@ -101,7 +109,7 @@ export function marblesOf(
   const peerNames = new Set(steps.flatMap(({ peers }) => peers.map(({ name }) => name)))
   const rows = new Map(Array.from(peerNames, (name) => [name, emptyRow()]))
   const draw = ({ peer, key, kind }: { peer: string; key?: string; kind: keyof typeof letters }, ms: number): void => {
-    if (key !== undefined && !keys.some((name) => matchesKey(name, key))) return
+    if (key !== undefined && !names.some((name) => matchesKey(name, key))) return
     const label = key === undefined ? peer : `${peer} ${key}`
     const row = rows.get(label) ?? emptyRow()
     const column = Math.floor(ms / columnMs)

@@ -182,6 +182,7 @@ export const outputTables = [
   }),
   table<RecordOptions>('record', ['RecordOptions'], {
     keys: (given) => recordingWith(given('all')),
+    families: (given) => recordingWith(given(['tok*'], { keys: [] })),
     redact: (given) => recordingWith(given(() => 'hidden', { keys: 'all' })),
     maxBytes: (given) => recordingWith(given(1, { keys: 'all' })),
   }),

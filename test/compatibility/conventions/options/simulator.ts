@@ -148,5 +148,6 @@ export const simulatorTables = [
   table<NonNullable<Parameters<typeof marblesOf>[1]>>('marblesOf', ['marblesOf'], {
     columnMs: (given) => marblesOf(recording(), given(500)),
     keys: (given) => marblesOf(recording(), given(['load'])),
+    families: (given) => marblesOf(recording(), given(['lo*'])),
   }),
 ]

@@ -37,10 +37,10 @@ test('no writes are lost if a hidden peer recovers and leaves while its values a
   expect(a.updatesOf('p').slice(1001)).toEqual(['set pushed@1002', 'set last@1003'])
 })
 
-test("values$ emits all of a hidden peer's values synchronously when it recovers", () => {
+test("family$ and values$ emit all of a hidden peer's values synchronously when it recovers", () => {
   const a = new RecordedCluster().add('a')
   a.tell(delta({ status: 'failed', entries: hosts(1001, 'k:').map((key, i) => set(i + 1, key)) }))
-  const ofFamily = record(a.gossip.values$('k:*'), ({ size }) => size)
+  const ofFamily = record(a.gossip.family$('k:*'), ({ size }) => size)
   const ofKey = record(a.gossip.values$('k:1000'), ({ size }) => size)
   a.tell(delta({ heartbeat: 100, fromVersion: 1001 }))
   expect({ ofFamily, ofKey }).toEqual({ ofFamily: [0, 1001], ofKey: [0, 1] })

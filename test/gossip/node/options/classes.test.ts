@@ -34,7 +34,7 @@ describe.each([
     expect(String(await new Promise((resolve) => gossiper.start(resolve)))).toContain('option "legacy" lets anybody')
   })
 
-  test('a simulated node and values$ use them', async () => {
+  test('a simulated node and family$ use them', async () => {
     const cluster = new SimulatedCluster({ options: wrap({ zone: 'east' }) })
     const a = cluster.start('a')
     const b = cluster.start('b', { options: wrap({ roles: ['worker'] }) })
@@ -47,8 +47,8 @@ describe.each([
   test("a family's stream doesn't share its filter with other streams", async () => {
     const a = new SimulatedCluster().start('a')
     a.set('lease:report', 1)
-    a.values$('lease:*', wrap({ role: 'worker' })).subscribe()
-    expect((await firstValueFrom(a.values$('lease:*'))).size).toBe(1)
+    a.family$('lease:*', wrap({ role: 'worker' })).subscribe()
+    expect((await firstValueFrom(a.family$('lease:*'))).size).toBe(1)
   })
 
   test('a shared map uses them', () => {

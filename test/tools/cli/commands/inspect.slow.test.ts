@@ -124,23 +124,40 @@ test('`watch` prints events until Ctrl-C', async () => {
 
 test('`record` prints the selected keys until Ctrl-C, and `marbles` draws the recording', async () => {
   const { bob, flags } = await twoNodes()
-  const { status, out, err } = await run(['record', 'lo*', ...flags], {
+  const { status, out, err } = await run(['record', '--family', 'lo*', ...flags], {
     onStderr: () => void bob.leave(),
     stopAt: /"left"/,
   })
   expect({ status, err }).toEqual({ status: 0, err: 'recording through ada\n' })
   const drawn = await run(['marbles', fileWith('incident.jsonl', out), '--column-ms', '600000'])
   expect(drawn).toEqual({ status: 0, out: 'ada       -\nada load  s\nbob       l\n', err: '' })
-  const selected = await run(['marbles', fileWith('incident.jsonl', out), 'lease:*', '--column-ms', '600000'])
+  const selected = await run([
+    'marbles',
+    fileWith('incident.jsonl', out),
+    '--family',
+    'lease:*',
+    '--column-ms',
+    '600000',
+  ])
   expect(selected.out).toBe('ada  -\nbob  l\n')
   const damaged = await run(['marbles', fileWith('damaged.jsonl', out.replace('\n', '\n?'))])
   expect(damaged.err).toContain('line 2 of the recording is not a JSON object')
 })
 
+test.each([
+  [['record', 'lease:*', '-c', 'test'], 'to select a key family, use --family'],
+  [['marbles', 'incident.jsonl', 'lease:*'], 'to select a key family, use --family'],
+  [['marbles', 'incident.jsonl', '--family', 'load'], 'to select a single key, use [keys...]'],
+])('%j fails, because keys and key families are selected separately', async (args, advice) => {
+  const { status, err } = await run(args)
+  expect(status).not.toBe(0)
+  expect(err).toContain(advice)
+})
+
 test('`record` stops at --max-bytes and says why', async () => {
   const { ada, flags } = await twoNodes()
   const onStdout = (): void => ada.set('text', 'x'.repeat(2000))
-  const { out, err } = await run(['record', '*', '--max-bytes', '2000', ...flags], { onStdout })
+  const { out, err } = await run(['record', '--family', '*', '--max-bytes', '2000', ...flags], { onStdout })
   expect(out.length).toBeLessThan(2000)
   expect(err).toBe('recording through ada\nrecording stopped: reached the --max-bytes limit\n')
 })

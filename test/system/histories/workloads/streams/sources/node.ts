@@ -38,8 +38,11 @@ export const memberKey = (member: string, key: string): string => `${key} of ${m
 export const valuesOf = (members: readonly string[], value: MemberReads['value'], ofKeys: readonly string[] = keys) =>
   stateOf(members.flatMap((member) => ofKeys.map((key) => [memberKey(member, key), value(member, key)] as const)))
 
-/** Returns the streams to check: `updates$`, and `values$` for both a single key and the key family. */
-export const valueStreams = (streams: Pick<ClusterStreams, 'updates$' | 'values$'>, reads: MemberReads): Stream[] => {
+/** Returns the streams to check: `updates$`, `values$` and `family$`. */
+export const valueStreams = (
+  streams: Pick<ClusterStreams, 'updates$' | 'values$' | 'family$'>,
+  reads: MemberReads,
+): Stream[] => {
   const flatten = (byKey: Iterable<readonly [string, ReadonlyMap<string, unknown>]>): State =>
     stateOf(
       [...byKey].flatMap(([key, values]) =>
@@ -63,9 +66,9 @@ export const valueStreams = (streams: Pick<ClusterStreams, 'updates$' | 'values$
       states$: streams.values$(key).pipe(map((values) => flatten([[key, values]]))),
     },
     {
-      name: `values$('item:*')`,
+      name: `family$('item:*')`,
       read: () => valuesOf(reads.live(), reads.value),
-      states$: streams.values$('item:*').pipe(map(flatten)),
+      states$: streams.family$('item:*').pipe(map(flatten)),
     },
   ]
 }

@@ -38,7 +38,9 @@ export const pageSource = (received$: Observable<Received>, time: SchedulerLike)
   })
   const select$ = <T>(select: (state: FeedState) => T) =>
     fromSnapshot$(state$).pipe(map(select), distinctUntilChanged())
-  const values$ = ((name: string) => defer(() => select$(valuesSelector(name)))) as ClusterStreams['values$']
+  const selected$ = (name: string) => defer(() => select$(valuesSelector(name)))
+  const values$ = selected$ as ClusterStreams['values$']
+  const family$ = selected$ as ClusterStreams['family$']
   const reads: MemberReads = {
     value: (member, key) => state.values.get(member)?.get(key),
     peers: () => [...state.members.keys()],
@@ -49,7 +51,7 @@ export const pageSource = (received$: Observable<Received>, time: SchedulerLike)
     isReady: () => state !== emptyState,
     isStrict: () => hasOnlyStrictServers,
     streams: [
-      ...valueStreams({ updates$: updatesOf$(state$), values$ }, reads),
+      ...valueStreams({ updates$: updatesOf$(state$), values$, family$ }, reads),
       { name: 'the shared map', read: () => mapOf(state), states$: select$(mapOf) },
       { name: 'the list of presence', read: () => listOf(state), states$: select$(listOf) },
     ],
