@@ -7,7 +7,7 @@
  */
 import { readFile } from 'node:fs/promises'
 import { setTimeout } from 'node:timers/promises'
-import { createGossip, type GossipOptions } from '../../gossip/index.js'
+import { ConfigError, createGossip, type Gossip, type GossipOptions } from '../../gossip/index.js'
 import { finished } from '../../lib/awaited.js'
 import { printable } from '../../lib/printable.js'
 import { messageOf } from '../../lib/show.js'
@@ -15,9 +15,14 @@ import { SharedTags, type TagHandler } from './shared-tags.js'
 
 export type { Durations, TagHandler } from './shared-tags.js'
 
+interface Instance {
+  readonly gossip: Gossip
+  readonly sharedTags: SharedTags
+}
+
 /** Next.js may load the cache handler several times per process, so the node is stored globally. */
 const nodeKey = Symbol.for('grapevine-rx/next')
-const shared = globalThis as { [nodeKey]?: SharedTags | undefined }
+const shared = globalThis as { [nodeKey]?: Instance | undefined }
 
 /**
  * Wraps a Next.js 16 cache handler so that `revalidateTag`, `updateTag` and `revalidatePath` apply to every instance,
@@ -27,7 +32,8 @@ const shared = globalThis as { [nodeKey]?: SharedTags | undefined }
  * within 5 s. Next.js doesn't serve requests until then. In `next build`, `next dev` and the edge runtime, the handler
  * is returned unchanged.
  *
- * Rejects with a `ConfigError` for invalid options. Other problems are emitted as process warnings.
+ * Rejects with a `ConfigError` for invalid options, such as listening on a network without `encryptionKeys`. Other
+ * problems are emitted as process warnings.
  *
  * @example
  * // cache-handler.mjs, named in next.config under `cacheHandlers.default`
@@ -41,8 +47,11 @@ export const shareTags = async <H extends TagHandler>(handler: H, options: Gossi
   const { NEXT_PHASE, NODE_ENV } = process.env
   if (NEXT_PHASE === 'phase-production-build' || NODE_ENV === 'development') return handler
   shared[nodeKey] ??= startNode(options)
-  const sharedTags = shared[nodeKey]
+  const { gossip, sharedTags } = shared[nodeKey]
   await sharedTags.connect(handler, await readBuildTime())
+  // Without a node, this instance would pass its health checks and serve stale pages.
+  const { reason } = gossip.statusDetails
+  if (reason instanceof ConfigError) throw reason
   // Wait for the replayed revalidations to take effect. Next.js's default handler rounds their timestamps, which can
   // put them slightly in the future, and it ignores a revalidation until its time has come.
   await setTimeout(2)
@@ -68,11 +77,11 @@ const readBuildTime = async (): Promise<number | undefined> => {
   return builtAt <= Date.now() ? builtAt : undefined
 }
 
-const startNode = (options: GossipOptions): SharedTags => {
+const startNode = (options: GossipOptions): Instance => {
   const warnOf = (problem: string, cause: unknown): void =>
     process.emitWarning(printable(`${problem}: ${messageOf(cause)}`), 'GrapevineWarning')
   const gossip = createGossip(options)
   const sharedTags = new SharedTags(gossip, warnOf)
   gossip.start().catch((cause: unknown) => warnOf('revalidated tags are not shared', cause))
-  return sharedTags
+  return { gossip, sharedTags }
 }

@@ -57,11 +57,16 @@ test('start passes a BindError or ConfigError to its callback', async () => {
   await expect(start(new Gossiper({ port, secure: true } as never))).rejects.toThrow(/there is no option "secure"/)
 })
 
-test('start emits a process warning if it fails and has no callback', async () => {
+test.each([
+  ['no callback', undefined],
+  ['a callback without parameters', () => undefined],
+])('start emits a process warning if the port is in use and it has %s', async (_, callback) => {
+  const first = await create()
+  await start(first)
   const emitWarning = jest.spyOn(process, 'emitWarning')
   const warned = new Promise((resolve) => emitWarning.mockImplementation((...warning) => resolve(warning)))
-  new Gossiper({ port: 70_000 }).start()
-  expect(await warned).toEqual([expect.stringContaining('option "port"'), 'ConfigError'])
+  new Gossiper(first.port).start(callback)
+  expect(await warned).toEqual([expect.stringContaining(String(first.port)), 'BindError'])
   emitWarning.mockRestore()
 })
 

@@ -1,3 +1,4 @@
+import { ConfigError } from 'grapevine-rx'
 import { shareTags, type TagHandler } from 'grapevine-rx/next'
 import { SimulatedCluster } from 'grapevine-rx/testing'
 import { everything, SharedTags } from '../../../src/integrations/next/shared-tags.js'
@@ -172,3 +173,18 @@ test.each([{ NEXT_PHASE: 'phase-production-build' }, { NODE_ENV: 'development' }
     expect(await result).toBe(handler)
   },
 )
+
+test('shareTags rejects every load of the handler if the node would be on a network without keys', async () => {
+  const emitWarning = jest.spyOn(process, 'emitWarning')
+  const warned = new Promise((resolve) => emitWarning.mockImplementation(resolve))
+  const load = () =>
+    shareTags({ updateTags: () => Promise.resolve() }, { cluster: 'shop', host: '0.0.0.0', advertise: '127.0.0.1' })
+  try {
+    await expect(load()).rejects.toThrow('option "encryptionKeys" is missing')
+    await expect(load()).rejects.toThrow(ConfigError)
+    expect(await warned).toContain('revalidated tags are not shared')
+  } finally {
+    emitWarning.mockRestore()
+    Reflect.deleteProperty(globalThis, Symbol.for('grapevine-rx/next'))
+  }
+})
