@@ -10,7 +10,7 @@ x-process: &process
 x-environment: &environment
   LISTEN_HOST: 0.0.0.0
   GOSSIP_SEEDS: web-1:7820,web-2:7820,worker-1:7820,worker-2:7820
-  GOSSIP_KEY: ${GOSSIP_KEY:-plain}
+  GOSSIP_KEY: ${GOSSIP_KEY:?put a key in .env, as README.md shows}
   SQLITE_FILE: /data/chat.db
 
 volumes:
