@@ -207,6 +207,7 @@ export const outputTables = [
   }),
   table<NonNullable<InspectorOptions['record']>>('inspect({ record })', [], {
     keys: (given) => recordedWith(given('all')),
+    families: (given) => recordedWith(given(['*'], { keys: [] })),
     redact: (given) => recordedWith(given(() => 'hidden', { keys: 'all' })),
   }),
   table<ShutdownOptions>('shutDownOnSignal', ['ShutdownOptions'], {
