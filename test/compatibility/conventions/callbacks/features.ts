@@ -156,7 +156,8 @@ export const featureRows: Rows = {
       const replayed: string[] = []
       // `shareTags` reuses the process's node, so this makes it use the simulated one.
       const nodeKey = Symbol.for('grapevine-rx/next')
-      Reflect.set(globalThis, nodeKey, new SharedTags(gossip, (_, cause) => replayed.push(String(cause))))
+      const sharedTags = new SharedTags(gossip, (_, cause) => replayed.push(String(cause)))
+      Reflect.set(globalThis, nodeKey, { gossip, sharedTags })
       await cluster.advanceByAsync(5000)
       const handler = await shareTags<TagHandler>({ updateTags: () => later(fail) }, { cluster: 'unused' })
       Reflect.deleteProperty(globalThis, nodeKey)
