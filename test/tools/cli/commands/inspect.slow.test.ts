@@ -544,8 +544,11 @@ describe('the CLI explains the error', () => {
     await expectSentence(['top', ...flags], 'at least 30 columns', { columns: 20 })
   })
 
-  test('for an agent that would listen on a network without a key', () =>
-    expectSentence(['agent', '-c', 'shop', '--host', '0.0.0.0', '--advertise', '127.0.0.1'], 'GOSSIP_KEY'))
+  test('for an agent that would listen on a network without a key', async () => {
+    const { status, out, err } = await run(['agent', '-c', 'shop', '--host', '0.0.0.0', '--advertise', '127.0.0.1'])
+    expect({ status, out }).toEqual({ status: 2, out: '' })
+    expect(err).toContain('GOSSIP_KEY')
+  })
 
   test('when the seed accepts the connection but never responds, as a hung node does', async () => {
     await using server = createTcpServer((socket) => socket.resume()).listen(0, '127.0.0.1')
