@@ -18,6 +18,8 @@ export const anApplication = fc.record({
   /** Whether the node's options come from a global module, if there is one. */
   injectsOptions: fc.boolean(),
   initsTwice: fc.boolean(),
+  /** What a peer does during each startup hook. After it has left, it restarts instead. */
+  changes: fc.array(fc.constantFrom('set', 'delete', 'leave'), { maxLength: 6 }),
   /** Happens in the `nth` module to run the hook. Only a startup hook can close the application. */
   accident: fc.option(
     fc.record({

@@ -1,5 +1,6 @@
 // A child process that runs scenarios for `nestjs.slow.test.ts` and sends back the results, because Jest can't load
 // NestJS 12 itself.
+import * as backlog from './backlog.js'
 import * as features from './features.js'
 import * as handlers from './handlers.js'
 import * as inspector from './inspector.js'
@@ -7,6 +8,7 @@ import * as options from './options.js'
 import * as order from './order.js'
 import * as startup from './startup.js'
 import * as transport from './transport.js'
+import * as refusals from './refusals.js'
 import * as shutdown from './shutdown.js'
 
 const scenarios = {
@@ -18,6 +20,8 @@ const scenarios = {
   ...handlers,
   ...options,
   ...order,
+  ...backlog,
+  ...refusals,
 }
 export type Scenarios = typeof scenarios
 

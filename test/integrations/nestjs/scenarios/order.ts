@@ -7,10 +7,11 @@ import { EventEmitter2, EventEmitterModule, OnEvent } from '@nestjs/event-emitte
 import { EventPattern, MessagePattern } from '@nestjs/microservices'
 import { Test } from '@nestjs/testing'
 import { setImmediate } from 'node:timers/promises'
-import { GossipModule, GossipService, GossipTestingModule, OnUpdate } from 'grapevine-rx/nestjs'
+import type { AnyValues, MembershipEvent, Update } from 'grapevine-rx'
+import { GossipModule, GossipService, GossipTestingModule, OnMembership, OnUpdate } from 'grapevine-rx/nestjs'
 import { GossipClient, gossipTransport } from 'grapevine-rx/nestjs/microservices'
 import { SimulatedCluster } from 'grapevine-rx/testing'
-import { interval, noop } from 'rxjs'
+import { interval, merge, noop } from 'rxjs'
 
 class Accident extends Error {}
 
@@ -21,7 +22,7 @@ const succeeds = (work: Promise<unknown>): Promise<boolean> =>
   )
 
 /** Starts and closes an application, and returns the promises in docs/guides/nestjs-deploys.md that it broke. */
-export const brokenPromises = async ({ kind, parts, injectsOptions, initsTwice, accident }: Application) => {
+export const brokenPromises = async ({ kind, parts, injectsOptions, initsTwice, accident, changes }: Application) => {
   const broken = new Set<string>()
   const check = (promise: string, holds: boolean): void => {
     if (!holds) broken.add(promise)
@@ -34,7 +35,23 @@ export const brokenPromises = async ({ kind, parts, injectsOptions, initsTwice, 
   const peer = cluster.start('peer')
   interval(200, cluster.scheduler).subscribe((count) => peer.set('count', count))
   const ends: string[] = []
-  peer.membership$.subscribe((event) => ends.push(event.kind))
+  peer.membership$.subscribe((event) => event.peer !== 'worker' && ends.push(event.kind))
+  let worker = cluster.start('worker')
+  worker.set('url', 'first')
+  /** What the node reported about the worker, and what decorated methods were told. */
+  const story = { reported: [] as string[], told: [] as string[] }
+  const tell = (lines: string[], event: Update<AnyValues> | MembershipEvent): void => {
+    if (event.peer === 'worker') lines.push(`${event.kind} ${'key' in event ? JSON.stringify(event.value) : ''}`)
+  }
+  const pending = [...changes]
+  const changeWorker = async (): Promise<void> => {
+    const change = pending.shift()
+    if (worker.status === 'stopped') worker = cluster.start('worker')
+    else if (change === 'set') worker.set('url', pending.length)
+    else if (change === 'delete') worker.delete('url')
+    else if (change === 'leave') void worker.leave()
+    await pass(2000)
+  }
   const counts = { decorated: [] as unknown[], emitter: [] as unknown[], cqrs: [] as unknown[] }
   const countsInHooks: unknown[] = []
   const pings = { emitted: 0, taken: 0 }
@@ -57,6 +74,7 @@ export const brokenPromises = async ({ kind, parts, injectsOptions, initsTwice, 
       @Inject(EventEmitter2) private readonly emitter: EventEmitter2,
       @Inject(EventBus) private readonly bus: EventBus,
     ) {
+      merge(gossip.membership$, gossip.updates$).subscribe((event) => tell(story.reported, event))
       main = this // eslint-disable-line @typescript-eslint/no-this-alias -- for modules that don't inject the node
     }
 
@@ -72,6 +90,12 @@ export const brokenPromises = async ({ kind, parts, injectsOptions, initsTwice, 
       running++
       await setImmediate()
       running--
+    }
+
+    @OnUpdate('url')
+    @OnMembership()
+    onWorker(event: Update<AnyValues> | MembershipEvent): void {
+      tell(story.told, event)
     }
 
     @OnEvent('counted')
@@ -101,12 +125,13 @@ export const brokenPromises = async ({ kind, parts, injectsOptions, initsTwice, 
     if (isClosing()) return // Nest may go on with an HTTP app's hooks, even after it has closed
     await gossip.joined()
     await pass(2000)
+    await changeWorker()
     if (!isFirstRound || isClosing()) return
     check('the node becomes ready after the last hook', gossip.status === 'starting')
     const waitsFor = String(gossip.statusDetails.waitsFor)
     check('the node says that it waits for a hook', /startup hooks/.test(waitsFor) && !/waitsForInit/.test(waitsFor))
     check('decorated methods wait for the startup hooks', counts.decorated.length === 0)
-    if (hook === 'onApplicationBootstrap') countsInHooks.push(gossip.value(peer.name, 'count'))
+    countsInHooks.push(gossip.value(peer.name, 'count'))
     const replayed: string[] = []
     gossip.membership$.subscribe((event) => replayed.push(event.kind)).unsubscribe()
     check('hooks get the events of the startup', replayed.includes('joined'))
@@ -192,10 +217,11 @@ export const brokenPromises = async ({ kind, parts, injectsOptions, initsTwice, 
     if (hasStarted && !isClosing()) {
       const missed = countsInHooks.filter((count) => !counts.decorated.includes(count))
       check('decorated methods start with the app', counts.decorated.length > 0)
-      check('decorated methods get what happened during onApplicationBootstrap', missed.length === 0)
+      check('decorated methods get what happened during the hooks', missed.length === 0)
     }
     await pass(5000)
     if (!isClosing()) check('the node is ready if the app started', (main.gossip.status === 'ready') === hasStarted)
+    if (hasStarted && !isClosing()) check('decorated methods get one history', `${story.told}` === `${story.reported}`)
     if (hasStarted && !isClosing()) check('early microservice events arrive once', pings.taken === pings.emitted)
     // Nest doesn't return a context that failed to start, and NestJS 11 abandons the shutdown if a hook throws.
     if (app === undefined || !(await succeeds(closed ?? app.close()))) return main.gossip.stop()
