@@ -24,12 +24,12 @@ import { results$, schema } from './pipes.js'
 })
 class Page {
   readonly cluster = injectCluster(schema)
-  readonly breakers = this.cluster.values('open:*')
+  readonly breakers = this.cluster.family('open:*')
   readonly results = signal<string[]>([])
 
   constructor() {
     const { cluster } = this
-    merge(cluster.peers$, cluster.updates$, cluster.events$, cluster.values$('open:*')).subscribe((data) =>
+    merge(cluster.peers$, cluster.updates$, cluster.events$, cluster.family$('open:*')).subscribe((data) =>
       freezeDeeply([data, cluster.entries('worker')(), cluster.entries('nobody')(), this.breakers()]),
     )
     results$(cluster).subscribe((result) => this.results.update((results) => [...results, result]))

@@ -1,5 +1,5 @@
 // The RxJS pipelines that same-results.slow.test.ts runs, unchanged, in every environment.
-import { type ClusterStreams, ofKey, type ValuesOf } from 'grapevine-rx/operators'
+import { type ClusterStreams, ofFamily, type ValuesOf } from 'grapevine-rx/operators'
 import * as t from 'io-ts'
 import { map, merge, switchMap } from 'rxjs'
 
@@ -12,14 +12,14 @@ export type Values = ValuesOf<typeof schema>
 export const results$ = (cluster: ClusterStreams<Values>) =>
   merge(
     cluster.updates$.pipe(
-      ofKey('lease:*'),
+      ofFamily('lease:*'),
       map(({ key, kind, isInitial, value, previous }) => {
         const { since } = kind === 'set' ? value : previous
         return `${key} of ${since.getUTCFullYear()} ${isInitial ? 'runs' : kind}`
       }),
     ),
     cluster.membersKnown$.pipe(
-      switchMap(() => cluster.values$('open:*')),
+      switchMap(() => cluster.family$('open:*')),
       map((open) => `[${[...open].map(([key, byMember]) => `${key} by ${[...byMember.keys()].join()}`).join()}]`),
     ),
     cluster.failures$.pipe(map(({ peer }) => `${peer} failed`)),

@@ -1,7 +1,7 @@
 import { DatePipe } from '@angular/common'
 import { Component } from '@angular/core'
 import { toSignal } from '@angular/core/rxjs-interop'
-import { injectCluster, ofKey } from 'grapevine-rx/angular'
+import { injectCluster, ofFamily } from 'grapevine-rx/angular'
 import { filter, map, merge, scan, type Timestamp, timestamp } from 'rxjs'
 import { lostJobs$ } from '../../../server/src/leases.js'
 import { jobOf, schema } from '../../../server/src/schema.js'
@@ -31,7 +31,7 @@ export class Timeline {
 
   private readonly events$ = merge(
     this.cluster.updates$.pipe(
-      ofKey('lease:*'),
+      ofFamily('lease:*'),
       filter(({ kind, previous }) => kind !== 'set' || !previous), // skip renewals
       filter(({ kind, reason }) => kind !== 'deleted' || !reason), // skip jobs whose outcome we don't know
       map(({ kind, peer, key }) => ({ stream: 'updates$', kind, text: `${peer} ${verbs[kind]} ${jobOf(key)}` })),
