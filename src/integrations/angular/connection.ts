@@ -9,15 +9,16 @@ import {
   Injector,
   NgZone,
   PLATFORM_ID,
-  runInInjectionContext,
   signal,
   untracked,
 } from '@angular/core'
 import {
   BehaviorSubject,
+  defer,
   distinctUntilChanged,
   filter,
   finalize,
+  interval,
   map,
   noop,
   type Observable,
@@ -29,24 +30,34 @@ import {
 import { type ClusterFeedMessage, keepAliveMs, topicParameter } from '../../gossip/feed/message.js'
 import type { MembershipEvent } from '../../gossip/core/state/events.js'
 import { type ConnectionState, serverSentEvents$ } from './server-sent-events.js'
-import { checkedUser, checkUrl, type GossipFeedOptions, type GossipFeedStream, hasOwnFeed } from './feed-options.js'
+import { headersChanges$ } from './feed-headers.js'
+import { checkUrl, type GossipFeedOptions, type GossipFeedStream, hasOwnFeed } from './feed-options.js'
 import { FeedReader } from './feed-reader.js'
 import { decoderOf } from './feed-schema.js'
 import { applyMessage, emptyState, type FeedState, versionError } from './feed-state.js'
+import { FeedUser, type Login } from './feed-user.js'
 import { IS_PAGE_ACTIVE } from './page-activity.js'
 
 export const CONNECTION = new InjectionToken<Connection>('the feed connection from provideGossip()')
 
 /** The connection is considered dead after two missed keep-alives, plus a margin. */
 const silenceMs = 2.5 * keepAliveMs
+/** How often we call a `user` function that has failed. */
+const userRetryMs = 1000
 const maxEvents = 100
+const noEvents: readonly MembershipEvent[] = Object.freeze([])
 
-/** Holds the feed connection and the data received. Reconnects when the user or the requested topics change. */
+/** Holds the feed connection and the data received. Reconnects when the user, headers or topics change. */
 export class Connection {
   readonly state = signal<ConnectionState>('connecting')
-  readonly data = signal(emptyState)
+  // Effects run some time after a login. These two hide the last user's data until ours has cleared it.
+  readonly data = computed(() => (this.#data() === emptyState || this.#isOwner() ? this.#data() : emptyState))
+  readonly events = computed(() => (this.#events() === noEvents || this.#isOwner() ? this.#events() : noEvents))
   readonly data$: Observable<FeedState>
-  readonly events = signal<readonly MembershipEvent[]>([])
+  readonly #data = signal(emptyState)
+  readonly #events = signal(noEvents)
+  /** The login that our data belongs to. Unset if the application supplies the feed. */
+  readonly #owner = signal<{ readonly user: FeedUser; readonly login: Login } | undefined>(undefined)
   readonly #eventSubject = new Subject<MembershipEvent>()
   readonly events$ = this.#eventSubject.asObservable()
   /** One entry per active request, so a topic may appear more than once. */
@@ -61,12 +72,17 @@ export class Connection {
   constructor(readonly options: GossipFeedOptions | GossipFeedStream) {
     const decode = options.schema && decoderOf(options.schema, (error) => this.#report(error))
     this.#reader = new FeedReader(decode)
-    this.data$ = this.#reader.state$
+    this.data$ = defer(() => {
+      untracked(() => {
+        if (this.#data() !== emptyState && !this.#isOwner()) this.#clear()
+      })
+      return this.#reader.state$
+    })
     this.#destroyRef.onDestroy(() => {
       this.#reader.close()
       this.#eventSubject.complete()
     })
-    this.data$.subscribe((data) => this.data.set(data))
+    this.#reader.state$.subscribe((data) => this.#data.set(data))
     if (hasOwnFeed(options)) this.#follow(options)
     else if (isPlatformBrowser(inject(PLATFORM_ID))) this.#connect(options)
     else {
@@ -98,16 +114,15 @@ export class Connection {
     const { url, withCredentials } = given
     const headers = given.headers?.bind(given) ?? (() => ({}))
     checkUrl(url)
-    const { user, recheckUser } = this.#userOf(given)
+    const user = new FeedUser(given.user?.bind(given) ?? noop, this.#injector)
     const fullUrl = computed(() => withTopics(url, new Set(this.#requests().map(({ topic }) => topic))))
     const options = {
-      headers: () => runInInjectionContext(this.#injector, headers),
       withCredentials,
       isActive$: inject(IS_PAGE_ACTIVE),
       silenceMs,
       checkFirst: checkVersion,
       onEnd: (state: ConnectionState) => {
-        recheckUser()
+        user.recheck()
         this.#zone.run(() => this.#end(state))
       },
       onLastingError: (error: Error) => this.#reportOnce(error),
@@ -117,33 +132,42 @@ export class Connection {
       const current = fullUrl()
       untracked(() => this.#zone.runOutsideAngular(() => urls.next(current)))
     })
-    const messages$ = urls.pipe(
-      distinctUntilChanged(),
-      switchMap((current) => serverSentEvents$<ClusterFeedMessage>(current, options)),
+    const messages$ = headersChanges$(headers, this.#injector).pipe(
+      switchMap((change) => {
+        if (change.maySelectOtherData) this.#reader.markOutdated()
+        return urls.pipe(
+          distinctUntilChanged(),
+          switchMap((current) =>
+            serverSentEvents$<ClusterFeedMessage>(current, { ...options, headers: change.headers }),
+          ),
+        )
+      }),
     )
-    // The connection and everything it delivers belong to one user. The filter holds back a message that arrives after
-    // the user has changed, but before this effect has run again.
     effect((onCleanup) => {
-      untracked(() => this.#forgetUser())
-      const owner = user()
-      const isForOwner = (): boolean => {
-        recheckUser()
-        return Object.is(untracked(user), owner)
-      }
-      const subscription = untracked(() => this.#read(messages$.pipe(filter(isForOwner))))
+      const login = user.login()
+      const subscription = untracked(() => this.#connectAs(user, login, messages$))
       onCleanup(() => subscription.unsubscribe())
     })
   }
 
-  /** `recheckUser` makes us ask again, since the function may read something other than a signal, such as a cookie. */
-  #userOf(given: GossipFeedOptions) {
-    const read = given.user?.bind(given) ?? noop
-    const checks = signal(0)
-    const user = computed(() => {
-      checks()
-      return checkedUser(runInInjectionContext<unknown>(this.#injector, read))
-    })
-    return { user, recheckUser: () => checks.update((count) => count + 1) }
+  /** Drops the last user's data, and reads the feed for a new login. */
+  #connectAs(user: FeedUser, login: Login, messages$: Observable<ClusterFeedMessage>): Subscription {
+    this.#clear()
+    this.#owner.set({ user, login })
+    if ('error' in login) {
+      this.state.set('lost')
+      this.#report(login.error)
+      return this.#zone.runOutsideAngular(() => interval(userRetryMs).subscribe(() => user.recheck()))
+    }
+    // Keep `denied`. An effect that reacts to it by logging in again would otherwise loop without any backoff.
+    if (this.state() !== 'denied') this.state.set('connecting')
+    // Drop a message that arrives after the user has changed, but before our effect has run again.
+    return this.#read(messages$.pipe(filter(() => user.recheck() === login)))
+  }
+
+  #isOwner(): boolean {
+    const owner = this.#owner()
+    return owner === undefined || owner.user.login() === owner.login
   }
 
   /**
@@ -164,12 +188,14 @@ export class Connection {
     if (message.hasMore !== true) this.state.set('open')
     this.#reported.clear()
     this.#reader.receive(message, Date.now())
-    // A feed has events only if it has members. Without them, the server no longer lets us see the old events.
-    const { isSnapshot, members } = untracked(this.data)
-    if (message.hasMore !== true && isSnapshot && members.size === 0) this.#clearEvents()
-    const { events } = message
-    if (events === undefined) return
-    this.events.update((past) => Object.freeze([...past, ...events].slice(-maxEvents)))
+    const { events, hasMore } = message
+    if (events === undefined) {
+      // A feed has events only if it has members. Without them, the server no longer lets us see the old events.
+      const { isSnapshot, members } = untracked(this.#data)
+      if (hasMore !== true && isSnapshot && members.size === 0) this.#events.set(noEvents)
+      return
+    }
+    this.#events.update((past) => Object.freeze([...past, ...events].slice(-maxEvents)))
     for (const event of events) this.#eventSubject.next(event)
   }
 
@@ -189,22 +215,12 @@ export class Connection {
 
   #end(state: ConnectionState): void {
     this.state.set(state)
-    if (state === 'denied') this.#clear()
-  }
-
-  #forgetUser(): void {
-    this.#clear()
-    // Keep `denied`. An effect that reacts to it by logging in again would otherwise loop without any backoff.
-    if (this.state() !== 'denied') this.state.set('connecting')
+    if (state === 'denied' || this.#reader.isOutdated) this.#clear()
   }
 
   #clear(): void {
     this.#reader.clear()
-    this.#clearEvents()
-  }
-
-  #clearEvents(): void {
-    this.events.update((events) => (events.length === 0 ? events : []))
+    this.#events.set(noEvents)
   }
 }
 

@@ -1,6 +1,6 @@
 import type { Observable } from 'rxjs'
 import type { ClusterFeedMessage } from '../../gossip/feed/message.js'
-import { type Awaitable, synchronous } from '../../lib/awaited.js'
+import type { Awaitable } from '../../lib/awaited.js'
 import { ConfigError } from '../../lib/errors.js'
 import { bareValidatorMessage, isCodec, type Schema } from '../../lib/schema.js'
 
@@ -10,7 +10,7 @@ export interface GossipFeedOptions {
   readonly url: string
   /**
    * Returns the id of the user who is logged in, or `undefined` for nobody. Required if you pass `headers`. When the id
-   * changes, the client clears its data at once and reconnects.
+   * changes, the client immediately clears its data and reconnects.
    *
    * It runs like a `computed`, in an injection context, so it must be synchronous and have no side effects. If it
    * doesn't read a signal, the client notices a change with the feed's next message.
@@ -19,9 +19,13 @@ export interface GossipFeedOptions {
    */
   readonly user?: (() => string | number | null | undefined) | undefined
   /**
-   * Returns the headers for each connection attempt. Runs in an injection context. If it returns an Observable, the
-   * first value counts. Signals that it reads aren't followed, so renewing a token doesn't disturb the feed. If the
-   * function throws, the error is reported to the `ErrorHandler` once and the client keeps retrying.
+   * Returns the headers for each connection attempt. Runs in an injection context, and can be async, so it can renew an
+   * expired token. If the function throws, the error is reported to the `ErrorHandler` once and the client keeps
+   * retrying.
+   *
+   * When the headers change, the client reconnects and keeps its data until the new snapshot arrives. To notice a
+   * change, it follows the signals that the function reads before its first `await`, and the later values of an
+   * Observable that it returns.
    *
    * @example () => ({ authorization: `Bearer ${inject(Session).token()}` })
    */
@@ -48,21 +52,16 @@ export interface GossipFeedStream extends Pick<GossipFeedOptions, 'schema'> {
 
 export const checked = <O extends Partial<GossipFeedOptions>>(options: O): O => {
   if (isCodec(options.schema)) throw new ConfigError(bareValidatorMessage)
+  if (options.user !== undefined && typeof options.user !== 'function')
+    throw new ConfigError(
+      `option "user" of provideGossip must be a function that returns the user's id, but its type is ${typeof options.user}`,
+    )
   // Headers alone can't tell us whether a token was renewed, or whether the data we hold belongs to someone else.
-  if (options.headers !== undefined && options.user === undefined)
+  if (typeof options.headers === 'function' && options.user === undefined)
     throw new ConfigError(
       'option "headers" of provideGossip also needs "user", so that the page can drop its data when the login changes; add user: () => inject(Session).userId()',
     )
   return options
-}
-
-/** Throws unless we can compare the user by value. A new object on each call would look like endless logins. */
-export const checkedUser = (user: unknown): unknown => {
-  synchronous('option "user" of provideGossip', user, "put the user's id in a signal, for example with toSignal")
-  if (Object(user) !== user) return user
-  throw new ConfigError(
-    `option "user" of provideGossip must return the user's id, but its result's type is ${typeof user}`,
-  )
 }
 
 export const hasOwnFeed = (options: GossipFeedOptions | GossipFeedStream): options is GossipFeedStream =>
