@@ -14,6 +14,11 @@ export interface FeedMap {
   /** Lists keys lazily, since a map may be large. Can include keys that are hidden from the subscriber. */
   readonly keys: () => Iterable<string>
   readonly read: (key: string) => Reading
+  /**
+   * Whether `read` would return values that don't belong in the current message, because the member has restarted since
+   * the message began. The next message resends the whole map.
+   */
+  readonly isReplaced?: () => boolean
 }
 
 /** The result of reading a key; empty if the key is hidden. Only member values have `details`. */
@@ -95,6 +100,7 @@ export class MessageParts {
   /** Adds a key to the message. If the key starts a new part, returns the part that was just completed. */
   #addKey(map: ChangedMap, key: string): Part | undefined {
     const reading = readKey(map, key)
+    if (reading === undefined) return undefined
     if (map.keys === 'all') {
       if (!belongsInSnapshot(reading)) return undefined
       this.snapshotKeyCount += 1
@@ -106,8 +112,11 @@ export class MessageParts {
   }
 }
 
-const readKey = ({ source, keys }: ChangedMap, key: string): Reading => {
+/** Returns `undefined` for a key that must wait for the next message. */
+const readKey = ({ source, keys }: ChangedMap, key: string): Reading | undefined => {
   const end = keys === 'all' ? undefined : keys.get(key)
+  // Keep the removals that we've recorded, because the next message can't tell a deletion from a loss.
+  if (source.isReplaced?.() === true) return typeof end === 'object' ? { details: { ...end } } : undefined
   if (end === undefined) return source.read(key)
   return end === 'absent' ? {} : { details: { ...end }, ...source.read(key) }
 }
