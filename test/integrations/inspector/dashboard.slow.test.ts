@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { execaSync } from 'execa'
 import type { Browser, Page } from 'playwright-core'
+import { createSharedMap } from '../../../src/features/shared-map/index.js'
 import { createGossip } from '../../../src/gossip/index.js'
 import { inspect } from '../../../src/integrations/inspector/index.js'
 import { marblesOf, SimulatedCluster } from '../../../src/tools/testing/index.js'
@@ -305,4 +306,18 @@ it('with 20 MB of state behind a login, the dashboard shows the first values, se
   await page.getByText('user-19999: xxx').waitFor()
   expect(errors).toEqual([])
   await inspector.close()
+}, 240_000)
+
+it('the dashboard says that a shared map is loading until it is ready', async () => {
+  const cluster = new SimulatedCluster()
+  const [ada, bob] = cluster.startMany(['ada', 'bob'])
+  createSharedMap(bob, 'flags').set('beta', true)
+  cluster.advanceBy(5000)
+  const flags = createSharedMap(ada, 'flags')
+  await using inspector = await inspect(ada, { maps: { flags: { from: flags, keys: 'all' } } })
+  const { page, errors } = await open(inspector.url)
+  await page.getByRole('heading', { name: 'flags · loading' }).waitFor()
+  timer = setInterval(() => cluster.advanceBy(1000), 100)
+  await page.getByRole('heading', { name: 'flags · 1 key' }).waitFor()
+  expect(errors).toEqual([])
 }, 240_000)

@@ -32,7 +32,7 @@ export const firstEntries = (entries: ReadonlyMap<string, unknown>, wanted: stri
   imports: [TimeLeft],
   template: `
     <div class="heading">
-      <h3>{{ heading() }} · {{ entries().size }} {{ entries().size === 1 ? 'key' : 'keys' }}</h3>
+      <h3>{{ heading() }} · {{ summary() }}</h3>
       @if (entries().size > 10 || search() !== '') {
         <input
           type="search"
@@ -66,8 +66,15 @@ export class ValueList {
   readonly entries = input.required<ReadonlyMap<string, unknown>>()
   /** The member that published the values. Unset for a shared map. */
   readonly member = input<string>()
+  /** Whether the entries may be incomplete or out of date, because the node is still loading them. */
+  readonly isLoading = input(false)
   readonly search = signal('')
   readonly #history = inject(History)
+
+  readonly summary = computed(() => {
+    const { size } = this.entries()
+    return this.isLoading() ? 'loading' : `${size} ${size === 1 ? 'key' : 'keys'}`
+  })
 
   /** The entries to show. A search may have to read all values, so it reruns once a second, not on every change. */
   readonly shown = computed(() => {
@@ -84,7 +91,7 @@ export class ValueList {
   template: `
     <h2>Shared maps</h2>
     @for (map of maps(); track map.name) {
-      <value-list [heading]="map.name" [entries]="map.entries()" />
+      <value-list [heading]="map.name" [entries]="map.entries()" [isLoading]="loading().includes(map.name)" />
     }
   `,
 })
@@ -93,6 +100,7 @@ export class SharedMaps {
   readonly #injector = inject(Injector)
   readonly #names = computed(() => this.#history.node().maps, { equal: (a, b) => a.join('/') === b.join('/') })
 
+  readonly loading = computed(() => this.#history.node().loadingMaps)
   readonly maps = computed(() =>
     this.#names().map((name) => ({
       name,
