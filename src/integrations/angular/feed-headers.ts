@@ -52,6 +52,7 @@ const maxEchoes = 2
  * Emits on subscription, and then whenever the headers differ from those of the current connection. We learn of new
  * headers from the signals that `read` uses, and from its Observable's later values.
  */
+// eslint-disable-next-line rxjs-x/finnish -- `read` usually doesn't return a stream
 export const headersChanges$ = (read: () => Awaitable<HeaderValues>, injector: Injector): Observable<HeadersChange> =>
   defer(() => {
     const call$ = awaited$(() => runInInjectionContext(injector, read)).pipe(
@@ -67,14 +68,18 @@ export const headersChanges$ = (read: () => Awaitable<HeaderValues>, injector: I
       const unused = [first$]
       const headers = (): Observable<HeaderValues> => {
         sent = undefined
-        return (unused.pop() ?? call$).pipe(tap((values) => (sent = values)))
+        return (unused.pop() ?? call$).pipe(
+          tap((values) => {
+            sent = values
+          }),
+        )
       }
       return { headers, maySelectOtherData }
     }
     const changeOf = ({ values, error }: Outcome): HeadersChange => {
       const isRenewal = values && accepted && changedNames(accepted, values).every((name) => name === 'authorization')
       accepted = values
-      return changeTo(values === undefined ? throwError(() => error) : of(values), isRenewal !== true)
+      return changeTo(values === undefined ? throwError(() => error as Error) : of(values), isRenewal !== true)
     }
     return outcomes$(call$, injector, () => sent).pipe(
       map(changeOf),
@@ -127,7 +132,9 @@ const outcomes$ = (
   }
   /** During a suspected loop, passes an outcome only if a new value has repeated, or nothing else changes for a while. */
   const whenSettled$ = (outcome: Outcome): Observable<Outcome> => {
-    const [before, sent, { values }] = [latest, sentNow(), outcome]
+    const { values } = outcome
+    const sent = sentNow()
+    const before = latest
     latest = values
     if (echoes <= maxEchoes || values === undefined || sent === undefined) return of(outcome)
     if (changedNames(sent, values).some((name) => values[name] === before?.[name])) return of(outcome)

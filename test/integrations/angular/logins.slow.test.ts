@@ -70,6 +70,7 @@ const openPage = async (options: Omit<GossipFeedOptions, 'url'>) => {
     ],
   })
   closePage = () => app.destroy()
+  // eslint-disable-next-line @typescript-eslint/no-unsafe-class-instance-assignment -- Angular's injectors only implement their classes
   const inPage = <T>(work: () => T): T => ng.runInInjectionContext(app.injector, work)
   const cluster = inPage(() => injectCluster())
   const orders = inPage(() => injectSharedMap('orders'))
@@ -130,7 +131,8 @@ describe("provideGossip's user", () => {
 
 describe("provideGossip's headers", () => {
   const tenantPage = async () => {
-    const [token, tenant] = [ng.signal('ada.1'), ng.signal('acme')]
+    const token = ng.signal('ada.1')
+    const tenant = ng.signal('acme')
     return { token, tenant, ...(await openPage({ headers: () => ({ authorization: token(), 'x-tenant': tenant() }) })) }
   }
 
@@ -194,7 +196,8 @@ describe("provideGossip's headers", () => {
     { name: 'the same token', tokenOf: () => 'ada', maxRequests: 1 },
     { name: 'a fresh ticket', tokenOf: (call: number) => `ada.${call}`, maxRequests: 3 },
   ])("doesn't loop if it sets a loading flag that it reads and returns $name, yet follows the tenant", async (row) => {
-    const [loading, tenant] = [ng.signal(0), ng.signal('acme')]
+    const loading = ng.signal(0)
+    const tenant = ng.signal('acme')
     let calls = 0
     const { screen, errors } = await openPage({
       headers: async () => {
