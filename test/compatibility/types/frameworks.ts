@@ -35,7 +35,7 @@ const dated = { twoWay: t.type({ at: date, count: t.number }), oneWay: z.object(
 export const decoded = injectCluster(dated).values('twoWay')().get('a')!
 export const validated = injectCluster(dated).values('oneWay')().get('a')!
 export const undecoded = injectCluster<ValuesOf<typeof dated>>().values('twoWay')().get('a')!
-export const lease = injectCluster(schema).values('lease:*')().get('lease:1')?.get('a')
+export const lease = injectCluster(schema).family('lease:*')().get('lease:1')?.get('a')
 export const anyValue = injectCluster<AnyValues>().values('any')().get('a')
 
 export type Checks = [
