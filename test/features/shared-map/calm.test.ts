@@ -1,4 +1,4 @@
-import { EMPTY, interval, NEVER } from 'rxjs'
+import { EMPTY, interval, NEVER, tap } from 'rxjs'
 import { createJobs } from '../../../src/features/jobs/index.js'
 import { createMessages } from '../../../src/features/messages/index.js'
 import { mapNamespaceOf } from '../../../src/features/shared-map/context.js'
@@ -146,14 +146,18 @@ test('a node leaves within the timeout even if its replica always has a request 
   const deployment = new MapDeployment({ link: { latencyMs: 300 } })
   const { cluster } = deployment
   const [a, ...peers] = deployment.joinAll('a', 'b', 'c', 'd')
-  interval(100, cluster.scheduler).subscribe((count) => a.set('count', count))
+  const refusal = jest.fn()
+  interval(100, cluster.scheduler)
+    .pipe(tap((count) => a.set('count', count)))
+    .subscribe({ error: refusal })
   cluster.advanceBy(5000)
   a.set('last', true)
   const startMs = deployment.nowMs
   await deployment.leave('a')
   expect(deployment.nowMs - startMs).toBeLessThan(10_000)
   expect(deployment.messagesOf('leave-timeout')).toEqual([])
-  for (const peer of peers) expect(peer.get('last')).toBe(true)
+  for (const peer of peers) expect([peer.get('last'), peer.get('count')]).toEqual([true, a.get('count')])
+  expect(refusal).toHaveBeenCalledTimes(1)
 })
 
 test('a new replica resumes copying the map where it left off after a pause [slow]', () => {
