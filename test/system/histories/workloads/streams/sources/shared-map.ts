@@ -8,8 +8,9 @@ export type Items = SharedMap<Record<string, Item>>
 /** The map's strict schema. Unset keys read as its default. */
 const schema = strictItem.default(() => ({ id: 'the default', tags: [], isDraft: false as const }))
 
+/** The laws also compare reads that are made before the map is ready. */
 export const createItems = (gossip: Gossip, isStrict: boolean): Items =>
-  createSharedMap<Record<string, Item>>(gossip, 'items', isStrict ? { schema } : {})
+  createSharedMap<Record<string, Item>>(gossip, 'items', { delaysReady: false, ...(isStrict && { schema }) })
 
 export const sharedMapSource = (items: Items, isStrict: boolean): Source => {
   const read = () => items.entries()
