@@ -6,14 +6,16 @@ const flushMs = 500
 
 /**
  * While subscribed, stops uncaught `LifecycleError`s from crashing the process. Shutting down makes `start` and any
- * pending `ready` reject, and applications rarely catch these rejections during startup.
+ * pending `ready` reject, and makes late writes throw. Applications rarely catch either.
  *
  * Node emits `uncaughtExceptionMonitor` just before it looks for an `uncaughtException` listener, so we can add one for
  * just these errors without affecting any others.
  */
-export const ignoreUncaughtLifecycleErrors$ = (): Observable<never> =>
+export const ignoreUncaughtLifecycleErrors$ = (
+  isIgnored: (error: LifecycleError) => boolean = () => true,
+): Observable<never> =>
   fromEvent(process, 'uncaughtExceptionMonitor', (error: unknown) => error).pipe(
-    filter((error) => error instanceof LifecycleError),
+    filter((error) => error instanceof LifecycleError && isIgnored(error)),
     tap(() => process.once('uncaughtException', () => undefined)),
     ignoreElements(),
   )
