@@ -3,6 +3,7 @@ import type { Host } from '../../gossip/for-features.js'
 import type { Gossip, Namespace } from '../../gossip/index.js'
 import type { Directory } from './delivery/directory.js'
 import type { Losses } from './delivery/losses.js'
+import type { StartupHold } from './delivery/startup-hold.js'
 import type { Topics } from './topics.js'
 
 /** The `createMessages` options, with defaults applied. */
@@ -18,10 +19,11 @@ export interface MessagesSettings {
   readonly publishesTopics: boolean
   readonly asksSilentPeers: boolean
   /**
-   * Whether `leave` eventually rejects new requests. Off for built-in features, which need requests for their handovers
-   * and tolerate failures during deploys.
+   * Whether the subscribers and handlers are application code, which may use shared maps. If so, nothing is delivered
+   * until the maps have loaded or once they're sealed, and `leave` eventually rejects new requests. Built-in features
+   * need requests for their handovers, and tolerate failures during deploys.
    */
-  readonly refusesLateRequests: boolean
+  readonly isForApplication: boolean
 }
 
 /** While `waiting`, messages and calls are held back, because the node doesn't know any peers until it has joined. */
@@ -35,5 +37,6 @@ export interface MessagesContext extends MessagesSettings {
   readonly scheduler: SchedulerLike
   readonly directory: Directory
   readonly losses: Losses
+  readonly hold: StartupHold
   readonly phase: BehaviorSubject<Phase>
 }

@@ -27,7 +27,8 @@ export interface MessagesOptions {
   /**
    * The memory limit for messages that peers haven't acknowledged yet, at least 4 KiB. A broadcast counts only once,
    * and a peer that stops acknowledging is limited to an eighth of the total. Once the limit is reached, only queues
-   * using less than an equal share accept new messages. Default 64 MiB.
+   * using less than an equal share accept new messages. It also limits the incoming messages that wait for shared maps
+   * and presence to load. Default 64 MiB.
    */
   readonly maxUnackedBytes?: number | undefined
 }
@@ -57,7 +58,7 @@ export function createMessages<T extends object = never>(
   options?: MessagesOptions,
 ): [T] extends [never] ? Messages : TypedMessages<T>
 export function createMessages(gossip: Gossip, options: MessagesOptions = {}): object {
-  return openMessages(gossip, options, { publishesTopics: true, refusesLateRequests: true })
+  return openMessages(gossip, options, { publishesTopics: true, isForApplication: true })
 }
 
 /**
@@ -77,7 +78,7 @@ export const createFeatureMessages = ((gossip: Gossip, options: MessagesOptions 
 export const createAdapterMessages = ((gossip: Gossip, options: MessagesOptions = {}): object =>
   openMessages(gossip, options, { asksSilentPeers: true })) as typeof createMessages
 
-const featureVariant = { publishesTopics: false, asksSilentPeers: false, refusesLateRequests: false }
+const featureVariant = { publishesTopics: false, asksSilentPeers: false, isForApplication: false }
 
 const openMessages = (gossip: Gossip, given: MessagesOptions, variant?: Partial<typeof featureVariant>): Messages => {
   checkNode('createMessages', gossip)
