@@ -146,8 +146,9 @@ export class SharedTags {
       this.warn('a revalidation does not fit in the shared map, so all instances will expire their caches', cause)
       this.#expireEverywhere()
     }
+    // Next.js exits without a goodbye, so an unreachable instance is usually just one that a deploy has replaced.
     await this.#map
-      .replicated({ timeoutMs: replicationTimeoutMs })
+      .replicated({ timeoutMs: replicationTimeoutMs, ignoresUnreachable: true })
       .catch((cause: unknown) => this.warn('a revalidation may reach some instances late', cause))
   }
 
