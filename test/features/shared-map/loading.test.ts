@@ -1,0 +1,166 @@
+import { z } from 'zod'
+import { createMessages } from '../../../src/features/messages/index.js'
+import { createPresence } from '../../../src/features/presence/index.js'
+import { createSharedMap } from '../../../src/features/shared-map/index.js'
+import { LifecycleError } from '../../../src/gossip/index.js'
+import { SimulatedCluster } from '../../../src/tools/testing/index.js'
+import { MapDeployment } from './support.js'
+
+/** Returns a deployment in which `b` and `c` are partway through copying the map from `a`. */
+const startCopying = (): MapDeployment => {
+  const deployment = new MapDeployment()
+  const a = deployment.join('a', {}, { machine: 'a' })
+  for (let i = 0; i < 300; i++) a.set(`key-${i}`, 'x'.repeat(1000))
+  deployment.cluster.network.setLinks({ latencyMs: 5, bytesPerSecond: 100_000 })
+  deployment.startAll(['b', 'c'], 1000)
+  return deployment
+}
+
+describe('a map that is loading', () => {
+  it("returns its own writes and deletions, but not an absent key's default", () => {
+    const map = createSharedMap(new SimulatedCluster().prepare('a'), 'flags', { schema: z.number().default(0) })
+    map.set('set', 1)
+    map.delete('deleted')
+    expect([map.get('set'), map.get('deleted')]).toEqual([1, 0])
+    expect(() => map.get('other')).toThrow(LifecycleError)
+    expect(() => map.keys()).toThrow(LifecycleError)
+  })
+
+  it('says why it waits for a lost holder, and recovers once the copiers have restarted one at a time', () => {
+    const deployment = startCopying()
+    const { cluster } = deployment
+    deployment.switchOff('a')
+    cluster.advanceBy(15_000)
+    expect(deployment.messagesOf('map-incomplete')).toEqual(
+      Array(2).fill(expect.stringContaining('a:7000 became unreachable')),
+    )
+    for (const host of ['b', 'c']) {
+      expect([deployment.on('b').isReady, deployment.on('c').isReady]).toEqual([false, false])
+      cluster.leave(host)
+      deployment.untilSync(() => !cluster.names.includes(host))
+      deployment.start(host)
+      cluster.advanceBy(5000)
+    }
+    expect([deployment.on('b').isReady, deployment.on('c').isReady]).toEqual([true, true])
+  })
+
+  it('reports that it may lack entries if the holder crashes', () => {
+    const deployment = startCopying()
+    deployment.crash('a')
+    deployment.untilSync(() => deployment.on('b').isReady && deployment.on('c').isReady)
+    expect(deployment.messagesOf('map-incomplete')).toContainEqual(
+      expect.stringContaining('may lack entries, because a'),
+    )
+  })
+
+  it('reports nothing if the holder leaves gracefully [slow]', async () => {
+    const deployment = startCopying()
+    await deployment.leave('a')
+    deployment.untilSync(() => deployment.on('b').isReady && deployment.on('c').isReady)
+    expect([deployment.on('b').entries().size, deployment.messagesOf('map-incomplete')]).toEqual([300, []])
+  })
+})
+
+describe('a new map beside a frozen peer', () => {
+  const msUntilReady = (hasMap: boolean): number => {
+    const cluster = new SimulatedCluster()
+    const [a, , frozen] = cluster.startMany(['a', 'b', 'frozen'])
+    if (hasMap) createSharedMap(frozen!, 'flags')
+    cluster.advanceBy(5000)
+    cluster.pause('frozen')
+    const map = createSharedMap(a!, 'flags')
+    return cluster.runUntil(() => map.isReady, 20_000)!
+  }
+
+  it('stops waiting after a second', () => expect(msUntilReady(false)).toBeLessThan(1200))
+  it('waits until the peer has failed if it has the map', () => expect(msUntilReady(true)).toBeGreaterThan(5000))
+})
+
+describe('messages for a node that is loading a map', () => {
+  const start = (maxUnackedBytes?: number) => {
+    const cluster = new SimulatedCluster({ link: { latencyMs: 5 } })
+    const [holder, other] = cluster.startMany(['holder', 'sender'])
+    createSharedMap(holder!, 'flags').set('beta', true)
+    const sender = createMessages(other!)
+    cluster.advanceBy(4000)
+    cluster.pause('holder')
+    const gossip = cluster.prepare('new', { seeds: ['sender'] })
+    const messages = createMessages(gossip, { maxUnackedBytes })
+    const flags = createSharedMap(gossip, 'flags')
+    const log: unknown[] = []
+    messages.of$('order').subscribe(({ value }) => log.push([value, flags.get('beta')]))
+    messages.gaps$.subscribe(({ count }) => log.push(`missed ${count}`))
+    messages.answer('question', () => log.push(['request', flags.get('beta')]))
+    cluster.run('new')
+    cluster.advanceBy(500)
+    const load = (): void => {
+      cluster.advanceBy(500)
+      expect(log).toEqual([])
+      cluster.resume('holder')
+      cluster.advanceBy(1000)
+    }
+    return { cluster, sender, log, load }
+  }
+
+  it('wait for the map, in order with requests', () => {
+    const { sender, log, load } = start()
+    sender.send('new:7000', 'order', 1)
+    sender.request('new:7000', 'question', 0).subscribe()
+    sender.send('new:7000', 'order', 2)
+    load()
+    expect(log).toEqual([1, 'request', 2].map((value) => [value, true]))
+  })
+
+  it('are reported as a gap if more than maxUnackedBytes are waiting', () => {
+    const { sender, log, load } = start(4096)
+    const value = 'x'.repeat(3000)
+    for (let i = 0; i < 5; i++) sender.send('new:7000', 'order', value)
+    load()
+    expect(log).toEqual([[value, true], [value, true], 'missed 3'])
+  })
+
+  it('are reported as a gap if the node stops first', () => {
+    const { cluster, sender, log } = start()
+    sender.send('new:7000', 'order', 1)
+    cluster.advanceBy(500)
+    void cluster.gossip('new').stop()
+    cluster.advanceBy(1000)
+    expect(log).toEqual(['missed 1'])
+  })
+})
+
+describe('presence on a new node', () => {
+  const start = (isTracking: boolean, graceMs = 0) => {
+    const cluster = new SimulatedCluster({ link: { latencyMs: 5 } })
+    for (const node of cluster.startMany(['a', 'b'])) {
+      const presence = createPresence(node, { graceMs })
+      if (isTracking) presence.track('lobby', `user of ${node.name}`, {})
+    }
+    cluster.advanceBy(4000)
+    const join = () => {
+      const gossip = cluster.prepare('new', { seeds: ['a'] })
+      const presence = createPresence(gossip, { graceMs })
+      expect(() => presence.list('lobby')).toThrow(LifecycleError)
+      cluster.run('new')
+      expect(cluster.runUntil(() => gossip.status === 'ready', 1000, 1)).toBeDefined()
+      return [...presence.list('lobby')].map(({ id }) => id)
+    }
+    return { cluster, join }
+  }
+
+  it('has every live user once the node is ready', () =>
+    expect(start(true).join()).toEqual(['user of a:7000', 'user of b:7000']))
+
+  it("doesn't delay readiness for a departed server's grace period", () => {
+    const { cluster, join } = start(true, 30_000)
+    cluster.leave('b')
+    cluster.advanceBy(2000)
+    expect(join()).toEqual(['user of a:7000'])
+  })
+
+  it("doesn't delay readiness for a frozen peer if nothing is tracked", () => {
+    const { cluster, join } = start(false)
+    cluster.pause('b')
+    expect(join()).toEqual([])
+  })
+})
