@@ -48,8 +48,18 @@ class Process {
     return this.own.map(({ topic, id, meta }) => lineOf(topic, id, meta))
   }
 
+  get #isLoading(): boolean {
+    try {
+      this.presence.list('')
+      return false
+    } catch {
+      return true
+    }
+  }
+
   /** Asserts the invariants that must hold at all times. */
   check(): void {
+    if (this.#isLoading) return expect([this.#applied.size, this.problems]).toEqual([0, []])
     const applied = [...this.#applied.values()]
     const linesOf = (changes: typeof applied) => changes.map(({ topic, id, meta }) => lineOf(topic, id, meta)).sort()
     const { name, members } = this.gossip

@@ -141,8 +141,12 @@ describe('presence on a new node', () => {
       const gossip = cluster.prepare('new', { seeds: ['a'] })
       const presence = createPresence(gossip, { graceMs })
       expect(() => presence.list('lobby')).toThrow(LifecycleError)
+      const sizes: number[] = []
+      presence.changes$('lobby').subscribe(() => sizes.push(presence.list('lobby').size))
       cluster.run('new')
       expect(cluster.runUntil(() => gossip.status === 'ready', 1000, 1)).toBeDefined()
+      const { size } = presence.list('lobby')
+      expect(sizes).toEqual(Array(size).fill(size))
       return [...presence.list('lobby')].map(({ id }) => id)
     }
     return { cluster, join }

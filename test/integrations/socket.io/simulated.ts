@@ -46,7 +46,7 @@ export class Site extends SimulatedDeployment<Node, SiteOptions> {
     super(({ host, gossip, config }) => createServer(host, gossip, { ...options, ...config }), {
       seed: options.seed ?? 1,
       options: { tuning: { failedGraceMs: options.failedGraceMs } },
-      diagnosticKinds: /^(messages|handler|leave|stopped)/,
+      diagnosticKinds: /^(messages|handler|leave|stopped|write-refused)/,
     })
   }
 

@@ -1,4 +1,4 @@
-import type { Gossip } from 'grapevine-rx'
+import type { Gossip, PresenceFeedOptions } from 'grapevine-rx'
 import {
   createPresence,
   type Presence,
@@ -11,12 +11,15 @@ import { type Change, type Item, type Key, type Source, type State, stateOf, str
 
 export const topic = 'room'
 
+/** The laws also compare reads that are made before presence has loaded, as a feed's are. */
+const early = { mayBePartial: true, skipCurrent: false }
+
 export const createRoom = (gossip: Gossip, isStrict: boolean, graceMs: number): Presence<Item> =>
   createPresence<Item>(gossip, { graceMs, ...(isStrict && { schema: strictItem }) })
 
 /** Adapts presence to `Source`. Each entry gets a unique id, which is its key in the state. Entries don't expire. */
 export const presenceSource = (room: Presence<Item>, isStrict: boolean): Source => {
-  const read = (): State => stateOfList(room.list(topic))
+  const read = (): State => stateOfList((room as PresenceFeedOptions<Item>['from']).list(topic, early))
   const entries = new Map<Key, Tracked<Item>>()
   let tracks = 0
   let isReady = false
@@ -32,12 +35,17 @@ export const presenceSource = (room: Presence<Item>, isStrict: boolean): Source 
     isStrict: () => isStrict,
     streams: [
       { name: 'list$', read, states$: room.list$(topic).pipe(map(stateOfList)) },
-      { name: 'changes$', read, beginsWith: 'the current values', changes$: room.changes$(topic).pipe(map(changeOf)) },
+      {
+        name: 'changes$',
+        read,
+        beginsWith: 'the current values',
+        changes$: room.changes$(topic, early).pipe(map(changeOf)),
+      },
       {
         name: 'changes$ with skipCurrent',
         read,
         beginsWith: 'a read',
-        changes$: room.changes$(topic, { skipCurrent: true }).pipe(map(changeOf)),
+        changes$: room.changes$(topic, { ...early, skipCurrent: true }).pipe(map(changeOf)),
       },
     ],
     copies: { 'the list of presence': read },
