@@ -64,7 +64,7 @@ export class Application {
     return {
       isReady: this.#isReady,
       livePeers: this.#livePeers.size,
-      update: Math.min(this.#update, this.#features?.update ?? Infinity),
+      update: this.#isReady ? Math.min(this.#update, this.#features?.update ?? Infinity) : 0,
       requests: this.#requests,
       sent: { messages, bytes },
       failedPeers: this.#failedPeers,

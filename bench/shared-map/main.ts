@@ -104,7 +104,7 @@ export const measureSurvivor = async (plan: Plan) => {
   const map = open()
   const emptyBytes = liveHeapBytes()
   await call(writer, 'write', plan)
-  while (map.entries().size < plan.entries) await delay(500)
+  while (!map.isReady || map.entries().size < plan.entries) await delay(500)
   await delay(2000)
   const heapBytes = (liveHeapBytes() - emptyBytes) / plan.entries
 
