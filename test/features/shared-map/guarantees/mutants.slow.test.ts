@@ -17,7 +17,7 @@ const mutants = [
     name: 'sealed-map-accepts-writes',
     file: 'shared-map/replica.ts',
     text: 'if (!this.#isSealed) return',
-    replacement: 'return',
+    replacement: 'if (true) return',
     property: 'a leaving node',
     violation: 'accepted writes were lost',
   },
