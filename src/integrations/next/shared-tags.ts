@@ -8,6 +8,7 @@ import { fnv, mixed } from '../../lib/pure/hash.js'
 import { randomId } from '../../lib/random.js'
 import { show } from '../../lib/show.js'
 import { startTimeout$ } from '../../features/common/introduction.js'
+import type { InternalReplicatedOptions } from '../../features/shared-map/for-features.js'
 import { createSharedMap, type SharedMap } from '../../features/shared-map/index.js'
 
 /** Lets Next.js serve a stale entry for up to `expire` seconds while regenerating it. */
@@ -147,8 +148,9 @@ export class SharedTags {
       this.#expireEverywhere()
     }
     // Next.js exits without a goodbye, so an unreachable instance is usually just one that a deploy has replaced.
+    const options: InternalReplicatedOptions = { timeoutMs: replicationTimeoutMs, ignoresUnreachable: true }
     await this.#map
-      .replicated({ timeoutMs: replicationTimeoutMs, ignoresUnreachable: true })
+      .replicated(options)
       .catch((cause: unknown) => this.warn('a revalidation may reach some instances late', cause))
   }
 

@@ -48,7 +48,7 @@ class Process {
     return this.own.map(({ topic, id, meta }) => lineOf(topic, id, meta))
   }
 
-  get #isLoading(): boolean {
+  get isLoading(): boolean {
     try {
       this.presence.list('')
       return false
@@ -59,7 +59,7 @@ class Process {
 
   /** Asserts the invariants that must hold at all times. */
   check(): void {
-    if (this.#isLoading) return expect([this.#applied.size, this.problems]).toEqual([0, []])
+    if (this.isLoading) return expect([this.#applied.size, this.problems]).toEqual([0, []])
     const applied = [...this.#applied.values()]
     const linesOf = (changes: typeof applied) => changes.map(({ topic, id, meta }) => lineOf(topic, id, meta)).sort()
     const { name, members } = this.gossip
@@ -133,6 +133,7 @@ const runPresenceSimulation = (seed: number): void => {
 
   const matchesModel = (): boolean => {
     const all = running()
+    if (all.some(({ isLoading }) => isLoading)) return false
     const model = all.flatMap(({ tracked }) => tracked).sort()
     const lists = new Set(all.map(({ listed }) => listed.join()))
     return lists.size === 1 && all[0]!.listed.sort().join() === model.join()
