@@ -118,7 +118,7 @@ describe('a shared map with a file', () => {
     expect(second.size - first.size).toBeLessThan(100)
     chmodSync(file, 0o660)
     const third = await statAfter('large', 1)
-    expect([third.mode & 0o777, readdirSync(folder)]).toEqual([0o660, ['a.json']])
+    expect([third.mode & 0o777, readdirSync(folder)]).toEqual([0o660, ['a.json', 'a.json.lock']])
     expect(third.size).toBeLessThan(300)
   })
 
@@ -164,6 +164,7 @@ describe('a shared map with a file', () => {
       expect(refused).toHaveBeenCalled()
       expect(refused.mock.calls.length).toBeLessThan(10)
       expect(contentOf(deployment.join('a', fileOf('a')))).toMatchObject({ first: 1, last: { n: 20 } })
+      await retire('a')
       expect(readdirSync(folder)).toEqual(['a.json'])
       expect(deployment.diagnosticsOf('map-file').length > 0).toBe(call === 'rename')
     },

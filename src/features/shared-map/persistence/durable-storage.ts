@@ -1,4 +1,5 @@
 import type { Observable } from 'rxjs'
+import type { ConfigError } from '../../../gossip/index.js'
 
 /** How long to batch changes before saving, unless a caller is waiting for them. */
 export const saveDelayMs = 500
@@ -14,6 +15,8 @@ export interface DurableStorage {
   readonly isSaved: boolean
   /** Why a save is still pending. Used in error messages. */
   readonly problem: string
+  /** Emits the reason if the replica must close because the storage is in use. `load$` then never completes. */
+  readonly refused$?: Observable<ConfigError>
   /** Loads stored entries. Completes when the replica can start comparing with its peers. */
   load$(): Observable<unknown>
   /** Emits once all our writes so far are durable. May error if a save fails. */

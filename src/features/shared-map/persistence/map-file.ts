@@ -1,9 +1,24 @@
-import type { Stats } from 'node:fs'
-import { chmod, copyFile, mkdir, rename, rm, stat, truncate, writeFile } from 'node:fs/promises'
-import { dirname } from 'node:path'
+import { existsSync, type Stats, truncateSync } from 'node:fs'
+import { chmod, copyFile, rename, rm, stat, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import * as t from 'io-ts'
-import { auditTime, defer, interval, map, type Observable, Subject, takeUntil, takeWhile, tap } from 'rxjs'
+import {
+  auditTime,
+  defer,
+  interval,
+  lastValueFrom,
+  map,
+  NEVER,
+  type Observable,
+  ReplaySubject,
+  shareReplay,
+  Subject,
+  switchMap,
+  takeUntil,
+  takeWhile,
+  tap,
+} from 'rxjs'
 import { ConfigError } from '../../../gossip/index.js'
 import { versionOf } from '../../../gossip/for-features.js'
 import { messageOf } from '../../../lib/show.js'
@@ -11,7 +26,9 @@ import type { MapContext } from '../context.js'
 import { type DurableStorage, saveDelayMs } from './durable-storage.js'
 import { entriesOf, type MapEntry, storageEpochMs, sliceBytes, takeSlice, stringifyEntries } from '../table/entries.js'
 import { fileFormat } from '../format.js'
+import { FileLock, type LockOutcome, pidOf } from './file-lock.js'
 import { type Line, readLines } from './json-lines.js'
+import { renewalTimes$, waitForLock$ } from './lock-timing.js'
 
 /**
  * `writeFile` options that append and wait for the data to reach the disk. We use `O_SYNC` because Node's permission
@@ -25,15 +42,26 @@ const headerCodec = t.type({ format: t.literal(fileFormat.version), map: t.strin
  * Persists a table as an append-only log of JSON lines: a header, followed by slices of entries. Saves normally append
  * their changes. If the file has grown to twice the map's size, or a crash has left a partial line, we compact it by
  * replacing the whole file.
+ *
+ * We hold a `FileLock` from the start of loading until the last save. If the lock is unavailable, we only ever append,
+ * which can't overwrite another process's saves.
  */
 export class MapFile implements DurableStorage {
   readonly problem = 'the file has not been saved yet'
+  readonly #refused = new ReplaySubject<ConfigError>(1)
+  readonly refused$ = this.#refused.asObservable()
+  readonly #lock: FileLock
+  /** Waits for the lock when first subscribed. Emits the outcome, unless the replica closes first. */
+  readonly #opened$: Observable<LockOutcome>
+  /** The outcome of our latest attempt to take the lock. */
+  #lockOutcome: LockOutcome | undefined
+  #isClosed = false
   /** Emits when there is something to save. */
   readonly #changes = new Subject<void>()
   /** Changes waiting for the next save, by key. */
   #unsaved = new Map<string, MapEntry>()
   /** Whether we've loaded everything we can from the file. */
-  #isLoaded: boolean
+  #isLoaded = false
   /** The total size of the complete lines we've read or written. */
   #bytes = 0
   /** The file's size when compaction last failed, or 0. We don't try again until it has doubled. */
@@ -51,7 +79,13 @@ export class MapFile implements DurableStorage {
     private readonly context: MapContext,
   ) {
     const { name, namespace, table, closed$ } = context
-    this.#isLoaded = inspect(path, name) === 'missing'
+    checkHeader(path, name)
+    this.#lock = new FileLock(path, namespace.clock)
+    this.#opened$ = waitForLock$(this.#lock, namespace).pipe(
+      takeUntil(closed$),
+      tap((outcome) => this.#open(outcome)),
+      shareReplay({ bufferSize: 1, refCount: false }),
+    )
     table.changes$.subscribe(({ entry, isFromFile }) => {
       if (isFromFile) return
       this.#unsaved.set(entry.key, entry)
@@ -59,20 +93,21 @@ export class MapFile implements DurableStorage {
     })
     const save = (): void => void this.#trySave()
     const saves$ = this.#changes.pipe(auditTime(saveDelayMs, namespace.scheduler), takeUntil(closed$))
-    saves$.subscribe({ next: save, complete: save })
+    saves$.subscribe({ next: save, complete: () => this.#close() })
   }
 
   get isSaved(): boolean {
     return this.#unsaved.size === 0 && this.#state === 'saved'
   }
 
-  /** Loads one slice per event loop turn, and completes at the end of the file. */
+  /** Waits for the lock, then loads one slice per event loop turn. Completes at the end of the file. */
   load$(): Observable<unknown> {
-    return interval(0, this.context.namespace.scheduler).pipe(
+    const slices$ = interval(0, this.context.namespace.scheduler).pipe(
       tap(() => this.#loadSlice()),
       map(() => this.#isLoaded),
       takeWhile((isLoaded) => !isLoaded),
     )
+    return this.#opened$.pipe(switchMap(({ kind }) => (kind === 'taken' ? NEVER : slices$)))
   }
 
   saveOwnWrites$(): Observable<unknown> {
@@ -83,9 +118,27 @@ export class MapFile implements DurableStorage {
     return defer(() => this.#trySave())
   }
 
+  #open(outcome: LockOutcome): void {
+    const { name, namespace } = this.context
+    this.#lockOutcome = outcome
+    if (outcome.kind !== 'taken') return void renewalTimes$(this.context).subscribe(() => this.#lock.renew())
+    const message = `option "file": shared map "${name}" cannot use ${this.path}: ${inUse(outcome)}`
+    namespace.report({ kind: 'map-file', message })
+    this.#refused.next(new ConfigError(message))
+  }
+
+  #close(): void {
+    this.#isClosed = true
+    if (this.isSaved) this.#lock.release()
+    else if (this.#lockOutcome?.kind !== 'taken') void this.#trySave()
+  }
+
   /** Resolves once all changes made so far have been written to the file. */
   #save(): Promise<void> {
-    const write = (): Promise<void> => this.#write()
+    const releaseIfClosed = (): void => {
+      if (this.#isClosed) this.#lock.release()
+    }
+    const write = (): Promise<void> => this.#write().finally(releaseIfClosed)
     this.#lastSave = this.#lastSave.then(write, write)
     return this.#lastSave
   }
@@ -97,6 +150,7 @@ export class MapFile implements DurableStorage {
 
   /** Loads the next slice. Loading stops at the first invalid line. */
   #loadSlice(): void {
+    if (this.#bytes === 0 && !existsSync(this.path)) this.#isLoaded = true
     if (this.#isLoaded) return
     try {
       const lines = readLines(this.path, this.#bytes)
@@ -114,7 +168,7 @@ export class MapFile implements DurableStorage {
     const invalid = (): Error => new Error(`the line at byte ${this.#bytes} is invalid`)
     if (this.#bytes === 0) {
       if (!headerCodec.is(json)) throw invalid()
-      table.purgedUntilMs = json.purgedUntilMs
+      table.purgedUntilMs = Math.max(table.purgedUntilMs, json.purgedUntilMs)
     } else {
       const entries = entriesOf(json, storageEpochMs)
       if (entries === undefined) throw invalid()
@@ -137,12 +191,15 @@ export class MapFile implements DurableStorage {
     this.#unsaved = new Map()
     this.#state = 'saving'
     try {
+      await lastValueFrom(this.#opened$, { defaultValue: undefined })
+      const hasRelocked = this.#relock()
       await this.#loadRest()
       const file = await stat(this.path).catch(() => undefined)
-      const appends = !followsFailure && file !== undefined && this.#canAppendTo(file.size)
+      const appends = !followsFailure && !hasRelocked && file !== undefined && this.#canAppendTo(file.size)
       if (appends) await writeFile(this.path, linesOf(changes.values()), durably)
       else await this.#writeAll(file)
       this.#bytes = (await stat(this.path)).size
+      this.#checkLock()
       this.#state = 'saved'
     } catch (cause) {
       const { name, namespace } = this.context
@@ -152,6 +209,28 @@ export class MapFile implements DurableStorage {
       this.#changes.next()
       throw cause
     }
+  }
+
+  /**
+   * Takes the lock if we don't have it, and returns whether we did so. Another process may have used the file in the
+   * meantime, so we then load it again.
+   */
+  #relock(): boolean {
+    if (this.#lock.isHeld()) return false
+    const outcome = this.#lock.tryAcquire()
+    if (outcome.kind === 'taken') throw new Error(inUse(outcome))
+    const isStillUnlocked = outcome.kind === 'unavailable' && this.#lockOutcome?.kind === 'unavailable'
+    this.#lockOutcome = outcome
+    if (isStillUnlocked) return false
+    this.#bytes = 0
+    this.#isLoaded = false
+    return true
+  }
+
+  /** Throws if we've lost the lock during this save, in which case its new holder may not have seen our changes. */
+  #checkLock(): void {
+    if (this.#lockOutcome?.kind === 'held' && !this.#lock.isHeld())
+      throw new Error('another process took over the file while this one was paused')
   }
 
   /** Finishes loading, so a save that starts before `load$` completes can't overwrite entries we haven't read. */
@@ -181,7 +260,9 @@ export class MapFile implements DurableStorage {
       this.#uncompactedBytes = 0
     } catch (cause) {
       if (file === undefined || file.size < this.#bytes) throw cause
-      await truncate(this.path, this.#bytes) // removes a partial line
+      this.#skipValidLines()
+      this.#checkLock()
+      if (this.#bytes < file.size) truncateSync(this.path, this.#bytes) // removes a partial line
       await this.#appendTable(this.path, { withHeader: this.#bytes === 0 })
       this.#uncompactedBytes = file.size
       const { name, namespace } = this.context
@@ -190,10 +271,20 @@ export class MapFile implements DurableStorage {
     }
   }
 
+  /** Moves past any valid lines that follow ours. A process that the lock can't exclude may have appended them. */
+  #skipValidLines(): void {
+    for (let lines = readLines(this.path, this.#bytes); lines.length > 0; lines = readLines(this.path, this.#bytes)) {
+      for (const { json, bytes } of lines) {
+        if (this.#bytes === 0 ? !headerCodec.is(json) : entriesOf(json, storageEpochMs) === undefined) return
+        this.#bytes += bytes
+      }
+    }
+  }
+
   /** Writes the whole table to a temporary file and renames it, so a crash leaves either the old or the new file. */
   async #replace(mode: number): Promise<void> {
-    const temporary = `${this.path}.tmp`
-    await mkdir(dirname(this.path), { recursive: true })
+    if (this.#lockOutcome?.kind === 'unavailable') throw this.#lockOutcome.cause
+    const temporary = join(this.#lock.temporaryFolder, 'next')
     await rm(temporary, { force: true })
     try {
       await this.#appendTable(temporary, { withHeader: true })
@@ -213,17 +304,19 @@ export class MapFile implements DurableStorage {
   }
 }
 
-/** Checks whether the file exists, and throws a `ConfigError` if this map can't use it. Damaged files are allowed. */
-const inspect = (path: string, name: string): 'present' | 'missing' => {
+const inUse = ({ rival }: Extract<LockOutcome, { kind: 'taken' }>): string =>
+  `it is in use by process ${pidOf(rival)}; give each process and each map its own file`
+
+/** Throws a `ConfigError` if this map can't use the file. Missing and damaged files are allowed. */
+const checkHeader = (path: string, name: string): void => {
   try {
     const header = readLines(path, 0)[0]?.json
     const version = versionOf(header)
     if (version !== undefined && version !== fileFormat.version)
       throw new Error(fileFormat.explain({ subject: 'it', version, consequence: 'it was left unchanged' }))
     if (headerCodec.is(header) && header.map !== name) throw new Error(`it belongs to map "${header.map}"`)
-    return 'present'
   } catch (cause) {
-    if ((cause as NodeJS.ErrnoException).code === 'ENOENT') return 'missing'
+    if ((cause as NodeJS.ErrnoException).code === 'ENOENT') return
     throw new ConfigError(`option "file": shared map "${name}" cannot use ${path}: ${messageOf(cause)}`, { cause })
   }
 }
