@@ -79,30 +79,25 @@ describe('a shared map with a file', () => {
     expect(holds('second')).toBe(true)
   })
 
-  it.each([
-    ["doesn't bring back a deleted value from a two-hour-old file", 225, { stays: 1 }, 0],
-    [
-      'reports map-outdated if an old file restores a value after 30,000 later deletions',
-      30_000,
-      { stays: 1, deleted: 1 },
-      1,
-    ],
-  ])('%s', async (_, deletions, content, reports) => {
-    const a = deployment.join('a')
-    a.set('stays', 1)
-    a.set('deleted', 1)
-    deployment.join('old', fileOf('old'))
-    await retire('old')
-    a.delete('deleted')
-    cluster.advanceBy(1000)
-    for (let i = 0; i < deletions; i++) a.delete(`key ${i}`)
-    cluster.time('a').step(7_200_000)
-    cluster.advanceBy(2000)
-    const old = deployment.join('old', fileOf('old'), { clockOffsetMs: 7_200_000 })
-    cluster.advanceBy(10_000)
-    expect([contentOf(a), contentOf(old)]).toEqual([content, content])
-    expect(deployment.diagnosticsOf('map-outdated')).toHaveLength(reports)
-  })
+  it.each([225, 30_000])(
+    "doesn't bring back a deleted value from a two-hour-old file after %i later deletions",
+    async (deletions) => {
+      const a = deployment.join('a')
+      a.set('stays', 1)
+      a.set('deleted', 1)
+      deployment.join('old', fileOf('old'))
+      await retire('old')
+      a.delete('deleted')
+      cluster.advanceBy(1000)
+      for (let i = 0; i < deletions; i++) a.delete(`key ${i}`)
+      cluster.time('a').step(7_200_000)
+      cluster.advanceBy(2000)
+      const old = deployment.join('old', fileOf('old'), { clockOffsetMs: 7_200_000 })
+      cluster.advanceBy(10_000)
+      expect([contentOf(a), contentOf(old)]).toEqual([{ stays: 1 }, { stays: 1 }])
+      expect(deployment.diagnosticsOf('map-outdated')).toEqual([])
+    },
+  )
 
   it("appends changes to a private file, and keeps the file's mode when compacting it", async () => {
     const a = deployment.join('a', fileOf('a'))
@@ -115,7 +110,7 @@ describe('a shared map with a file', () => {
     const first = await statAfter('large', 500_000)
     const second = await statAfter('small', 1)
     expect([first.mode & 0o777, second.ino]).toEqual([0o600, first.ino])
-    expect(second.size - first.size).toBeLessThan(100)
+    expect(second.size - first.size).toBeLessThan(150) // the entry and its writer's mark
     chmodSync(file, 0o660)
     const third = await statAfter('large', 1)
     expect([third.mode & 0o777, readdirSync(folder)]).toEqual([0o660, ['a.json', 'a.json.lock']])

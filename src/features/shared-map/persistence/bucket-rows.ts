@@ -16,6 +16,7 @@ import type { MapContext } from '../context.js'
 import { entriesCodecOf, type MapEntry, storageEpochMs, valueAt, withoutExpiredValue } from '../table/entries.js'
 import { limitedHorizon } from '../table/entry-sums.js'
 import { bucketOf, buckets } from '../table/entry-table.js'
+import { buriedIfOutdated } from '../table/outdated.js'
 import { rowFormat } from '../format.js'
 
 /** Rows to merge per event loop turn. That's about 1 MiB in a 128 MiB map. */
@@ -175,7 +176,7 @@ export class BucketRows {
     this.unreadable.delete(bucket)
     if (row === undefined) this.#forget(bucket)
     else this.#remember(bucket, row.version, entries)
-    for (const entry of entries) table.put(entry)
+    for (const entry of entries) table.put(buriedIfOutdated(this.context, entry))
 
     const storedByKey = new Map(entries.map((entry) => [entry.key, entry]))
     // The row may lack one of our tombstones because its writer has already purged it. Count that tombstone as stored.

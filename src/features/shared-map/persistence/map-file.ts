@@ -24,8 +24,10 @@ import { versionOf } from '../../../gossip/for-features.js'
 import { messageOf } from '../../../lib/show.js'
 import type { MapContext } from '../context.js'
 import { type DurableStorage, saveDelayMs } from './durable-storage.js'
-import { entriesOf, type MapEntry, storageEpochMs, sliceBytes, takeSlice, stringifyEntries } from '../table/entries.js'
+import { type MapEntry, sliceBytes } from '../table/entries.js'
+import type { Mark } from '../table/writer-marks.js'
 import { fileFormat } from '../format.js'
+import { contentOf, linesOf } from './file-lines.js'
 import { FileLock, type LockOutcome, pidOf } from './file-lock.js'
 import { type Line, readLines } from './json-lines.js'
 import { renewalTimes$, waitForLock$ } from './lock-timing.js'
@@ -39,8 +41,8 @@ const durably = { flag: 'as', mode: 0o600, flush: process.platform === 'win32' &
 const headerCodec = t.type({ format: t.literal(fileFormat.version), map: t.string, purgedUntilMs: t.number })
 
 /**
- * Persists a table as an append-only log of JSON lines: a header, followed by slices of entries. Saves normally append
- * their changes. If the file has grown to twice the map's size, or a crash has left a partial line, we compact it by
+ * Persists a table as an append-only log of JSON lines: a header, followed by slices of entries and marks. Saves
+ * normally append their changes. If the file has grown to twice the map's size, or a crash has left a partial line, we compact it by
  * replacing the whole file.
  *
  * We hold a `FileLock` from the start of loading until the last save. If the lock is unavailable, we only ever append,
@@ -60,6 +62,8 @@ export class MapFile implements DurableStorage {
   readonly #changes = new Subject<void>()
   /** Changes waiting for the next save, by key. */
   #unsaved = new Map<string, MapEntry>()
+  /** The version of the table's marks as of the last save. Marks alone don't cause a save. */
+  #savedMarksVersion = 0
   /** Whether we've loaded everything we can from the file. */
   #isLoaded = false
   /** The total size of the complete lines we've read or written. */
@@ -170,9 +174,12 @@ export class MapFile implements DurableStorage {
       if (!headerCodec.is(json)) throw invalid()
       table.purgedUntilMs = Math.max(table.purgedUntilMs, json.purgedUntilMs)
     } else {
-      const entries = entriesOf(json, storageEpochMs)
-      if (entries === undefined) throw invalid()
-      for (const entry of entries) table.put(entry, { isFromFile: true })
+      const content = contentOf(json, this.#bytes)
+      if (content === undefined) throw invalid()
+      for (const entry of content.entries) table.put(entry, { isFromFile: true })
+      const hadSavedMarks = this.#savedMarksVersion === table.marks.version
+      table.marks.add(content.marks)
+      if (hadSavedMarks) this.#savedMarksVersion = table.marks.version
     }
     this.#bytes += bytes
   }
@@ -187,6 +194,7 @@ export class MapFile implements DurableStorage {
   async #write(): Promise<void> {
     if (this.isSaved) return
     const changes = this.#unsaved
+    const marks = this.#takeMarks(this.#savedMarksVersion)
     const followsFailure = this.#state === 'failed'
     this.#unsaved = new Map()
     this.#state = 'saving'
@@ -196,7 +204,7 @@ export class MapFile implements DurableStorage {
       await this.#loadRest()
       const file = await stat(this.path).catch(() => undefined)
       const appends = !followsFailure && !hasRelocked && file !== undefined && this.#canAppendTo(file.size)
-      if (appends) await writeFile(this.path, linesOf(changes.values()), durably)
+      if (appends) await writeFile(this.path, linesOf(changes.values(), marks, this.#bytes), durably)
       else await this.#writeAll(file)
       this.#bytes = (await stat(this.path)).size
       this.#checkLock()
@@ -227,6 +235,14 @@ export class MapFile implements DurableStorage {
     return true
   }
 
+  /** Returns the marks to save. Call this before collecting the entries, so the file has everything that they cover. */
+  #takeMarks(sinceVersion: number): Mark[] {
+    const { stamps, table } = this.context
+    stamps.publish()
+    this.#savedMarksVersion = table.marks.version
+    return table.marks.since(sinceVersion)
+  }
+
   /** Throws if we've lost the lock during this save, in which case its new holder may not have seen our changes. */
   #checkLock(): void {
     if (this.#lockOutcome?.kind === 'held' && !this.#lock.isHeld())
@@ -244,7 +260,8 @@ export class MapFile implements DurableStorage {
 
   /** We can append if the file has a header, ends where we expect and hasn't grown too large. */
   #canAppendTo(fileBytes: number): boolean {
-    const maxBytes = 2 * Math.max(this.context.table.sums.allBytes, this.#uncompactedBytes) + sliceBytes
+    const { sums, marks } = this.context.table
+    const maxBytes = 2 * Math.max(sums.allBytes + marks.bytes, this.#uncompactedBytes) + sliceBytes
     return fileBytes > 0 && fileBytes === this.#bytes && fileBytes < maxBytes
   }
 
@@ -263,7 +280,7 @@ export class MapFile implements DurableStorage {
       this.#skipValidLines()
       this.#checkLock()
       if (this.#bytes < file.size) truncateSync(this.path, this.#bytes) // removes a partial line
-      await this.#appendTable(this.path, { withHeader: this.#bytes === 0 })
+      await this.#appendTable(this.path, this.#bytes)
       this.#uncompactedBytes = file.size
       const { name, namespace } = this.context
       const message = `saved shared map "${name}" but cannot compact ${this.path}, so the file will keep growing: ${messageOf(cause)}`
@@ -275,7 +292,7 @@ export class MapFile implements DurableStorage {
   #skipValidLines(): void {
     for (let lines = readLines(this.path, this.#bytes); lines.length > 0; lines = readLines(this.path, this.#bytes)) {
       for (const { json, bytes } of lines) {
-        if (this.#bytes === 0 ? !headerCodec.is(json) : entriesOf(json, storageEpochMs) === undefined) return
+        if (this.#bytes === 0 ? !headerCodec.is(json) : contentOf(json, this.#bytes) === undefined) return
         this.#bytes += bytes
       }
     }
@@ -287,7 +304,7 @@ export class MapFile implements DurableStorage {
     const temporary = join(this.#lock.temporaryFolder, 'next')
     await rm(temporary, { force: true })
     try {
-      await this.#appendTable(temporary, { withHeader: true })
+      await this.#appendTable(temporary, 0)
       // This fails on volumes with fixed permissions, such as SMB shares.
       await chmod(temporary, mode).catch(() => undefined)
       await rename(temporary, this.path)
@@ -296,11 +313,14 @@ export class MapFile implements DurableStorage {
     }
   }
 
-  async #appendTable(path: string, { withHeader }: { readonly withHeader: boolean }): Promise<void> {
+  /** Appends the whole table to a file of the given size, starting with the header if the file is empty. */
+  async #appendTable(path: string, fileBytes: number): Promise<void> {
     const { name, table } = this.context
     const header = headerCodec.encode({ format: fileFormat.version, map: name, purgedUntilMs: table.purgedUntilMs })
-    if (withHeader) await writeFile(path, `${JSON.stringify(header)}\n`, durably)
-    await writeFile(path, linesOf(table.entries()), durably)
+    const firstLine = fileBytes === 0 ? `${JSON.stringify(header)}\n` : ''
+    if (firstLine !== '') await writeFile(path, firstLine, durably)
+    const position = fileBytes + Buffer.byteLength(firstLine)
+    await writeFile(path, linesOf(table.entries(), this.#takeMarks(0), position), durably)
   }
 }
 
@@ -319,9 +339,4 @@ const checkHeader = (path: string, name: string): void => {
     if ((cause as NodeJS.ErrnoException).code === 'ENOENT') return
     throw new ConfigError(`option "file": shared map "${name}" cannot use ${path}: ${messageOf(cause)}`, { cause })
   }
-}
-
-function* linesOf(entries: Iterator<MapEntry, unknown>): Generator<string> {
-  for (let slice = takeSlice(entries); slice.length > 0; slice = takeSlice(entries))
-    yield `${stringifyEntries(slice, storageEpochMs)}\n`
 }

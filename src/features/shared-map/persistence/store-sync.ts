@@ -99,9 +99,9 @@ export class StoreSync implements DurableStorage {
     private readonly context: Omit<MapStoreContext, 'storeSync'>,
     client: StoreClient,
   ) {
-    const { id, namespace, table, storeGuard, closed$ } = context
+    const { stamps, namespace, table, storeGuard, closed$ } = context
     this.#rows = new BucketRows(context, client)
-    const ownWrites$ = table.changes$.pipe(filter(({ entry }) => entry.writerId === id))
+    const ownWrites$ = table.changes$.pipe(filter(({ entry }) => stamps.isOwn(entry)))
     ownWrites$.subscribe(({ entry }) => this.#requireCommit(bucketOf(entry.key)))
 
     const written$ = merge(

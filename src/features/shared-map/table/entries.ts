@@ -12,7 +12,7 @@ export interface MapEntry {
   readonly key: string
   /** A per-key hybrid logical clock: Unix time in microseconds, bumped if needed to exceed the previous stamp. */
   readonly stamp: number
-  /** The id of the replica that made the write. It breaks ties between equal stamps. */
+  /** Identifies the writer, and breaks ties between equal stamps. It's normally the ID of the writer's replica. */
   readonly writerId: number
   /** Omitted for deletions and for expired entries loaded from a store. `null` is an ordinary value. */
   readonly value?: Json
@@ -26,12 +26,30 @@ export interface MapEntry {
   readonly visibleUntil?: number
 }
 
+/** Writers' IDs are below this number. */
+export const writerIdLimit = 2 ** 30
+
 export const deletionOf = (key: string, stamp: number, writerId: number): MapEntry => ({
   key,
   stamp,
   writerId,
   expiresAt: Math.floor(stamp / 1000),
 })
+
+/**
+ * Returns a new tombstone for a value whose original tombstone has been purged. It has the value's stamp, so it can't
+ * beat a later write. Unlike a deletion with that stamp, it expires now, so anti-entropy spreads it for another hour.
+ * The `writerId` encodes the expiry, because entries with equal hashes must leave the hashes together.
+ */
+export const burialOf = ({ key, stamp }: MapEntry, wallMs: number): MapEntry => {
+  const minute = Math.floor(wallMs / 60_000)
+  return erased({ key, stamp, writerId: writerIdLimit + minute, expiresAt: minute * 60_000 })
+}
+
+export const isBurial = ({ writerId }: MapEntry): boolean => writerId >= writerIdLimit
+
+export const isSameWrite = (entry: MapEntry, other: MapEntry | undefined): boolean =>
+  entry.stamp === other?.stamp && entry.writerId === other.writerId
 
 /** Returns an entry's value, or `undefined` if the entry is missing, deleted or expired. */
 export const valueAt = (entry: MapEntry | undefined, wallMs: number): Json | undefined =>
@@ -44,7 +62,7 @@ export const isDeletion = ({ value, visibleUntil }: MapEntry): boolean =>
  * Strips an entry's value. The result has the same hash and still beats older writes, but every node treats it as
  * expired, whatever its clock says.
  */
-const erased = ({ key, stamp, writerId, expiresAt = 0 }: MapEntry): MapEntry => ({
+export const erased = ({ key, stamp, writerId, expiresAt = 0 }: MapEntry): MapEntry => ({
   key,
   stamp,
   writerId,

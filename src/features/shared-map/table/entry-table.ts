@@ -4,8 +4,9 @@ import { perform } from '../../../lib/pure/operators.js'
 import type { Namespace } from '../../../gossip/index.js'
 import { fnv, mixed } from '../../../lib/pure/hash.js'
 import { slices$ } from '../../common/slices.js'
-import { bytesOf, isDeletion, type MapEntry } from './entries.js'
+import { bytesOf, erased, isDeletion, type MapEntry } from './entries.js'
 import { bucketCount, EntrySums, horizonAt, minuteMs } from './entry-sums.js'
+import { WriterMarks } from './writer-marks.js'
 
 export const buckets: readonly number[] = Array.from({ length: bucketCount }, (_, bucket) => bucket)
 const bucketsPerTurn = 64
@@ -13,8 +14,8 @@ const bucketsPerTurn = 64
 export const bucketOf = (key: string): number => mixed(fnv(key)) % bucketCount
 
 /**
- * How many small tombstones of each kind (deleted and expired) a bucket keeps after they're old enough to purge. If a
- * node restarts from an outdated file, these tombstones stop its old values from coming back.
+ * How many small tombstones of each kind (deleted and expired) a bucket keeps after they're old enough to purge. They
+ * stop old values from coming back even if no mark covers them, such as a write that the deleting node never saw.
  */
 const keptPerBucket = 10
 const maxKeptBytes = 4096
@@ -43,7 +44,8 @@ export interface MapEntryChange {
 /** The in-memory hash table of a map's entries, including tombstones. */
 export class EntryTable {
   readonly sums = new EntrySums()
-  /** The expiry (in Unix ms) of the newest tombstone purged by us or by the replica we copied the map from. */
+  readonly marks = new WriterMarks()
+  /** The expiry (in Unix ms) of the newest tombstone purged by us or by a replica whose entries we've pulled. */
   purgedUntilMs = 0
   /** Each bucket's map is created lazily. */
   readonly #buckets = new Array<Map<string, MapEntry> | undefined>(bucketCount)
@@ -57,6 +59,11 @@ export class EntryTable {
   readonly changes$ = this.#changes.asObservable()
 
   constructor(private readonly order?: EntryOrder) {}
+
+  /** Marks are only kept for the default order, since no tombstone is sure to win under a custom one. */
+  get isLastWriterWins(): boolean {
+    return this.order === undefined
+  }
 
   get(key: string): MapEntry | undefined {
     return this.#buckets[bucketOf(key)]?.get(key)
@@ -74,8 +81,13 @@ export class EntryTable {
     for (const entries of this.#buckets) yield* entries?.values() ?? []
   }
 
+  /** Returns a positive number if `a` is the winning write, a negative one if `b` is, or 0 if they're the same write. */
+  compare(a: MapEntry, b: MapEntry): number {
+    return this.order?.(a, b) || a.stamp - b.stamp || a.writerId - b.writerId
+  }
+
   wins(entry: MapEntry, current: MapEntry): boolean {
-    const lead = this.order?.(entry, current) || entry.stamp - current.stamp || entry.writerId - current.writerId
+    const lead = this.compare(entry, current)
     // A tie means that both entries are the same write, so prefer the one that still has its value. Values are erased
     // from the store once they expire, and this restores any that a node with a fast clock erased too early.
     return lead === 0 ? entry.value !== undefined && current.value === undefined : lead > 0
@@ -101,7 +113,7 @@ export class EntryTable {
     // The store or a peer may send back a tombstone that we've already purged, and normally we purge it again right
     // away. With a custom order (used by jobs), even an old tombstone can beat a new write. We then keep it until the
     // next sweep, because the writer has to read it in order to write an entry that wins.
-    if (this.order === undefined && hasEndedBy(entry, this.#purgeLimitMs())) this.#purgeSurplus(bucket)
+    if (this.isLastWriterWins && hasEndedBy(entry, this.#purgeLimitMs())) this.#purgeSurplus(bucket)
     if (previous !== undefined || entries.has(entry.key)) this.#changes.next({ entry, previous, isFromFile })
     return entries.get(entry.key) ?? entry
   }
@@ -135,7 +147,7 @@ export class EntryTable {
     for (const entry of returning) this.sums.add(bucketOf(entry.key), entry)
   }
 
-  /** Purges a bucket's tombstones that are past the cutoff, except for the newest small ones. */
+  /** Purges a bucket's tombstones that are past the cutoff, except for the newest, which lose any large value. */
   #purgeSurplus(bucket: number): void {
     if (this.isEmpty(bucket)) return
     const limitMs = this.#purgeLimitMs()
@@ -143,9 +155,23 @@ export class EntryTable {
     const room = { deleted: keptPerBucket, expired: keptPerBucket }
     for (const entry of tombstones.toSorted((a, b) => (b.expiresAt ?? 0) - (a.expiresAt ?? 0))) {
       const kind = isDeletion(entry) ? 'deleted' : 'expired'
-      if (room[kind] > 0 && bytesOf(entry) <= maxKeptBytes) room[kind] -= 1
-      else this.#purge(bucket, entry)
+      const kept = room[kind] > 0 ? this.#smallFormOf(entry) : undefined
+      if (kept === undefined) this.#purge(bucket, entry)
+      else room[kind] -= 1
+      if (kept !== undefined && kept !== entry) this.#swap(bucket, entry, kept)
     }
+  }
+
+  /** Returns a tombstone in a form that's small enough to keep, if there is one. A custom order needs the value. */
+  #smallFormOf(entry: MapEntry): MapEntry | undefined {
+    const forms = this.isLastWriterWins && entry.value !== undefined ? [entry, erased(entry)] : [entry]
+    return forms.find((form) => bytesOf(form) <= maxKeptBytes)
+  }
+
+  #swap(bucket: number, entry: MapEntry, replacement: MapEntry): void {
+    this.#buckets[bucket]?.set(entry.key, replacement)
+    this.sums.remove(bucket, entry)
+    this.sums.add(bucket, replacement)
   }
 
   #purge(bucket: number, entry: MapEntry): void {

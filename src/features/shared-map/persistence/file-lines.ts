@@ -1,0 +1,52 @@
+// The lines that follow a map file's header.
+import * as t from 'io-ts'
+import { entriesOf, type MapEntry, storageEpochMs, stringifyEntries, takeSlice } from '../table/entries.js'
+import { type Mark, marksCodec } from '../table/writer-marks.js'
+
+export interface LineContent {
+  readonly entries: readonly MapEntry[]
+  readonly marks: readonly Mark[]
+}
+
+/**
+ * Returns a line of marks. It also has to be a valid list of entries, for releases that don't know about marks.
+ * They read it as a deletion from 1970 followed by an entry that loses to it, and ignore that entry's extra fields.
+ */
+const marksLineOf = (position: number, marks: readonly Mark[]): string =>
+  JSON.stringify([
+    ['', 1, 0],
+    ['', 0, 0, null, 0, 0, position, marks],
+  ])
+
+const marksLineCodec = t.tuple([
+  t.unknown,
+  t.tuple([t.literal(''), t.literal(0), t.unknown, t.unknown, t.unknown, t.unknown, t.number, marksCodec]),
+])
+
+/** Yields the lines for some entries, followed by a line for the marks, if any. They must be written at `position`. */
+export function* linesOf(
+  entries: Iterator<MapEntry, unknown>,
+  marks: readonly Mark[],
+  position: number,
+): Generator<string> {
+  let end = position
+  for (let slice = takeSlice(entries); slice.length > 0; slice = takeSlice(entries)) {
+    const line = `${stringifyEntries(slice, storageEpochMs)}\n`
+    end += Buffer.byteLength(line)
+    yield line
+  }
+  if (marks.length > 0) yield `${marksLineOf(end, marks)}\n`
+}
+
+/**
+ * Decodes the line at `position`, or returns `undefined` if it's invalid. Marks that have moved are ignored, because
+ * someone may have removed an earlier line, and its values would then count as deleted.
+ */
+export const contentOf = (json: unknown, position: number): LineContent | undefined => {
+  if (marksLineCodec.is(json)) {
+    const [, [, , , , , , writtenAt, marks]] = json
+    return { entries: [], marks: writtenAt === position ? marks : [] }
+  }
+  const entries = entriesOf(json, storageEpochMs)
+  return entries && { entries, marks: [] }
+}

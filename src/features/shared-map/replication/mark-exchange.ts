@@ -1,0 +1,117 @@
+import * as t from 'io-ts'
+import type { MapContext } from '../context.js'
+import { burialOf, isSameWrite, type MapEntry } from '../table/entries.js'
+import { hashIn, horizonAt } from '../table/entry-sums.js'
+import { bucketOf } from '../table/entry-table.js'
+import { mayBeOutdated } from '../table/outdated.js'
+import { countCodec, marksCodec } from '../table/writer-marks.js'
+import { completeBuckets } from './pages.js'
+import type { RemoteReplica } from './replica-set.js'
+
+/** The responder's marks that have risen since the version that the caller named. */
+export const seenCodec = t.type({ marks: marksCodec, version: countCodec, purgedUntilMs: t.number })
+/** The writer's mark, and the ID of the replica that has acknowledged all of the writer's earlier pushes. */
+export const pushMarkCodec = t.tuple([countCodec, countCodec, countCodec])
+
+type Seen = t.TypeOf<typeof seenCodec>
+type PushMark = t.TypeOf<typeof pushMarkCodec>
+
+interface CompareResponse {
+  readonly wallMs: number
+  readonly hashes?: Buffer
+  readonly seen?: Seen
+}
+
+/** One page of a pull, along with the buckets and the first key that we asked for. */
+export interface PulledPage {
+  readonly group: readonly number[]
+  readonly firstKey: string
+  readonly entries?: readonly MapEntry[]
+  readonly next?: string
+}
+
+/** Passes `WriterMarks` between replicas, as part of the pushes and comparisons that deliver the writes they cover. */
+export class MarkExchange {
+  /** The version of each replica's marks that we last adopted. */
+  readonly #adopted = new WeakMap<RemoteReplica, number>()
+
+  constructor(private readonly context: MapContext) {}
+
+  /** Returns the field to add to a push that leaves none of our writes unsent. */
+  forLastPush(replica: RemoteReplica): { readonly mark?: PushMark } {
+    const mark = this.context.stamps.publish()
+    return mark === undefined ? {} : { mark: [...mark, replica.id] }
+  }
+
+  /** Adopts a push's mark, unless it's meant for an earlier process, in which case we may lack the earlier pushes. */
+  takeFromPush(mark: PushMark | undefined): void {
+    if (mark === undefined) return
+    const [writerId, stamp, receiverId] = mark
+    if (receiverId === this.context.id) this.context.table.marks.add([[writerId, stamp]])
+  }
+
+  /** Returns the field to add to a `compare` request. */
+  forRequest(replica: RemoteReplica): { readonly marksSince?: number } {
+    return this.context.table.isLastWriterWins ? { marksSince: this.#adopted.get(replica) ?? 0 } : {}
+  }
+
+  /** Returns the field to add to a `compare` response. */
+  forResponse(marksSince: number | undefined): { readonly seen?: Seen } {
+    if (marksSince === undefined) return {}
+    const { stamps, table } = this.context
+    stamps.publish()
+    const marks = table.marks.since(marksSince)
+    return marks.length === 0
+      ? {}
+      : { seen: { marks, version: table.marks.version, purgedUntilMs: table.purgedUntilMs } }
+  }
+
+  /** Adopts the marks in a `compare` response. Call this once the pull that follows it has completed. */
+  adopt(replica: RemoteReplica, response: CompareResponse): void {
+    const { table, namespace } = this.context
+    const seen = this.#usableIn(response)
+    if (seen === undefined) return
+    table.marks.add(seen.marks)
+    const purgedUntilMs = Math.min(seen.purgedUntilMs, horizonAt(namespace.clock().wallMs))
+    table.purgedUntilMs = Math.max(table.purgedUntilMs, purgedUntilMs)
+    this.#adopted.set(replica, seen.version)
+  }
+
+  /**
+   * Returns a function to call after merging each page of the pull that follows a `compare` response. It buries our
+   * values that the responder has seen but no longer has, so that we don't serve them once we've caught up.
+   */
+  burierFor(response: CompareResponse): (page: PulledPage) => void {
+    const { table, namespace } = this.context
+    const { hashes } = response
+    const seen = this.#usableIn(response)
+    if (hashes === undefined || seen === undefined || seen.purgedUntilMs === 0) return () => undefined
+    const stampsByWriter = new Map(seen.marks)
+    return (page) => {
+      const { wallMs } = namespace.clock()
+      const isOutdated = (entry: MapEntry): boolean =>
+        mayBeOutdated(entry, seen.purgedUntilMs, wallMs) && entry.stamp <= (stampsByWriter.get(entry.writerId) ?? -1)
+      for (const entry of this.#missingFrom(page, hashes).filter(isOutdated)) table.put(burialOf(entry, wallMs))
+    }
+  }
+
+  /** Returns our entries that would have been on this page if the responder had them. */
+  #missingFrom({ group, firstKey, entries = [], next }: PulledPage, hashes: Buffer): MapEntry[] {
+    const listed = new Map(entries.map((entry) => [entry.key, entry]))
+    const listedBuckets = new Set(entries.map(({ key }) => bucketOf(key)))
+    const unfinished = completeBuckets(group, next)
+    return group.slice(0, unfinished + 1).flatMap((bucket, index) => {
+      // A page leaves out matching buckets as well as empty ones, so only the hash can tell us that a bucket is empty.
+      if (!listedBuckets.has(bucket) && hashIn(hashes, bucket) !== 0) return []
+      const isOnPage = ({ key }: MapEntry): boolean =>
+        (index > 0 || key >= firstKey) && (index < unfinished || key < (next ?? ''))
+      const ours = this.context.table.entriesIn(bucket)
+      return ours.filter((entry) => isOnPage(entry) && !isSameWrite(entry, listed.get(entry.key)))
+    })
+  }
+
+  /** If the responder's clock is over an hour ahead, its hashes leave out values that are still live for us. */
+  #usableIn({ wallMs, seen }: CompareResponse): Seen | undefined {
+    return horizonAt(wallMs) <= this.context.namespace.clock().wallMs ? seen : undefined
+  }
+}

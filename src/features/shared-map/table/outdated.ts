@@ -1,0 +1,24 @@
+// Recognizes values whose tombstone has been purged, and replaces them with a new one.
+import type { MapContext } from '../context.js'
+import { burialOf, type MapEntry } from './entries.js'
+
+/**
+ * Whether the entry is a value that a purged tombstone may have replaced. Values that have expired on their writer's
+ * clock don't count, because a comparison can leave those out, and marks therefore prove nothing about them.
+ */
+export const mayBeOutdated = (entry: MapEntry, purgedUntilMs: number, wallMs: number): boolean =>
+  Math.floor(entry.stamp / 1000) <= purgedUntilMs && entry.value !== undefined && (entry.expiresAt ?? Infinity) > wallMs
+
+/**
+ * Returns what to put in the table for an entry from a peer or a store. That's the entry itself, unless we've seen it
+ * before and yet it would win, which means that we've purged the tombstone that replaced it.
+ */
+export const buriedIfOutdated = ({ table, stamps, namespace }: MapContext, entry: MapEntry): MapEntry => {
+  if (entry.stamp >= 1000 * (table.purgedUntilMs + 1)) return entry // the usual case, so don't read the clock
+  const { wallMs } = namespace.clock()
+  if (!mayBeOutdated(entry, table.purgedUntilMs, wallMs)) return entry
+  stamps.publish()
+  const current = table.get(entry.key)
+  const isOutdated = table.marks.covers(entry) && (current === undefined || table.compare(entry, current) > 0)
+  return isOutdated ? burialOf(entry, wallMs) : entry
+}
