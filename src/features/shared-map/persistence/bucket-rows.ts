@@ -13,7 +13,14 @@ import {
   valueOf,
 } from '../../storage/for-features.js'
 import type { MapContext } from '../context.js'
-import { entriesCodecOf, type MapEntry, storageEpochMs, valueAt, withoutExpiredValue } from '../table/entries.js'
+import {
+  entriesCodecOf,
+  isSameWrite,
+  type MapEntry,
+  storageEpochMs,
+  valueAt,
+  withoutExpiredValue,
+} from '../table/entries.js'
 import { limitedHorizon } from '../table/entry-sums.js'
 import { bucketOf, buckets } from '../table/entry-table.js'
 import { buriedIfOutdated } from '../table/outdated.js'
@@ -33,6 +40,12 @@ const metaCodec = t.intersection([
 type RowMeta = Omit<t.TypeOf<typeof metaCodec>, 'format'>
 
 export const rowTypeOf = (mapName: string): string => `grapevine-rx:map:${mapName}`
+
+/** Dates a value by its writer's clock, so that a node with a wrong clock can't shift the expiry by saving the row. */
+const withStoredDate = (entry: MapEntry): MapEntry =>
+  entry.value === undefined || entry.expiresAt === undefined || entry.isDated === true
+    ? entry
+    : { ...entry, visibleUntil: entry.expiresAt }
 
 export type SaveOutcome =
   | { readonly kind: 'committed' | 'conflict'; readonly bucket: number }
@@ -63,8 +76,9 @@ export class BucketRows {
     context.table.changes$.subscribe(({ entry, previous }) => {
       // A new process loads expired entries from the store without their values, then gets the same entries from peers
       // with the values still attached. Saving would just erase those values again, so the row isn't dirty.
-      const isSameWrite = entry.stamp === previous?.stamp && entry.writerId === previous.writerId
-      if (isSameWrite && valueAt(entry, context.namespace.clock().wallMs) === undefined) return
+      // Nor is it dirty if a peer has only corrected the expiry.
+      const addsValue = previous?.value === undefined && valueAt(entry, context.namespace.clock().wallMs) !== undefined
+      if (isSameWrite(entry, previous) && !addsValue) return
       this.dirty.add(bucketOf(entry.key))
     })
   }
@@ -134,7 +148,7 @@ export class BucketRows {
 
   #entriesToStore(bucket: number): MapEntry[] {
     const { wallMs } = this.context.namespace.clock()
-    return this.context.table.entriesIn(bucket).map((entry) => withoutExpiredValue(entry, wallMs))
+    return this.context.table.entriesIn(bucket).map((entry) => withStoredDate(withoutExpiredValue(entry, wallMs)))
   }
 
   /**

@@ -24,7 +24,7 @@ import { versionOf } from '../../../gossip/for-features.js'
 import { messageOf } from '../../../lib/show.js'
 import type { MapContext } from '../context.js'
 import { type DurableStorage, saveDelayMs } from './durable-storage.js'
-import { type MapEntry, sliceBytes } from '../table/entries.js'
+import { isSameWrite, type MapEntry, sliceBytes } from '../table/entries.js'
 import type { Mark } from '../table/writer-marks.js'
 import { fileFormat } from '../format.js'
 import { contentOf, linesOf } from './file-lines.js'
@@ -90,8 +90,9 @@ export class MapFile implements DurableStorage {
       tap((outcome) => this.#open(outcome)),
       shareReplay({ bufferSize: 1, refCount: false }),
     )
-    table.changes$.subscribe(({ entry, isFromFile }) => {
-      if (isFromFile) return
+    table.changes$.subscribe(({ entry, previous, isFromFile }) => {
+      // Peers correct the expiry of every value that we load, which isn't worth saving them all again.
+      if (isFromFile || (previous?.isDated === true && isSameWrite(entry, previous))) return
       this.#unsaved.set(entry.key, entry)
       this.#changes.next()
     })

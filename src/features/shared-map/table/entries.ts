@@ -24,6 +24,11 @@ export interface MapEntry {
   readonly expiresAt?: number
   /** When the value disappears, in Unix ms on our clock, or 0 if it arrived expired. Sent to peers as a duration. */
   readonly visibleUntil?: number
+  /**
+   * Set if `visibleUntil` comes from a date in a store or file, loaded by us or by a peer. It's then off by any difference
+   * between the clock that saved it and the clock that loaded it.
+   */
+  readonly isDated?: true
 }
 
 /** Writers' IDs are below this number. */
@@ -90,7 +95,8 @@ export const { maxDepth } = defaults.limits
  * small entry.
  *
  * `visibleForMs` is relative to the `fromMs` parameter below, which is our wall clock for messages and `storageEpochMs`
- * for storage. An entry with `expiresAt` but no `visibleForMs` has had its value erased.
+ * for storage. An entry with `expiresAt` but no `visibleForMs` has had its value erased. Only messages have
+ * `isDated`, since every stored expiry is a date.
  */
 type EncodedEntry = readonly [
   key: string,
@@ -99,6 +105,7 @@ type EncodedEntry = readonly [
   value?: Json,
   expiresAt?: number,
   visibleForMs?: number,
+  isDated?: 1,
 ]
 
 /** Stored durations are relative to the Unix epoch, so values expire even while no process is running. */
@@ -116,7 +123,7 @@ const isEncodedEntry = (json: unknown): json is EncodedEntry => {
 }
 
 const decodeEntry = (
-  [key, stamp, writerId, value, expiresAt, visibleForMs]: EncodedEntry,
+  [key, stamp, writerId, value, expiresAt, visibleForMs, isDated]: EncodedEntry,
   fromMs: number,
 ): MapEntry => {
   if (value === undefined) return deletionOf(key, stamp, writerId)
@@ -125,7 +132,8 @@ const decodeEntry = (
   // Use 0 rather than the current time for a value that arrives expired. Entries are kept for an hour after
   // `visibleUntil`, so the current time would restart that hour on each replica that received the entry.
   const visibleUntil = visibleForMs === 0 ? 0 : Math.min(Math.floor(fromMs) + visibleForMs, Number.MAX_SAFE_INTEGER)
-  return { key, stamp, writerId, value, expiresAt, visibleUntil }
+  const dated = (fromMs === storageEpochMs || isDated === 1) && ({ isDated: true } as const)
+  return { key, stamp, writerId, value, expiresAt, visibleUntil, ...dated }
 }
 
 const encodeEntry = (entry: MapEntry, fromMs: number): EncodedEntry => {
@@ -133,7 +141,8 @@ const encodeEntry = (entry: MapEntry, fromMs: number): EncodedEntry => {
   if (isDeletion(entry)) return [key, stamp, writerId]
   if (expiresAt === undefined) return [key, stamp, writerId, value]
   if (entry.value === undefined) return [key, stamp, writerId, null, expiresAt]
-  return [key, stamp, writerId, value, expiresAt, Math.max(0, visibleUntil - Math.floor(fromMs))]
+  const fields = [key, stamp, writerId, value, expiresAt, Math.max(0, visibleUntil - Math.floor(fromMs))] as const
+  return entry.isDated === true && fromMs !== storageEpochMs ? [...fields, 1] : fields
 }
 
 export const stringifyEntries = (entries: readonly MapEntry[], fromMs: number): string =>

@@ -4,7 +4,7 @@ import { perform } from '../../../lib/pure/operators.js'
 import type { Namespace } from '../../../gossip/index.js'
 import { fnv, mixed } from '../../../lib/pure/hash.js'
 import { slices$ } from '../../common/slices.js'
-import { bytesOf, erased, isDeletion, type MapEntry } from './entries.js'
+import { bytesOf, erased, isDeletion, isSameWrite, type MapEntry } from './entries.js'
 import { bucketCount, EntrySums, horizonAt, minuteMs } from './entry-sums.js'
 import { WriterMarks } from './writer-marks.js'
 
@@ -94,19 +94,19 @@ export class EntryTable {
   }
 
   /**
-   * Stores an entry if it wins, freezing its value. Returns the key's current entry, which a subscriber may already
-   * have replaced.
+   * Stores an entry if it wins or corrects our expiry, freezing its value. Returns the key's current entry, which a
+   * subscriber may already have replaced.
    */
   put(entry: MapEntry, { isFromFile = false } = {}): MapEntry {
     const bucket = bucketOf(entry.key)
     const entries = this.#buckets[bucket] ?? new Map<string, MapEntry>()
     this.#buckets[bucket] = entries
     const found = entries.get(entry.key)
-    if (found !== undefined && !this.wins(entry, found)) return found
+    if (found !== undefined && !this.#replaces(entry, found)) return found
     if (entry.value !== undefined) deepFreeze(entry.value)
     this.#arrivals.next({ entry, previous: found, isFromFile })
     const previous = entries.get(entry.key)
-    if (previous !== found && previous !== undefined && !this.wins(entry, previous)) return previous
+    if (previous !== found && previous !== undefined && !this.#replaces(entry, previous)) return previous
     entries.set(entry.key, entry)
     if (previous !== undefined) this.sums.remove(bucket, previous)
     this.sums.add(bucket, entry)
@@ -135,6 +135,13 @@ export class EntryTable {
         switchMap(sweep$),
       )
     })
+  }
+
+  /** For the same write, a TTL that was passed on from its writer replaces one that depends on two clocks agreeing. */
+  #replaces(entry: MapEntry, current: MapEntry): boolean {
+    if (this.wins(entry, current)) return true
+    const knowsBetter = current.isDated === true && entry.isDated === undefined && entry.value !== undefined
+    return knowsBetter && this.isLastWriterWins && isSameWrite(entry, current)
   }
 
   /** Moves `sums.floorMs` to the purge cutoff, even if that means going backward after a clock change. */
