@@ -117,7 +117,7 @@ describe('a shared map with a file', () => {
     expect(third.size).toBeLessThan(300)
   })
 
-  it('ignores a partial line left by a crash, and loses nothing when saving before the file is fully loaded', async () => {
+  it('reports and backs up a line that is cut off, and loses nothing when saving before the file is fully loaded', async () => {
     const a = deployment.join('a', fileOf('a'))
     for (const key of 'abc') a.set(key, 'x'.repeat(200_000))
     await retire('a')
@@ -125,8 +125,25 @@ describe('a shared map with a file', () => {
     deployment.start('a', fileOf('a')).set('d', 1)
     await retire('a')
     expect([...deployment.join('a', fileOf('a')).entries().keys()].sort()).toEqual(['a', 'b', 'c', 'd'])
-    expect(deployment.diagnostics).toEqual([])
+    expect(deployment.diagnostics).toMatchObject([
+      { kind: 'map-file', message: expect.stringContaining('cut off') as string },
+    ])
+    const backup = readdirSync(folder).find((name) => name.includes('.damaged-'))!
+    expect(readFileSync(join(folder, backup), 'utf8')).toMatch(/"sta$/)
   })
+
+  it.each([true, false])(
+    'loads a last line without its newline, and keeps it (can compact: %s)',
+    async (canCompact) => {
+      const { file } = fileOf('a')
+      writeFileSync(file, '{"format":1,"map":"flags","purgedUntilMs":0}\n[["last",1,1,true]]')
+      if (!canCompact) jest.spyOn(promises, 'rename').mockRejectedValue(new Error('EBUSY'))
+      deployment.join('a', { file }).set('next', true)
+      await retire('a')
+      expect(contentOf(deployment.join('a', { file }))).toEqual({ last: true, next: true })
+      expect(deployment.messagesOf('map-file').filter((message) => message.includes('damaged'))).toEqual([])
+    },
+  )
 
   it.each(['', '{"format":1,"map":"flags","purgedUntilMs":0}\n[{"key":"x"}]\n', '{"format":1}\n', '\0\0\0'])(
     'reports and backs up a corrupt file containing %j, and copies the entries from a peer',
@@ -160,8 +177,8 @@ describe('a shared map with a file', () => {
       expect(refused.mock.calls.length).toBeLessThan(10)
       expect(contentOf(deployment.join('a', fileOf('a')))).toMatchObject({ first: 1, last: { n: 20 } })
       await retire('a')
-      expect(readdirSync(folder)).toEqual(['a.json'])
-      expect(deployment.diagnosticsOf('map-file').length > 0).toBe(call === 'rename')
+      expect(readdirSync(folder)).toEqual(['a.json', expect.stringContaining('a.json.damaged-')])
+      expect(deployment.messagesOf('map-file').some((text) => text.includes('cannot compact'))).toBe(call === 'rename')
     },
   )
 

@@ -7,16 +7,20 @@ export interface Line {
   readonly json: unknown
   /** The line's size, including the newline. */
   readonly bytes: number
+  /** Only the file's last line can lack its newline. */
+  readonly hasNewline: boolean
 }
 
 /**
- * Reads one slice's worth of complete lines starting at `position`, or more if the first line is longer than that.
- * Returns an empty array only at the end of the file, ignoring any partial line left by a crash.
+ * Reads one slice's worth of lines starting at `position`, or more if the first line is longer than that.
+ * Returns an empty array only at the end of the file.
  */
 export const readLines = (path: string, position: number, maxBytes = sliceBytes): Line[] => {
   const data = readAt(path, position, maxBytes)
   const lines = completeLinesOf(data)
-  return lines.length === 0 && data.length === maxBytes ? readLines(path, position, 2 * maxBytes) : lines
+  if (lines.length > 0 || data.length === 0) return lines
+  if (data.length === maxBytes) return readLines(path, position, 2 * maxBytes)
+  return [{ json: parseJson(data.toString()), bytes: data.length, hasNewline: false }]
 }
 
 const readAt = (path: string, position: number, maxBytes: number): Buffer => {
@@ -34,7 +38,7 @@ const completeLinesOf = (data: Buffer): Line[] => {
   const lines: Line[] = []
   let start = 0
   for (let end = data.indexOf('\n'); end >= 0; end = data.indexOf('\n', start)) {
-    lines.push({ json: parseJson(data.toString('utf8', start, end)), bytes: end + 1 - start })
+    lines.push({ json: parseJson(data.toString('utf8', start, end)), bytes: end + 1 - start, hasNewline: true })
     start = end + 1
   }
   return lines

@@ -42,7 +42,7 @@ const headerCodec = t.type({ format: t.literal(fileFormat.version), map: t.strin
 
 /**
  * Persists a table as an append-only log of JSON lines: a header, followed by slices of entries and marks. Saves
- * normally append their changes. If the file has grown to twice the map's size, or a crash has left a partial line, we compact it by
+ * normally append their changes. If the file has grown to twice the map's size, or is damaged, we compact it by
  * replacing the whole file.
  *
  * We hold a `FileLock` from the start of loading until the last save. If the lock is unavailable, we only ever append,
@@ -66,8 +66,10 @@ export class MapFile implements DurableStorage {
   #savedMarksVersion = 0
   /** Whether we've loaded everything we can from the file. */
   #isLoaded = false
-  /** The total size of the complete lines we've read or written. */
+  /** The total size of the valid lines we've read or written. */
   #bytes = 0
+  /** Whether the last of those lines lacks its newline, which many editors and shell commands remove. */
+  #lacksNewline = false
   /** The file's size when compaction last failed, or 0. We don't try again until it has doubled. */
   #uncompactedBytes = 0
   /** Where to back up a damaged file before replacing it. */
@@ -168,9 +170,9 @@ export class MapFile implements DurableStorage {
     }
   }
 
-  #restore({ json, bytes }: Line): void {
+  #restore({ json, bytes, hasNewline }: Line): void {
     const { table } = this.context
-    const invalid = (): Error => new Error(`the line at byte ${this.#bytes} is invalid`)
+    const invalid = (): Error => new Error(`the line at byte ${this.#bytes} is ${hasNewline ? 'invalid' : 'cut off'}`)
     if (this.#bytes === 0) {
       if (!headerCodec.is(json)) throw invalid()
       table.purgedUntilMs = Math.max(table.purgedUntilMs, json.purgedUntilMs)
@@ -183,6 +185,7 @@ export class MapFile implements DurableStorage {
       if (hadSavedMarks) this.#savedMarksVersion = table.marks.version
     }
     this.#bytes += bytes
+    this.#lacksNewline = !hasNewline
   }
 
   #noteDamage(cause: unknown): void {
@@ -208,6 +211,7 @@ export class MapFile implements DurableStorage {
       if (appends) await writeFile(this.path, linesOf(changes.values(), marks, this.#bytes), durably)
       else await this.#writeAll(file)
       this.#bytes = (await stat(this.path)).size
+      this.#lacksNewline = false
       this.#checkLock()
       this.#state = 'saved'
     } catch (cause) {
@@ -232,6 +236,7 @@ export class MapFile implements DurableStorage {
     this.#lockOutcome = outcome
     if (isStillUnlocked) return false
     this.#bytes = 0
+    this.#lacksNewline = false
     this.#isLoaded = false
     return true
   }
@@ -263,7 +268,7 @@ export class MapFile implements DurableStorage {
   #canAppendTo(fileBytes: number): boolean {
     const { sums, marks } = this.context.table
     const maxBytes = 2 * Math.max(sums.allBytes + marks.bytes, this.#uncompactedBytes) + sliceBytes
-    return fileBytes > 0 && fileBytes === this.#bytes && fileBytes < maxBytes
+    return fileBytes > 0 && fileBytes === this.#bytes && !this.#lacksNewline && fileBytes < maxBytes
   }
 
   /**
@@ -281,6 +286,7 @@ export class MapFile implements DurableStorage {
       this.#skipValidLines()
       this.#checkLock()
       if (this.#bytes < file.size) truncateSync(this.path, this.#bytes) // removes a partial line
+      if (this.#lacksNewline) await this.#endLastLine()
       await this.#appendTable(this.path, this.#bytes)
       this.#uncompactedBytes = file.size
       const { name, namespace } = this.context
@@ -289,12 +295,19 @@ export class MapFile implements DurableStorage {
     }
   }
 
+  async #endLastLine(): Promise<void> {
+    await writeFile(this.path, '\n', durably)
+    this.#bytes += 1
+    this.#lacksNewline = false
+  }
+
   /** Moves past any valid lines that follow ours. A process that the lock can't exclude may have appended them. */
   #skipValidLines(): void {
     for (let lines = readLines(this.path, this.#bytes); lines.length > 0; lines = readLines(this.path, this.#bytes)) {
-      for (const { json, bytes } of lines) {
+      for (const { json, bytes, hasNewline } of lines) {
         if (this.#bytes === 0 ? !headerCodec.is(json) : contentOf(json, this.#bytes) === undefined) return
         this.#bytes += bytes
+        this.#lacksNewline = !hasNewline
       }
     }
   }
