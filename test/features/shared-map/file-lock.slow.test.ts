@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { ConfigError } from '../../../src/gossip/index.js'
 import { createJobs } from '../../../src/features/jobs/index.js'
-import type { SharedMap } from '../../../src/features/shared-map/index.js'
+import { createSharedMap, type SharedMap } from '../../../src/features/shared-map/index.js'
 import { type SimulatedCluster, simulationEpochMs } from '../../../src/tools/testing/index.js'
 import { sourceFlags } from '../../support/node-flags.js'
 import { startNode } from '../../support/processes.js'
@@ -63,6 +63,19 @@ describe("a map's file lock", () => {
     second.diagnostics$.subscribe()
     await expect(cluster.settle(createJobs(second, { file }).once('import', work))).rejects.toThrow(ConfigError)
     expect(work).not.toHaveBeenCalled()
+  })
+
+  it('refuses a file that another map has written while we waited for it', async () => {
+    const other = createSharedMap(cluster.start('other', { seeds: [] }), 'other', { file })
+    const refusal = deployment
+      .start('next', { file }, { seeds: [] })
+      .ready()
+      .catch((error: unknown) => error)
+    await save(other, 'kept')
+    cluster.crash('other')
+    expect(await cluster.settle(refusal)).toMatchObject({
+      message: expect.stringContaining('belongs to map') as string,
+    })
   })
 
   it('lets a new process wait for one that is about to leave', async () => {

@@ -1,9 +1,9 @@
 import { existsSync, mkdirSync, readdirSync, rmdirSync, rmSync, statSync, utimesSync } from 'node:fs'
-import { randomBytes } from 'node:crypto'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { fnv } from '../../../lib/pure/hash.js'
 import type { Clock } from '../../../lib/pure/clock.js'
+import { randomId } from '../../../lib/random.js'
 
 /** How long a claim stays valid without a renewal. This is the longest that a killed process can delay a restart. */
 export const staleAfterMs = 5000
@@ -35,7 +35,7 @@ export class FileLock {
   readonly temporaryFolder: string
   readonly #claimPath: string
   readonly #folder: string
-  readonly #name = `${process.pid}-${hostId()}-${randomBytes(6).toString('hex')}`
+  readonly #name = `${process.pid}-${hostId()}-${randomId(6)}`
 
   constructor(
     file: string,

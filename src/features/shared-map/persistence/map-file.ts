@@ -1,6 +1,5 @@
 import { existsSync, type Stats, truncateSync } from 'node:fs'
 import { chmod, copyFile, rename, rm, stat, writeFile } from 'node:fs/promises'
-import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import * as t from 'io-ts'
 import {
@@ -11,15 +10,13 @@ import {
   map,
   NEVER,
   type Observable,
-  ReplaySubject,
-  shareReplay,
   Subject,
   switchMap,
   takeUntil,
   takeWhile,
   tap,
 } from 'rxjs'
-import { ConfigError } from '../../../gossip/index.js'
+import type { ConfigError } from '../../../gossip/index.js'
 import { versionOf } from '../../../gossip/for-features.js'
 import { messageOf } from '../../../lib/show.js'
 import type { MapContext } from '../context.js'
@@ -28,9 +25,8 @@ import { isSameWrite, type MapEntry, sliceBytes } from '../table/entries.js'
 import type { Mark } from '../table/writer-marks.js'
 import { fileFormat } from '../format.js'
 import { contentOf, linesOf } from './file-lines.js'
-import { FileLock, type LockOutcome, pidOf } from './file-lock.js'
+import { FileGuard } from './file-guard.js'
 import { type Line, readLines } from './json-lines.js'
-import { renewalTimes$, waitForLock$ } from './lock-timing.js'
 
 /**
  * `writeFile` options that append and wait for the data to reach the disk. We use `O_SYNC` because Node's permission
@@ -44,19 +40,11 @@ const headerCodec = t.type({ format: t.literal(fileFormat.version), map: t.strin
  * Persists a table as an append-only log of JSON lines: a header, followed by slices of entries and marks. Saves
  * normally append their changes. If the file has grown to twice the map's size, or is damaged, we compact it by
  * replacing the whole file.
- *
- * We hold a `FileLock` from the start of loading until the last save. If the lock is unavailable, we only ever append,
- * which can't overwrite another process's saves.
  */
 export class MapFile implements DurableStorage {
   readonly problem = 'the file has not been saved yet'
-  readonly #refused = new ReplaySubject<ConfigError>(1)
-  readonly refused$ = this.#refused.asObservable()
-  readonly #lock: FileLock
-  /** Waits for the lock when first subscribed. Emits the outcome, unless the replica closes first. */
-  readonly #opened$: Observable<LockOutcome>
-  /** The outcome of our latest attempt to take the lock. */
-  #lockOutcome: LockOutcome | undefined
+  readonly refused$: Observable<ConfigError>
+  readonly #guard: FileGuard
   #isClosed = false
   /** Emits when there is something to save. */
   readonly #changes = new Subject<void>()
@@ -85,13 +73,8 @@ export class MapFile implements DurableStorage {
     private readonly context: MapContext,
   ) {
     const { name, namespace, table, closed$ } = context
-    checkHeader(path, name)
-    this.#lock = new FileLock(path, namespace.clock)
-    this.#opened$ = waitForLock$(this.#lock, namespace).pipe(
-      takeUntil(closed$),
-      tap((outcome) => this.#open(outcome)),
-      shareReplay({ bufferSize: 1, refCount: false }),
-    )
+    this.#guard = new FileGuard(path, context, () => checkHeader(path, name))
+    this.refused$ = this.#guard.refused$
     table.changes$.subscribe(({ entry, previous, isFromFile }) => {
       // Peers correct the expiry of every value that we load, which isn't worth saving them all again.
       if (isFromFile || (previous?.isDated === true && isSameWrite(entry, previous))) return
@@ -114,7 +97,7 @@ export class MapFile implements DurableStorage {
       map(() => this.#isLoaded),
       takeWhile((isLoaded) => !isLoaded),
     )
-    return this.#opened$.pipe(switchMap(({ kind }) => (kind === 'taken' ? NEVER : slices$)))
+    return this.#guard.opened$.pipe(switchMap((isOpen) => (isOpen ? slices$ : NEVER)))
   }
 
   saveOwnWrites$(): Observable<unknown> {
@@ -125,25 +108,16 @@ export class MapFile implements DurableStorage {
     return defer(() => this.#trySave())
   }
 
-  #open(outcome: LockOutcome): void {
-    const { name, namespace } = this.context
-    this.#lockOutcome = outcome
-    if (outcome.kind !== 'taken') return void renewalTimes$(this.context).subscribe(() => this.#lock.renew())
-    const message = `option "file": shared map "${name}" cannot use ${this.path}: ${inUse(outcome)}`
-    namespace.report({ kind: 'map-file', message })
-    this.#refused.next(new ConfigError(message))
-  }
-
   #close(): void {
     this.#isClosed = true
-    if (this.isSaved) this.#lock.release()
-    else if (this.#lockOutcome?.kind !== 'taken') void this.#trySave()
+    if (this.isSaved) this.#guard.release()
+    else void this.#trySave()
   }
 
   /** Resolves once all changes made so far have been written to the file. */
   #save(): Promise<void> {
     const releaseIfClosed = (): void => {
-      if (this.#isClosed) this.#lock.release()
+      if (this.#isClosed) this.#guard.release()
     }
     const write = (): Promise<void> => this.#write().finally(releaseIfClosed)
     this.#lastSave = this.#lastSave.then(write, write)
@@ -203,8 +177,10 @@ export class MapFile implements DurableStorage {
     this.#unsaved = new Map()
     this.#state = 'saving'
     try {
-      await lastValueFrom(this.#opened$, { defaultValue: undefined })
-      const hasRelocked = this.#relock()
+      const isOpen = await lastValueFrom(this.#guard.opened$, { defaultValue: true })
+      if (!isOpen) throw new Error('the map was not allowed to open it')
+      const hasRelocked = this.#guard.relock()
+      if (hasRelocked) this.#restartLoading()
       await this.#loadRest()
       const file = await stat(this.path).catch(() => undefined)
       const appends = !followsFailure && !hasRelocked && file !== undefined && this.#canAppendTo(file.size)
@@ -212,7 +188,7 @@ export class MapFile implements DurableStorage {
       else await this.#writeAll(file)
       this.#bytes = (await stat(this.path)).size
       this.#lacksNewline = false
-      this.#checkLock()
+      this.#guard.checkStillHeld()
       this.#state = 'saved'
     } catch (cause) {
       const { name, namespace } = this.context
@@ -224,21 +200,10 @@ export class MapFile implements DurableStorage {
     }
   }
 
-  /**
-   * Takes the lock if we don't have it, and returns whether we did so. Another process may have used the file in the
-   * meantime, so we then load it again.
-   */
-  #relock(): boolean {
-    if (this.#lock.isHeld()) return false
-    const outcome = this.#lock.tryAcquire()
-    if (outcome.kind === 'taken') throw new Error(inUse(outcome))
-    const isStillUnlocked = outcome.kind === 'unavailable' && this.#lockOutcome?.kind === 'unavailable'
-    this.#lockOutcome = outcome
-    if (isStillUnlocked) return false
+  #restartLoading(): void {
     this.#bytes = 0
     this.#lacksNewline = false
     this.#isLoaded = false
-    return true
   }
 
   /** Returns the marks to save. Call this before collecting the entries, so the file has everything that they cover. */
@@ -247,12 +212,6 @@ export class MapFile implements DurableStorage {
     stamps.publish()
     this.#savedMarksVersion = table.marks.version
     return table.marks.since(sinceVersion)
-  }
-
-  /** Throws if we've lost the lock during this save, in which case its new holder may not have seen our changes. */
-  #checkLock(): void {
-    if (this.#lockOutcome?.kind === 'held' && !this.#lock.isHeld())
-      throw new Error('another process took over the file while this one was paused')
   }
 
   /** Finishes loading, so a save that starts before `load$` completes can't overwrite entries we haven't read. */
@@ -284,7 +243,7 @@ export class MapFile implements DurableStorage {
     } catch (cause) {
       if (file === undefined || file.size < this.#bytes) throw cause
       this.#skipValidLines()
-      this.#checkLock()
+      this.#guard.checkStillHeld()
       if (this.#bytes < file.size) truncateSync(this.path, this.#bytes) // removes a partial line
       if (this.#lacksNewline) await this.#endLastLine()
       await this.#appendTable(this.path, this.#bytes)
@@ -314,8 +273,7 @@ export class MapFile implements DurableStorage {
 
   /** Writes the whole table to a temporary file and renames it, so a crash leaves either the old or the new file. */
   async #replace(mode: number): Promise<void> {
-    if (this.#lockOutcome?.kind === 'unavailable') throw this.#lockOutcome.cause
-    const temporary = join(this.#lock.temporaryFolder, 'next')
+    const temporary = this.#guard.temporaryPath()
     await rm(temporary, { force: true })
     try {
       await this.#appendTable(temporary, 0)
@@ -338,10 +296,7 @@ export class MapFile implements DurableStorage {
   }
 }
 
-const inUse = ({ rival }: Extract<LockOutcome, { kind: 'taken' }>): string =>
-  `it is in use by process ${pidOf(rival)}; give each process and each map its own file`
-
-/** Throws a `ConfigError` if this map can't use the file. Missing and damaged files are allowed. */
+/** Throws if this map can't use the file. Missing and damaged files are allowed. */
 const checkHeader = (path: string, name: string): void => {
   try {
     const header = readLines(path, 0)[0]?.json
@@ -350,7 +305,6 @@ const checkHeader = (path: string, name: string): void => {
       throw new Error(fileFormat.explain({ subject: 'it', version, consequence: 'it was left unchanged' }))
     if (headerCodec.is(header) && header.map !== name) throw new Error(`it belongs to map "${header.map}"`)
   } catch (cause) {
-    if ((cause as NodeJS.ErrnoException).code === 'ENOENT') return
-    throw new ConfigError(`option "file": shared map "${name}" cannot use ${path}: ${messageOf(cause)}`, { cause })
+    if ((cause as NodeJS.ErrnoException).code !== 'ENOENT') throw cause
   }
 }

@@ -10,11 +10,8 @@ import type { RemoteReplica } from './replica-set.js'
 
 /** The responder's marks that have risen since the version that the caller named. */
 export const seenCodec = t.type({ marks: marksCodec, version: countCodec, purgedUntilMs: t.number })
-/** The writer's mark, and the ID of the replica that has acknowledged all of the writer's earlier pushes. */
-export const pushMarkCodec = t.tuple([countCodec, countCodec, countCodec])
 
 type Seen = t.TypeOf<typeof seenCodec>
-type PushMark = t.TypeOf<typeof pushMarkCodec>
 
 interface CompareResponse {
   readonly wallMs: number
@@ -37,17 +34,20 @@ export class MarkExchange {
 
   constructor(private readonly context: MapContext) {}
 
-  /** Returns the field to add to a push that leaves none of our writes unsent. */
-  forLastPush(replica: RemoteReplica): { readonly mark?: PushMark } {
-    const mark = this.context.stamps.publish()
-    return mark === undefined ? {} : { mark: [...mark, replica.id] }
+  /**
+   * Returns the field to add to a push that leaves none of our writes unsent. It tells the receiver to use the newest
+   * entry as a mark, which takes fewer bytes than spelling the mark out.
+   */
+  forLastPush(replica: RemoteReplica, entries: readonly MapEntry[]): { readonly to?: number } {
+    const [writerId, stamp = -1] = this.context.stamps.publish() ?? []
+    const newest = newestOf(entries)
+    return newest !== undefined && newest.writerId === writerId && newest.stamp <= stamp ? { to: replica.id } : {}
   }
 
   /** Adopts a push's mark, unless it's meant for an earlier process, in which case we may lack the earlier pushes. */
-  takeFromPush(mark: PushMark | undefined): void {
-    if (mark === undefined) return
-    const [writerId, stamp, receiverId] = mark
-    if (receiverId === this.context.id) this.context.table.marks.add([[writerId, stamp]])
+  takeFromPush(entries: readonly MapEntry[], to: number | undefined): void {
+    const newest = to === this.context.id ? newestOf(entries) : undefined
+    if (newest !== undefined) this.context.table.marks.add([[newest.writerId, newest.stamp]])
   }
 
   /** Returns the field to add to a `compare` request. */
@@ -115,3 +115,10 @@ export class MarkExchange {
     return horizonAt(wallMs) <= this.context.namespace.clock().wallMs ? seen : undefined
   }
 }
+
+/** Returns the first entry with the highest stamp. */
+const newestOf = (entries: readonly MapEntry[]): MapEntry | undefined =>
+  entries.reduce<MapEntry | undefined>(
+    (newest, entry) => (entry.stamp > (newest?.stamp ?? -1) ? entry : newest),
+    undefined,
+  )

@@ -31,6 +31,9 @@ export interface MapEntry {
   readonly isDated?: true
 }
 
+/** Identifies one of the writes to a key. */
+export type WriteId = Pick<MapEntry, 'stamp' | 'writerId'>
+
 /** Writers' IDs are below this number. */
 export const writerIdLimit = 2 ** 30
 
@@ -80,13 +83,20 @@ export const withoutExpiredValue = (entry: MapEntry, wallMs: number): MapEntry =
 
 /**
  * Shortens an entry's TTL to make up for a possibly delayed message, so it expires at `expiresAt`, as its writer
- * intended. If the writer's clock is behind ours, `expiresAt` is too early, so we never take off more than `maxWaitMs`,
- * the longest the message could have been delayed.
+ * intended. The writer's clock may be behind ours, so we never take off more than `maxWaitMs`, the longest the message
+ * could have been delayed.
+ *
+ * @param current Our entry for the key. If it has the same writer, it tells us how far that writer's clock is off.
  */
-export const afterWait = (entry: MapEntry, maxWaitMs: number): MapEntry => {
+export const afterWait = (entry: MapEntry, maxWaitMs: number, current: MapEntry | undefined): MapEntry => {
   const { expiresAt = Infinity, visibleUntil = 0 } = entry
-  return visibleUntil <= expiresAt ? entry : { ...entry, visibleUntil: Math.max(expiresAt, visibleUntil - maxWaitMs) }
+  const intendedMs = expiresAt + (current?.writerId === entry.writerId ? writerLagMs(current) : 0)
+  return visibleUntil <= intendedMs ? entry : { ...entry, visibleUntil: Math.max(intendedMs, visibleUntil - maxWaitMs) }
 }
+
+/** Returns how much later a value expires on our clock than on its writer's, or 0 if the entry doesn't show that. */
+const writerLagMs = ({ expiresAt, visibleUntil = 0 }: MapEntry): number =>
+  expiresAt === undefined || visibleUntil === 0 ? 0 : visibleUntil - expiresAt
 
 export const { maxDepth } = defaults.limits
 

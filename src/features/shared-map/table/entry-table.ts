@@ -4,7 +4,7 @@ import { perform } from '../../../lib/pure/operators.js'
 import type { Namespace } from '../../../gossip/index.js'
 import { fnv, mixed } from '../../../lib/pure/hash.js'
 import { slices$ } from '../../common/slices.js'
-import { bytesOf, erased, isDeletion, isSameWrite, type MapEntry } from './entries.js'
+import { bytesOf, erased, isDeletion, isSameWrite, type MapEntry, type WriteId } from './entries.js'
 import { bucketCount, EntrySums, horizonAt, minuteMs } from './entry-sums.js'
 import { WriterMarks } from './writer-marks.js'
 
@@ -14,8 +14,8 @@ const bucketsPerTurn = 64
 export const bucketOf = (key: string): number => mixed(fnv(key)) % bucketCount
 
 /**
- * How many small tombstones of each kind (deleted and expired) a bucket keeps after they're old enough to purge. They
- * stop old values from coming back even if no mark covers them, such as a write that the deleting node never saw.
+ * How many small tombstones of each kind a bucket keeps after they're old enough to purge. They stop old values from
+ * coming back even if no mark covers them. The kinds are deleted, expired, and known to have replaced such a value.
  */
 const keptPerBucket = 10
 const maxKeptBytes = 4096
@@ -49,6 +49,8 @@ export class EntryTable {
   purgedUntilMs = 0
   /** Each bucket's map is created lazily. */
   readonly #buckets = new Array<Map<string, MapEntry> | undefined>(bucketCount)
+  /** For each entry, an earlier value of its key that no mark covered, such as one that we loaded from a store. */
+  readonly #uncovered = new WeakMap<MapEntry, WriteId>()
   /** Returns the cutoff for purging tombstones, in Unix ms. Not cached, because the clock can go backwards. */
   #purgeLimitMs = (): number => -Infinity
   readonly #arrivals = new Subject<MapEntryChange>()
@@ -110,6 +112,7 @@ export class EntryTable {
     entries.set(entry.key, entry)
     if (previous !== undefined) this.sums.remove(bucket, previous)
     this.sums.add(bucket, entry)
+    if (previous !== undefined && this.isLastWriterWins) this.#noteUncovered(entry, previous)
     // The store or a peer may send back a tombstone that we've already purged, and normally we purge it again right
     // away. With a custom order (used by jobs), even an old tombstone can beat a new write. We then keep it until the
     // next sweep, because the writer has to read it in order to write an entry that wins.
@@ -144,6 +147,18 @@ export class EntryTable {
     return knowsBetter && this.isLastWriterWins && isSameWrite(entry, current)
   }
 
+  #noteUncovered(entry: MapEntry, previous: MapEntry): void {
+    const { stamp, writerId, value } = previous
+    const isUncovered = value !== undefined && !isSameWrite(entry, previous) && !this.marks.covers(previous)
+    const write = this.#uncoveredBefore(previous) ?? (isUncovered ? { stamp, writerId } : undefined)
+    if (write !== undefined) this.#uncovered.set(entry, write)
+  }
+
+  #uncoveredBefore(entry: MapEntry): WriteId | undefined {
+    const write = this.#uncovered.get(entry)
+    return write === undefined || this.marks.covers(write) ? undefined : write
+  }
+
   /** Moves `sums.floorMs` to the purge cutoff, even if that means going backward after a clock change. */
   #moveFloor(floorMs: number): void {
     const beforeMs = this.sums.floorMs
@@ -159,9 +174,10 @@ export class EntryTable {
     if (this.isEmpty(bucket)) return
     const limitMs = this.#purgeLimitMs()
     const tombstones = this.entriesIn(bucket).filter((entry) => hasEndedBy(entry, limitMs))
-    const room = { deleted: keptPerBucket, expired: keptPerBucket }
+    const room = { deleted: keptPerBucket, expired: keptPerBucket, uncovered: keptPerBucket }
     for (const entry of tombstones.toSorted((a, b) => (b.expiresAt ?? 0) - (a.expiresAt ?? 0))) {
-      const kind = isDeletion(entry) ? 'deleted' : 'expired'
+      const usualKind = isDeletion(entry) ? 'deleted' : 'expired'
+      const kind = room[usualKind] === 0 && this.#uncoveredBefore(entry) !== undefined ? 'uncovered' : usualKind
       const kept = room[kind] > 0 ? this.#smallFormOf(entry) : undefined
       if (kept === undefined) this.#purge(bucket, entry)
       else room[kind] -= 1
@@ -179,6 +195,7 @@ export class EntryTable {
     this.#buckets[bucket]?.set(entry.key, replacement)
     this.sums.remove(bucket, entry)
     this.sums.add(bucket, replacement)
+    this.#noteUncovered(replacement, entry)
   }
 
   #purge(bucket: number, entry: MapEntry): void {

@@ -1,5 +1,5 @@
 import type { Namespace } from '../../../gossip/index.js'
-import { type MapEntry, writerIdLimit } from './entries.js'
+import { type MapEntry, type WriteId, writerIdLimit } from './entries.js'
 import type { EntryTable } from './entry-table.js'
 import type { Mark } from './writer-marks.js'
 
@@ -29,7 +29,7 @@ export class OwnStamps {
   }
 
   /** Returns the identity of a new write to this key. It must be in the table before the next call to `publish`. */
-  next(key: string): Pick<MapEntry, 'stamp' | 'writerId'> {
+  next(key: string): WriteId {
     const nowUs = this.#nowUs()
     // The clock has gone back. Staying above our mark would let our writes beat later ones, so become a new writer.
     if (this.#mark() > nowUs + maxLeadUs) this.#changeWriterId()

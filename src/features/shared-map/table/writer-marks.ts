@@ -1,6 +1,6 @@
 import * as t from 'io-ts'
 import { isCount, listOf } from '../../common/guards.js'
-import type { MapEntry } from './entries.js'
+import type { WriteId } from './entries.js'
 
 /** Says that a replica has seen each of a writer's writes up to this stamp, or a write that replaced it. */
 export type Mark = readonly [writerId: number, stamp: number]
@@ -34,7 +34,7 @@ export class WriterMarks {
     return this.#byWriter.get(writerId)?.stamp ?? -1
   }
 
-  covers({ writerId, stamp }: MapEntry): boolean {
+  covers({ writerId, stamp }: WriteId): boolean {
     return stamp <= this.stampOf(writerId)
   }
 

@@ -1,0 +1,150 @@
+import { join } from 'node:path'
+import {
+  defer,
+  filter,
+  map,
+  type Observable,
+  repeat,
+  ReplaySubject,
+  shareReplay,
+  switchMap,
+  take,
+  takeLast,
+  takeUntil,
+  takeWhile,
+  timer,
+} from 'rxjs'
+import { hostFor } from '../../../gossip/for-features.js'
+import { ConfigError, type Namespace } from '../../../gossip/index.js'
+import { messageOf } from '../../../lib/show.js'
+import type { MapContext } from '../context.js'
+import { FileLock, type LockOutcome, pidOf, staleAfterMs } from './file-lock.js'
+
+/** The average time between attempts. It varies, so that two processes don't keep withdrawing for each other. */
+const retryMs = 100
+
+/**
+ * Prevents two replicas from overwriting each other's file. We hold a `FileLock` from the start of loading until the
+ * last save. If the lock is unavailable, we may only append, which can't undo another process's saves.
+ */
+export class FileGuard {
+  readonly #refused = new ReplaySubject<ConfigError>(1)
+  /** Emits the reason if the replica must close. Replays to late subscribers. */
+  readonly refused$ = this.#refused.asObservable()
+  /** Waits for the lock when first subscribed, then emits whether we may use the file, unless the replica has closed. */
+  readonly opened$: Observable<boolean>
+  readonly #lock: FileLock
+  /** The outcome of our latest successful attempt to open the file. */
+  #outcome: LockOutcome | undefined
+
+  /** @param checkContent Throws if the file isn't this map's. It can have changed whenever we didn't hold the lock. */
+  constructor(
+    private readonly path: string,
+    private readonly context: MapContext,
+    private readonly checkContent: () => void,
+  ) {
+    try {
+      checkContent()
+    } catch (cause) {
+      throw this.#refusalFor(cause)
+    }
+    this.#lock = new FileLock(path, context.namespace.clock)
+    this.opened$ = waitForLock$(this.#lock, context.namespace).pipe(
+      takeUntil(context.closed$),
+      map((outcome) => this.#open(outcome)),
+      shareReplay({ bufferSize: 1, refCount: false }),
+    )
+  }
+
+  /**
+   * Takes the lock if we don't have it, or throws if we may not use the file. Returns whether another process may have
+   * replaced the file since we last used it.
+   */
+  relock(): boolean {
+    if (this.#lock.isHeld()) return false
+    const wasUnavailable = this.#outcome?.kind === 'unavailable'
+    this.#accept(this.#lock.tryAcquire())
+    return !wasUnavailable || this.#outcome?.kind === 'held'
+  }
+
+  /** Throws if we've lost the lock, in which case its new holder may not have seen our latest changes. */
+  checkStillHeld(): void {
+    if (this.#outcome?.kind === 'held' && !this.#lock.isHeld())
+      throw new Error('another process took over the file while this one was paused')
+  }
+
+  /** Returns where to prepare the file's replacement. Throws if we may only append. */
+  temporaryPath(): string {
+    if (this.#outcome?.kind === 'unavailable') throw this.#outcome.cause
+    return join(this.#lock.temporaryFolder, 'next')
+  }
+
+  release(): void {
+    this.#lock.release()
+  }
+
+  #open(outcome: LockOutcome): boolean {
+    try {
+      this.#accept(outcome)
+    } catch (cause) {
+      const refusal = this.#refusalFor(cause)
+      this.context.namespace.report({ kind: 'map-file', message: refusal.message })
+      this.#refused.next(refusal)
+      return false
+    }
+    renewalTimes$(this.context).subscribe(() => this.#lock.renew())
+    return true
+  }
+
+  #accept(outcome: LockOutcome): void {
+    if (outcome.kind === 'taken')
+      throw new Error(`it is in use by process ${pidOf(outcome.rival)}; give each process and each map its own file`)
+    try {
+      this.checkContent()
+    } catch (cause) {
+      this.release()
+      throw cause
+    }
+    this.#outcome = outcome
+  }
+
+  #refusalFor(cause: unknown): ConfigError {
+    const message = `option "file": shared map "${this.context.name}" cannot use ${this.path}: ${messageOf(cause)}`
+    return new ConfigError(message, { cause })
+  }
+}
+
+/**
+ * Tries to take the lock, and emits the final outcome. If another process has it, we wait until that process releases
+ * it or its claim goes stale. We give up once it has kept renewing for `staleAfterMs`, which shows that it's running.
+ */
+const waitForLock$ = (
+  lock: FileLock,
+  { random, scheduler }: Pick<Namespace, 'random' | 'scheduler'>,
+): Observable<LockOutcome> =>
+  defer(() => {
+    const firstRenewalsMs = new Map<string, number>()
+    const attempt = (): { readonly outcome: LockOutcome; readonly isFinal: boolean } => {
+      const outcome = lock.tryAcquire()
+      if (outcome.kind !== 'taken') return { outcome, isFinal: true }
+      const { name, renewedMs } = outcome.rival
+      const firstMs = firstRenewalsMs.get(name) ?? renewedMs
+      firstRenewalsMs.set(name, firstMs)
+      return { outcome, isFinal: renewedMs - firstMs >= staleAfterMs }
+    }
+    return defer(() => [attempt()]).pipe(
+      repeat({ delay: () => timer(Math.round(retryMs * (0.5 + random())), scheduler) }),
+      takeWhile(({ isFinal }) => !isFinal, true),
+      takeLast(1),
+      map(({ outcome }) => outcome),
+    )
+  })
+
+/** Emits when the lock should be renewed. Waits for the node to start, since a timer would keep the process alive. */
+const renewalTimes$ = ({ gossip, closed$ }: MapContext): Observable<unknown> =>
+  gossip.status$.pipe(
+    filter((status) => status !== 'idle'),
+    take(1),
+    switchMap(() => hostFor(gossip).ticks$),
+    takeUntil(closed$),
+  )

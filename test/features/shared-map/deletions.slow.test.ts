@@ -1,0 +1,170 @@
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { createMessages } from '../../../src/features/messages/index.js'
+import type { SharedMap, SharedMapOptions } from '../../../src/features/shared-map/index.js'
+import { MapReplica } from '../../../src/features/shared-map/replica.js'
+import { rowTypeOf } from '../../../src/features/shared-map/persistence/bucket-rows.js'
+import { bucketOf } from '../../../src/features/shared-map/table/entry-table.js'
+import { type Mark, maxMarks, WriterMarks } from '../../../src/features/shared-map/table/writer-marks.js'
+import type { SimulatedCluster } from '../../../src/tools/testing/index.js'
+import { SimulatedDatabase } from '../storage/simulated-database.js'
+import { contentOf, MapDeployment } from './support.js'
+
+const twoHoursMs = 7_200_000
+let folder: string
+let deployment: MapDeployment
+let cluster: SimulatedCluster
+
+beforeEach(() => {
+  folder = mkdtempSync(join(tmpdir(), 'shared-map-'))
+  deployment = new MapDeployment()
+  cluster = deployment.cluster
+})
+
+afterEach(() => rmSync(folder, { recursive: true }))
+
+const fileOf = (name: string) => ({ file: join(folder, `${name}.json`) })
+const joinLater = (host: string, options: SharedMapOptions = {}): SharedMap =>
+  deployment.join(host, options, { clockOffsetMs: twoHoursMs })
+
+const neighbours: string[] = []
+for (let i = 0; neighbours.length < 11; i++) if (bucketOf(`n${i}`) === bucketOf('revoked')) neighbours.push(`n${i}`)
+
+/** Deletes "revoked", and then enough keys in its bucket that its tombstone is purged when two hours pass. */
+const revokeAndPurge = (map: SharedMap): void => {
+  map.delete('revoked')
+  cluster.advanceBy(100)
+  for (const key of neighbours) map.delete(key)
+  cluster.advanceBy(1000)
+  for (const host of cluster.names) cluster.time(host).step(twoHoursMs)
+  cluster.advanceBy(3000)
+}
+
+const crashWhenSaved = async (host: string): Promise<void> => {
+  await deployment.on(host).replicated({ peers: 0 })
+  cluster.crash(host)
+}
+
+describe('a value whose tombstone has been purged', () => {
+  it('is deleted on a process that was cut off right after writing it, and whose later write survives', async () => {
+    const [a, b] = deployment.joinAll('a', 'b')
+    b.set('revoked', true)
+    await cluster.settle(b.replicated())
+    cluster.network.partition(['b'])
+    b.set('later', true)
+    revokeAndPurge(a)
+    const changes: string[] = []
+    for (const map of [a, b]) map.changes$.subscribe(({ kind, key }) => changes.push(`${kind} ${key}`))
+    cluster.network.heal()
+    cluster.advanceBy(30_000)
+    expect([contentOf(a), contentOf(b)]).toEqual([{ later: true }, { later: true }])
+    expect(changes.sort()).toEqual(['deleted revoked', 'set later'])
+  })
+
+  it("is gone from an old file by the time its map is ready, even after the other processes' restart", async () => {
+    const a = deployment.join('a', fileOf('a'))
+    a.set('stays', true)
+    await a.replicated()
+    a.set('revoked', true)
+    deployment.join('old', fileOf('old'))
+    await crashWhenSaved('old')
+    revokeAndPurge(a)
+    await crashWhenSaved('a')
+    joinLater('a', fileOf('a'))
+    cluster.advanceBy(3000)
+    expect(contentOf(joinLater('old', fileOf('old')))).toEqual({ stays: true })
+    await crashWhenSaved('old')
+    await crashWhenSaved('a')
+  })
+
+  it('is removed from a store row that brings it back', async () => {
+    const database = new SimulatedDatabase(cluster.scheduler)
+    const a = deployment.join('a', { store: database.storeFor('a', () => cluster.time('a')) })
+    const row = () => database.rowOf(rowTypeOf('flags'), String(bucketOf('revoked')))!
+    a.set('revoked', 'secret')
+    await cluster.settle(a.replicated())
+    const old = row()
+    revokeAndPurge(a)
+    database.edit(rowTypeOf('flags'), old.id, old)
+    cluster.advanceBy(6000)
+    expect([contentOf(a), row().meta.includes('secret')]).toEqual([{}, false])
+  })
+})
+
+describe('an old value that no mark covers', () => {
+  it.each(['deleted', 'overwritten and deleted'])('keeps its tombstone if it was %s', async (fate) => {
+    const a = deployment.join('a')
+    const peer = createMessages(cluster.start('b'), { namespace: 'map:flags' })
+    cluster.advanceBy(2000)
+    const push = () => cluster.settle(peer.request('a:7000', 'push', { entries: [['revoked', 1, 7, true]] }))
+    await push()
+    if (fate !== 'deleted') a.set('revoked', false)
+    revokeAndPurge(a)
+    await push()
+    expect(contentOf(a)).toEqual({})
+  })
+
+  it('is accepted and reported if this process never had it', async () => {
+    const a = deployment.join('a')
+    revokeAndPurge(a)
+    const peer = createMessages(cluster.start('b'), { namespace: 'map:flags' })
+    cluster.advanceBy(2000)
+    await cluster.settle(peer.request('a:7000', 'push', { entries: [['unknown', 1, 7, true]] }))
+    expect(contentOf(a)).toEqual({ unknown: true })
+    expect(deployment.diagnosticsOf('map-outdated')).toMatchObject([{ key: 'unknown' }])
+  })
+
+  it("is restored from a peer if someone has removed its line from another process's file", async () => {
+    const a = deployment.join('a', fileOf('a'))
+    a.set('stays', true)
+    await a.replicated()
+    deployment.join('b', fileOf('b'))
+    await crashWhenSaved('b')
+    revokeAndPurge(a)
+    await crashWhenSaved('a')
+    const lines = readFileSync(fileOf('a').file, 'utf8').split('\n')
+    writeFileSync(fileOf('a').file, lines.filter((line) => !line.includes('stays')).join('\n'))
+    const repaired = joinLater('a', fileOf('a'))
+    cluster.advanceBy(3000)
+    const b = joinLater('b', fileOf('b'))
+    cluster.advanceBy(5000)
+    expect([contentOf(repaired), contentOf(b)]).toEqual([{ stays: true }, { stays: true }])
+    await crashWhenSaved('b')
+    await crashWhenSaved('a')
+  })
+
+  it("survives a partition if it was written after its writer's clock went back", () => {
+    const [a, b] = deployment.joinAll('a', 'b')
+    b.set('before', true)
+    cluster.advanceBy(1000)
+    cluster.network.partition(['b'])
+    cluster.time('b').step(-600_000)
+    b.set('after', true)
+    revokeAndPurge(a)
+    cluster.network.heal()
+    cluster.advanceBy(30_000)
+    expect([a, b].map(contentOf)).toEqual(Array(2).fill({ before: true, after: true }))
+  })
+})
+
+describe("writers' marks", () => {
+  it("aren't taken from a push that was meant for an earlier process", async () => {
+    const replica = new MapReplica(cluster.start('a'), 'flags', {})
+    const peer = createMessages(cluster.start('b'), { namespace: 'map:flags' })
+    cluster.advanceBy(2000)
+    await cluster.settle(peer.request('a:7000', 'push', { entries: [['x', 100, 7]], to: replica.id + 1 }))
+    await cluster.settle(peer.request('a:7000', 'push', { entries: [['y', 100, 8]], to: replica.id }))
+    expect(replica.table.marks.since(0)).toEqual([[8, 100]])
+  })
+
+  it("are bounded, and a forgotten one isn't passed on again", () => {
+    const marks = new WriterMarks()
+    const all = Array.from({ length: 3 * maxMarks }, (_, i): Mark => [i, i + 1])
+    for (const mark of all) marks.add([mark])
+    const { version } = marks
+    marks.add(all)
+    expect(marks.since(0).length).toBeLessThanOrEqual(maxMarks)
+    expect([marks.stampOf(all.length - 1), marks.since(version)]).toEqual([all.length, []])
+  })
+})
