@@ -148,6 +148,20 @@ describe('an old value that no mark covers', () => {
   })
 })
 
+it('a replica whose clock has briefly jumped ahead gets back the live values that it purged', () => {
+  const [a, b] = deployment.joinAll('a', 'b')
+  const keys = ['revoked', ...neighbours]
+  for (const key of keys) b.set(key, true, { ttlMs: 600_000 })
+  cluster.advanceBy(1000)
+  cluster.network.partition(['b'])
+  cluster.time('a').step(twoHoursMs)
+  cluster.advanceBy(15_000)
+  cluster.time('a').step(-twoHoursMs)
+  cluster.network.heal()
+  cluster.advanceBy(30_000)
+  expect([b.entries().size, a.entries().size > 0]).toEqual([keys.length, true])
+})
+
 describe("writers' marks", () => {
   it("aren't taken from a push that was meant for an earlier process", async () => {
     const replica = new MapReplica(cluster.start('a'), 'flags', {})

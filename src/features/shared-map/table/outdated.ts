@@ -3,11 +3,14 @@ import type { MapContext } from '../context.js'
 import { burialOf, type MapEntry } from './entries.js'
 
 /**
- * Whether the entry is a value that a purged tombstone may have replaced. Values that have expired on their writer's
- * clock don't count, because a comparison can leave those out, and marks therefore prove nothing about them.
+ * Whether the entry is a value that a purged tombstone may have replaced. Marks prove nothing about a value whose
+ * `expiresAt` has passed, because a comparison can leave it out. Nor do they if the value itself may have been purged,
+ * which happens to live values while a clock is hours ahead.
  */
 export const mayBeOutdated = (entry: MapEntry, purgedUntilMs: number, wallMs: number): boolean =>
-  Math.floor(entry.stamp / 1000) <= purgedUntilMs && entry.value !== undefined && (entry.expiresAt ?? Infinity) > wallMs
+  Math.floor(entry.stamp / 1000) <= purgedUntilMs &&
+  entry.value !== undefined &&
+  (entry.expiresAt ?? Infinity) > Math.max(wallMs, purgedUntilMs)
 
 /**
  * Returns what to put in the table for an entry from a peer or a store. That's the entry itself, unless we've seen it
