@@ -26,8 +26,9 @@ export const confirmedStaysInFile: Property = async (seed) => {
   const start = async (host: string): Promise<void> => {
     deployment.start(host, { file }, { seeds: [] })
     await advance(7000)
-    if (deployment.on(host).isReady) running.add(host)
-    else deployment.crash(host)
+    if (!deployment.on(host).isReady) return deployment.crash(host)
+    running.add(host)
+    await write(host, host)
   }
   const write = async (host: string, key: string): Promise<void> => {
     const map = deployment.on(host)
@@ -39,8 +40,8 @@ export const confirmedStaysInFile: Property = async (seed) => {
   }
 
   for (let step = 0; step < 12; step++) {
-    const host = oneOf([...running, undefined])
-    const action = between(1, 6)
+    const host = running.size === 0 || between(1, 8) === 1 ? undefined : oneOf([...running])
+    const action = between(1, 4)
     if (host === undefined) {
       await start(`p${step}`)
     } else if (action === 1) {
