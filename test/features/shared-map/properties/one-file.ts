@@ -55,7 +55,11 @@ export const confirmedStaysInFile: Property = async (seed) => {
       await write(host, `key ${step}`)
     }
   }
-  for (const host of running) deployment.crash(host)
+  // Newest first, so that each process that has lost the lock gets it back.
+  for (const host of [...running].reverse()) {
+    await write(host, `last from ${host}`)
+    deployment.crash(host)
+  }
   const last = deployment.start('last', { file }, { seeds: [] })
   await advance(7000)
   const lost = last.isReady ? confirmed.filter((key) => last.get(key) === undefined) : ['the whole file']
