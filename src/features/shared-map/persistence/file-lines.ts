@@ -1,5 +1,4 @@
 // The lines that follow a map file's header.
-import * as t from 'io-ts'
 import { entriesOf, type MapEntry, storageEpochMs, stringifyEntries, takeSlice } from '../table/entries.js'
 import { type Mark, marksCodec } from '../table/writer-marks.js'
 
@@ -17,11 +16,6 @@ const marksLineOf = (position: number, marks: readonly Mark[]): string =>
     ['', 1, 0],
     ['', 0, 0, null, 0, 0, position, marks],
   ])
-
-const marksLineCodec = t.tuple([
-  t.unknown,
-  t.tuple([t.literal(''), t.literal(0), t.unknown, t.unknown, t.unknown, t.unknown, t.number, marksCodec]),
-])
 
 /** Yields the lines for some entries, followed by a line for the marks, if any. They must be written at `position`. */
 export function* linesOf(
@@ -43,10 +37,10 @@ export function* linesOf(
  * someone may have removed an earlier line, and its values would then count as deleted.
  */
 export const contentOf = (json: unknown, position: number): LineContent | undefined => {
-  if (marksLineCodec.is(json)) {
-    const [, [, , , , , , writtenAt, marks]] = json
+  const second: unknown = Array.isArray(json) ? json[1] : undefined
+  const [key, stamp, , , , , writtenAt, marks] = Array.isArray(second) ? (second as unknown[]) : []
+  if (key === '' && stamp === 0 && marksCodec.is(marks))
     return { entries: [], marks: writtenAt === position ? marks : [] }
-  }
   const entries = entriesOf(json, storageEpochMs)
   return entries && { entries, marks: [] }
 }
