@@ -79,30 +79,25 @@ describe('a shared map with a file', () => {
     expect(holds('second')).toBe(true)
   })
 
-  it.each([
-    ["doesn't bring back a deleted value from a two-hour-old file", 225, { stays: 1 }, 0],
-    [
-      'reports map-outdated if an old file restores a value after 30,000 later deletions',
-      30_000,
-      { stays: 1, deleted: 1 },
-      1,
-    ],
-  ])('%s', async (_, deletions, content, reports) => {
-    const a = deployment.join('a')
-    a.set('stays', 1)
-    a.set('deleted', 1)
-    deployment.join('old', fileOf('old'))
-    await retire('old')
-    a.delete('deleted')
-    cluster.advanceBy(1000)
-    for (let i = 0; i < deletions; i++) a.delete(`key ${i}`)
-    cluster.time('a').step(7_200_000)
-    cluster.advanceBy(2000)
-    const old = deployment.join('old', fileOf('old'), { clockOffsetMs: 7_200_000 })
-    cluster.advanceBy(10_000)
-    expect([contentOf(a), contentOf(old)]).toEqual([content, content])
-    expect(deployment.diagnosticsOf('map-outdated')).toHaveLength(reports)
-  })
+  it.each([225, 30_000])(
+    "doesn't bring back a deleted value from a two-hour-old file after %i later deletions",
+    async (deletions) => {
+      const a = deployment.join('a')
+      a.set('stays', 1)
+      a.set('deleted', 1)
+      deployment.join('old', fileOf('old'))
+      await retire('old')
+      a.delete('deleted')
+      cluster.advanceBy(1000)
+      for (let i = 0; i < deletions; i++) a.delete(`key ${i}`)
+      cluster.time('a').step(7_200_000)
+      cluster.advanceBy(2000)
+      const old = deployment.join('old', fileOf('old'), { clockOffsetMs: 7_200_000 })
+      cluster.advanceBy(10_000)
+      expect([contentOf(a), contentOf(old)]).toEqual([{ stays: 1 }, { stays: 1 }])
+      expect(deployment.diagnosticsOf('map-outdated')).toEqual([])
+    },
+  )
 
   it("appends changes to a private file, and keeps the file's mode when compacting it", async () => {
     const a = deployment.join('a', fileOf('a'))
@@ -115,14 +110,14 @@ describe('a shared map with a file', () => {
     const first = await statAfter('large', 500_000)
     const second = await statAfter('small', 1)
     expect([first.mode & 0o777, second.ino]).toEqual([0o600, first.ino])
-    expect(second.size - first.size).toBeLessThan(100)
+    expect(second.size - first.size).toBeLessThan(150) // the entry and its writer's mark
     chmodSync(file, 0o660)
     const third = await statAfter('large', 1)
-    expect([third.mode & 0o777, readdirSync(folder)]).toEqual([0o660, ['a.json']])
+    expect([third.mode & 0o777, readdirSync(folder)]).toEqual([0o660, ['a.json', 'a.json.lock']])
     expect(third.size).toBeLessThan(300)
   })
 
-  it('ignores a partial line left by a crash, and loses nothing when saving before the file is fully loaded', async () => {
+  it('reports and backs up a line that is cut off, and loses nothing when saving before the file is fully loaded', async () => {
     const a = deployment.join('a', fileOf('a'))
     for (const key of 'abc') a.set(key, 'x'.repeat(200_000))
     await retire('a')
@@ -130,8 +125,25 @@ describe('a shared map with a file', () => {
     deployment.start('a', fileOf('a')).set('d', 1)
     await retire('a')
     expect([...deployment.join('a', fileOf('a')).entries().keys()].sort()).toEqual(['a', 'b', 'c', 'd'])
-    expect(deployment.diagnostics).toEqual([])
+    expect(deployment.diagnostics).toMatchObject([
+      { kind: 'map-file', message: expect.stringContaining('cut off') as string },
+    ])
+    const backup = readdirSync(folder).find((name) => name.includes('.damaged-'))!
+    expect(readFileSync(join(folder, backup), 'utf8')).toMatch(/"sta$/)
   })
+
+  it.each([true, false])(
+    'loads a last line without its newline, and keeps it (can compact: %s)',
+    async (canCompact) => {
+      const { file } = fileOf('a')
+      writeFileSync(file, '{"format":1,"map":"flags","purgedUntilMs":0}\n[["last",1,1,true]]')
+      if (!canCompact) jest.spyOn(promises, 'rename').mockRejectedValue(new Error('EBUSY'))
+      deployment.join('a', { file }).set('next', true)
+      await retire('a')
+      expect(contentOf(deployment.join('a', { file }))).toEqual({ last: true, next: true })
+      expect(deployment.messagesOf('map-file').filter((message) => message.includes('damaged'))).toEqual([])
+    },
+  )
 
   it.each(['', '{"format":1,"map":"flags","purgedUntilMs":0}\n[{"key":"x"}]\n', '{"format":1}\n', '\0\0\0'])(
     'reports and backs up a corrupt file containing %j, and copies the entries from a peer',
@@ -164,8 +176,9 @@ describe('a shared map with a file', () => {
       expect(refused).toHaveBeenCalled()
       expect(refused.mock.calls.length).toBeLessThan(10)
       expect(contentOf(deployment.join('a', fileOf('a')))).toMatchObject({ first: 1, last: { n: 20 } })
-      expect(readdirSync(folder)).toEqual(['a.json'])
-      expect(deployment.diagnosticsOf('map-file').length > 0).toBe(call === 'rename')
+      await retire('a')
+      expect(readdirSync(folder)).toEqual(['a.json', expect.stringContaining('a.json.damaged-')])
+      expect(deployment.messagesOf('map-file').some((text) => text.includes('cannot compact'))).toBe(call === 'rename')
     },
   )
 

@@ -1,16 +1,31 @@
-import type { Stats } from 'node:fs'
-import { chmod, copyFile, mkdir, rename, rm, stat, truncate, writeFile } from 'node:fs/promises'
-import { dirname } from 'node:path'
+import { existsSync, type Stats, truncateSync } from 'node:fs'
+import { chmod, copyFile, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { setImmediate } from 'node:timers/promises'
 import * as t from 'io-ts'
-import { auditTime, defer, interval, map, type Observable, Subject, takeUntil, takeWhile, tap } from 'rxjs'
-import { ConfigError } from '../../../gossip/index.js'
+import {
+  auditTime,
+  defer,
+  interval,
+  lastValueFrom,
+  map,
+  NEVER,
+  type Observable,
+  Subject,
+  switchMap,
+  takeUntil,
+  takeWhile,
+  tap,
+} from 'rxjs'
+import type { ConfigError } from '../../../gossip/index.js'
 import { versionOf } from '../../../gossip/for-features.js'
 import { messageOf } from '../../../lib/show.js'
 import type { MapContext } from '../context.js'
 import { type DurableStorage, saveDelayMs } from './durable-storage.js'
-import { entriesOf, type MapEntry, storageEpochMs, sliceBytes, takeSlice, stringifyEntries } from '../table/entries.js'
+import { isSameWrite, type MapEntry, sliceBytes } from '../table/entries.js'
+import type { Mark } from '../table/writer-marks.js'
 import { fileFormat } from '../format.js'
+import { contentOf, linesOf } from './file-lines.js'
+import { FileGuard } from './file-guard.js'
 import { type Line, readLines } from './json-lines.js'
 
 /**
@@ -22,20 +37,27 @@ const durably = { flag: 'as', mode: 0o600, flush: process.platform === 'win32' &
 const headerCodec = t.type({ format: t.literal(fileFormat.version), map: t.string, purgedUntilMs: t.number })
 
 /**
- * Persists a table as an append-only log of JSON lines: a header, followed by slices of entries. Saves normally append
- * their changes. If the file has grown to twice the map's size, or a crash has left a partial line, we compact it by
+ * Persists a table as an append-only log of JSON lines: a header, followed by slices of entries and marks. Saves
+ * normally append their changes. If the file has grown to twice the map's size, or is damaged, we compact it by
  * replacing the whole file.
  */
 export class MapFile implements DurableStorage {
   readonly problem = 'the file has not been saved yet'
+  readonly refused$: Observable<ConfigError>
+  readonly #guard: FileGuard
+  #isClosed = false
   /** Emits when there is something to save. */
   readonly #changes = new Subject<void>()
   /** Changes waiting for the next save, by key. */
   #unsaved = new Map<string, MapEntry>()
+  /** The version of the table's marks as of the last save. Marks alone don't cause a save. */
+  #savedMarksVersion = 0
   /** Whether we've loaded everything we can from the file. */
-  #isLoaded: boolean
-  /** The total size of the complete lines we've read or written. */
+  #isLoaded = false
+  /** The total size of the valid lines we've read or written. */
   #bytes = 0
+  /** Whether the last of those lines lacks its newline, which many editors and shell commands remove. */
+  #lacksNewline = false
   /** The file's size when compaction last failed, or 0. We don't try again until it has doubled. */
   #uncompactedBytes = 0
   /** Where to back up a damaged file before replacing it. */
@@ -51,28 +73,31 @@ export class MapFile implements DurableStorage {
     private readonly context: MapContext,
   ) {
     const { name, namespace, table, closed$ } = context
-    this.#isLoaded = inspect(path, name) === 'missing'
-    table.changes$.subscribe(({ entry, isFromFile }) => {
-      if (isFromFile) return
+    this.#guard = new FileGuard(path, context, () => checkHeader(path, name))
+    this.refused$ = this.#guard.refused$
+    table.changes$.subscribe(({ entry, previous, isFromFile }) => {
+      // Peers correct the expiry of every value that we load, which isn't worth saving them all again.
+      if (isFromFile || (previous?.isDated === true && isSameWrite(entry, previous))) return
       this.#unsaved.set(entry.key, entry)
       this.#changes.next()
     })
     const save = (): void => void this.#trySave()
     const saves$ = this.#changes.pipe(auditTime(saveDelayMs, namespace.scheduler), takeUntil(closed$))
-    saves$.subscribe({ next: save, complete: save })
+    saves$.subscribe({ next: save, complete: () => this.#close() })
   }
 
   get isSaved(): boolean {
     return this.#unsaved.size === 0 && this.#state === 'saved'
   }
 
-  /** Loads one slice per event loop turn, and completes at the end of the file. */
+  /** Waits for the lock, then loads one slice per event loop turn. Completes at the end of the file. */
   load$(): Observable<unknown> {
-    return interval(0, this.context.namespace.scheduler).pipe(
+    const slices$ = interval(0, this.context.namespace.scheduler).pipe(
       tap(() => this.#loadSlice()),
       map(() => this.#isLoaded),
       takeWhile((isLoaded) => !isLoaded),
     )
+    return this.#guard.opened$.pipe(switchMap((isOpen) => (isOpen ? slices$ : NEVER)))
   }
 
   saveOwnWrites$(): Observable<unknown> {
@@ -83,9 +108,18 @@ export class MapFile implements DurableStorage {
     return defer(() => this.#trySave())
   }
 
+  #close(): void {
+    this.#isClosed = true
+    if (this.isSaved) this.#guard.release()
+    else void this.#trySave()
+  }
+
   /** Resolves once all changes made so far have been written to the file. */
   #save(): Promise<void> {
-    const write = (): Promise<void> => this.#write()
+    const releaseIfClosed = (): void => {
+      if (this.#isClosed) this.#guard.release()
+    }
+    const write = (): Promise<void> => this.#write().finally(releaseIfClosed)
     this.#lastSave = this.#lastSave.then(write, write)
     return this.#lastSave
   }
@@ -97,6 +131,7 @@ export class MapFile implements DurableStorage {
 
   /** Loads the next slice. Loading stops at the first invalid line. */
   #loadSlice(): void {
+    if (this.#bytes === 0 && !existsSync(this.path)) this.#isLoaded = true
     if (this.#isLoaded) return
     try {
       const lines = readLines(this.path, this.#bytes)
@@ -109,18 +144,22 @@ export class MapFile implements DurableStorage {
     }
   }
 
-  #restore({ json, bytes }: Line): void {
+  #restore({ json, bytes, hasNewline }: Line): void {
     const { table } = this.context
-    const invalid = (): Error => new Error(`the line at byte ${this.#bytes} is invalid`)
+    const invalid = (): Error => new Error(`the line at byte ${this.#bytes} is ${hasNewline ? 'invalid' : 'cut off'}`)
     if (this.#bytes === 0) {
       if (!headerCodec.is(json)) throw invalid()
-      table.purgedUntilMs = json.purgedUntilMs
+      table.purgedUntilMs = Math.max(table.purgedUntilMs, json.purgedUntilMs)
     } else {
-      const entries = entriesOf(json, storageEpochMs)
-      if (entries === undefined) throw invalid()
-      for (const entry of entries) table.put(entry, { isFromFile: true })
+      const content = contentOf(json, this.#bytes)
+      if (content === undefined) throw invalid()
+      for (const entry of content.entries) table.put(entry, { isFromFile: true })
+      const hadSavedMarks = this.#savedMarksVersion === table.marks.version
+      table.marks.add(content.marks)
+      if (hadSavedMarks) this.#savedMarksVersion = table.marks.version
     }
     this.#bytes += bytes
+    this.#lacksNewline = !hasNewline
   }
 
   #noteDamage(cause: unknown): void {
@@ -133,16 +172,23 @@ export class MapFile implements DurableStorage {
   async #write(): Promise<void> {
     if (this.isSaved) return
     const changes = this.#unsaved
+    const marks = this.#takeMarks(this.#savedMarksVersion)
     const followsFailure = this.#state === 'failed'
     this.#unsaved = new Map()
     this.#state = 'saving'
     try {
+      const isOpen = await lastValueFrom(this.#guard.opened$, { defaultValue: true })
+      if (!isOpen) throw new Error('the map was not allowed to open it')
+      const hasRelocked = this.#guard.relock()
+      if (hasRelocked) this.#restartLoading()
       await this.#loadRest()
       const file = await stat(this.path).catch(() => undefined)
-      const appends = !followsFailure && file !== undefined && this.#canAppendTo(file.size)
-      if (appends) await writeFile(this.path, linesOf(changes.values()), durably)
+      const appends = !followsFailure && !hasRelocked && file !== undefined && this.#canAppendTo(file.size)
+      if (appends) await writeFile(this.path, linesOf(changes.values(), marks, this.#bytes), durably)
       else await this.#writeAll(file)
       this.#bytes = (await stat(this.path)).size
+      this.#lacksNewline = false
+      this.#guard.checkStillHeld()
       this.#state = 'saved'
     } catch (cause) {
       const { name, namespace } = this.context
@@ -152,6 +198,20 @@ export class MapFile implements DurableStorage {
       this.#changes.next()
       throw cause
     }
+  }
+
+  #restartLoading(): void {
+    this.#bytes = 0
+    this.#lacksNewline = false
+    this.#isLoaded = false
+  }
+
+  /** Returns the marks to save. Call this before collecting the entries, so the file has everything that they cover. */
+  #takeMarks(sinceVersion: number): Mark[] {
+    const { stamps, table } = this.context
+    stamps.publish()
+    this.#savedMarksVersion = table.marks.version
+    return table.marks.since(sinceVersion)
   }
 
   /** Finishes loading, so a save that starts before `load$` completes can't overwrite entries we haven't read. */
@@ -165,8 +225,9 @@ export class MapFile implements DurableStorage {
 
   /** We can append if the file has a header, ends where we expect and hasn't grown too large. */
   #canAppendTo(fileBytes: number): boolean {
-    const maxBytes = 2 * Math.max(this.context.table.sums.allBytes, this.#uncompactedBytes) + sliceBytes
-    return fileBytes > 0 && fileBytes === this.#bytes && fileBytes < maxBytes
+    const { sums, marks } = this.context.table
+    const maxBytes = 2 * Math.max(sums.allBytes + marks.bytes, this.#uncompactedBytes) + sliceBytes
+    return fileBytes > 0 && fileBytes === this.#bytes && !this.#lacksNewline && fileBytes < maxBytes
   }
 
   /**
@@ -181,8 +242,11 @@ export class MapFile implements DurableStorage {
       this.#uncompactedBytes = 0
     } catch (cause) {
       if (file === undefined || file.size < this.#bytes) throw cause
-      await truncate(this.path, this.#bytes) // removes a partial line
-      await this.#appendTable(this.path, { withHeader: this.#bytes === 0 })
+      this.#skipValidLines()
+      this.#guard.checkStillHeld()
+      if (this.#bytes < file.size) truncateSync(this.path, this.#bytes) // removes a partial line
+      if (this.#lacksNewline) await this.#endLastLine()
+      await this.#appendTable(this.path, this.#bytes)
       this.#uncompactedBytes = file.size
       const { name, namespace } = this.context
       const message = `saved shared map "${name}" but cannot compact ${this.path}, so the file will keep growing: ${messageOf(cause)}`
@@ -190,13 +254,29 @@ export class MapFile implements DurableStorage {
     }
   }
 
+  async #endLastLine(): Promise<void> {
+    await writeFile(this.path, '\n', durably)
+    this.#bytes += 1
+    this.#lacksNewline = false
+  }
+
+  /** Moves past any valid lines that follow ours. A process that the lock can't exclude may have appended them. */
+  #skipValidLines(): void {
+    for (let lines = readLines(this.path, this.#bytes); lines.length > 0; lines = readLines(this.path, this.#bytes)) {
+      for (const { json, bytes, hasNewline } of lines) {
+        if (this.#bytes === 0 ? !headerCodec.is(json) : contentOf(json, this.#bytes) === undefined) return
+        this.#bytes += bytes
+        this.#lacksNewline = !hasNewline
+      }
+    }
+  }
+
   /** Writes the whole table to a temporary file and renames it, so a crash leaves either the old or the new file. */
   async #replace(mode: number): Promise<void> {
-    const temporary = `${this.path}.tmp`
-    await mkdir(dirname(this.path), { recursive: true })
+    const temporary = this.#guard.temporaryPath()
     await rm(temporary, { force: true })
     try {
-      await this.#appendTable(temporary, { withHeader: true })
+      await this.#appendTable(temporary, 0)
       // This fails on volumes with fixed permissions, such as SMB shares.
       await chmod(temporary, mode).catch(() => undefined)
       await rename(temporary, this.path)
@@ -205,30 +285,26 @@ export class MapFile implements DurableStorage {
     }
   }
 
-  async #appendTable(path: string, { withHeader }: { readonly withHeader: boolean }): Promise<void> {
+  /** Appends the whole table to a file of the given size, starting with the header if the file is empty. */
+  async #appendTable(path: string, fileBytes: number): Promise<void> {
     const { name, table } = this.context
     const header = headerCodec.encode({ format: fileFormat.version, map: name, purgedUntilMs: table.purgedUntilMs })
-    if (withHeader) await writeFile(path, `${JSON.stringify(header)}\n`, durably)
-    await writeFile(path, linesOf(table.entries()), durably)
+    const firstLine = fileBytes === 0 ? `${JSON.stringify(header)}\n` : ''
+    if (firstLine !== '') await writeFile(path, firstLine, durably)
+    const position = fileBytes + Buffer.byteLength(firstLine)
+    await writeFile(path, linesOf(table.entries(), this.#takeMarks(0), position), durably)
   }
 }
 
-/** Checks whether the file exists, and throws a `ConfigError` if this map can't use it. Damaged files are allowed. */
-const inspect = (path: string, name: string): 'present' | 'missing' => {
+/** Throws if this map can't use the file. Missing and damaged files are allowed. */
+const checkHeader = (path: string, name: string): void => {
   try {
     const header = readLines(path, 0)[0]?.json
     const version = versionOf(header)
     if (version !== undefined && version !== fileFormat.version)
       throw new Error(fileFormat.explain({ subject: 'it', version, consequence: 'it was left unchanged' }))
     if (headerCodec.is(header) && header.map !== name) throw new Error(`it belongs to map "${header.map}"`)
-    return 'present'
   } catch (cause) {
-    if ((cause as NodeJS.ErrnoException).code === 'ENOENT') return 'missing'
-    throw new ConfigError(`option "file": shared map "${name}" cannot use ${path}: ${messageOf(cause)}`, { cause })
+    if ((cause as NodeJS.ErrnoException).code !== 'ENOENT') throw cause
   }
-}
-
-function* linesOf(entries: Iterator<MapEntry, unknown>): Generator<string> {
-  for (let slice = takeSlice(entries); slice.length > 0; slice = takeSlice(entries))
-    yield `${stringifyEntries(slice, storageEpochMs)}\n`
 }

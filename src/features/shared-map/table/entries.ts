@@ -12,7 +12,7 @@ export interface MapEntry {
   readonly key: string
   /** A per-key hybrid logical clock: Unix time in microseconds, bumped if needed to exceed the previous stamp. */
   readonly stamp: number
-  /** The id of the replica that made the write. It breaks ties between equal stamps. */
+  /** Identifies the writer, and breaks ties between equal stamps. It's normally the ID of the writer's replica. */
   readonly writerId: number
   /** Omitted for deletions and for expired entries loaded from a store. `null` is an ordinary value. */
   readonly value?: Json
@@ -24,7 +24,18 @@ export interface MapEntry {
   readonly expiresAt?: number
   /** When the value disappears, in Unix ms on our clock, or 0 if it arrived expired. Sent to peers as a duration. */
   readonly visibleUntil?: number
+  /**
+   * Set if `visibleUntil` comes from a date in a store or file, loaded by us or by a peer. It's then off by any difference
+   * between the clock that saved it and the clock that loaded it.
+   */
+  readonly isDated?: true
 }
+
+/** Identifies one of the writes to a key. */
+export type WriteId = Pick<MapEntry, 'stamp' | 'writerId'>
+
+/** Writers' IDs are below this number. */
+export const writerIdLimit = 2 ** 30
 
 export const deletionOf = (key: string, stamp: number, writerId: number): MapEntry => ({
   key,
@@ -32,6 +43,21 @@ export const deletionOf = (key: string, stamp: number, writerId: number): MapEnt
   writerId,
   expiresAt: Math.floor(stamp / 1000),
 })
+
+/**
+ * Returns a new tombstone for a value whose original tombstone has been purged. It has the value's stamp, so it can't
+ * beat a later write. Unlike a deletion with that stamp, it expires now, so anti-entropy spreads it for another hour.
+ * The `writerId` encodes the expiry, because entries with equal hashes must leave the hashes together.
+ */
+export const burialOf = ({ key, stamp }: MapEntry, wallMs: number): MapEntry => {
+  const minute = Math.floor(wallMs / 60_000)
+  return erased({ key, stamp, writerId: writerIdLimit + minute, expiresAt: minute * 60_000 })
+}
+
+export const isBurial = ({ writerId }: MapEntry): boolean => writerId >= writerIdLimit
+
+export const isSameWrite = (entry: MapEntry, other: MapEntry | undefined): boolean =>
+  entry.stamp === other?.stamp && entry.writerId === other.writerId
 
 /** Returns an entry's value, or `undefined` if the entry is missing, deleted or expired. */
 export const valueAt = (entry: MapEntry | undefined, wallMs: number): Json | undefined =>
@@ -44,7 +70,7 @@ export const isDeletion = ({ value, visibleUntil }: MapEntry): boolean =>
  * Strips an entry's value. The result has the same hash and still beats older writes, but every node treats it as
  * expired, whatever its clock says.
  */
-const erased = ({ key, stamp, writerId, expiresAt = 0 }: MapEntry): MapEntry => ({
+export const erased = ({ key, stamp, writerId, expiresAt = 0 }: MapEntry): MapEntry => ({
   key,
   stamp,
   writerId,
@@ -57,13 +83,20 @@ export const withoutExpiredValue = (entry: MapEntry, wallMs: number): MapEntry =
 
 /**
  * Shortens an entry's TTL to make up for a possibly delayed message, so it expires at `expiresAt`, as its writer
- * intended. If the writer's clock is behind ours, `expiresAt` is too early, so we never take off more than `maxWaitMs`,
- * the longest the message could have been delayed.
+ * intended. The writer's clock may be behind ours, so we never take off more than `maxWaitMs`, the longest the message
+ * could have been delayed.
+ *
+ * @param current Our entry for the key. If it has the same writer, it tells us how far that writer's clock is off.
  */
-export const afterWait = (entry: MapEntry, maxWaitMs: number): MapEntry => {
+export const afterWait = (entry: MapEntry, maxWaitMs: number, current: MapEntry | undefined): MapEntry => {
   const { expiresAt = Infinity, visibleUntil = 0 } = entry
-  return visibleUntil <= expiresAt ? entry : { ...entry, visibleUntil: Math.max(expiresAt, visibleUntil - maxWaitMs) }
+  const intendedMs = expiresAt + (current?.writerId === entry.writerId ? writerLagMs(current) : 0)
+  return visibleUntil <= intendedMs ? entry : { ...entry, visibleUntil: Math.max(intendedMs, visibleUntil - maxWaitMs) }
 }
+
+/** Returns how much later a value expires on our clock than on its writer's, or 0 if the entry doesn't show that. */
+const writerLagMs = ({ expiresAt, visibleUntil = 0 }: MapEntry): number =>
+  expiresAt === undefined || visibleUntil === 0 ? 0 : visibleUntil - expiresAt
 
 export const { maxDepth } = defaults.limits
 
@@ -72,7 +105,8 @@ export const { maxDepth } = defaults.limits
  * small entry.
  *
  * `visibleForMs` is relative to the `fromMs` parameter below, which is our wall clock for messages and `storageEpochMs`
- * for storage. An entry with `expiresAt` but no `visibleForMs` has had its value erased.
+ * for storage. An entry with `expiresAt` but no `visibleForMs` has had its value erased. Only messages have
+ * `isDated`, since every stored expiry is a date.
  */
 type EncodedEntry = readonly [
   key: string,
@@ -81,6 +115,7 @@ type EncodedEntry = readonly [
   value?: Json,
   expiresAt?: number,
   visibleForMs?: number,
+  isDated?: 1,
 ]
 
 /** Stored durations are relative to the Unix epoch, so values expire even while no process is running. */
@@ -98,7 +133,7 @@ const isEncodedEntry = (json: unknown): json is EncodedEntry => {
 }
 
 const decodeEntry = (
-  [key, stamp, writerId, value, expiresAt, visibleForMs]: EncodedEntry,
+  [key, stamp, writerId, value, expiresAt, visibleForMs, isDated]: EncodedEntry,
   fromMs: number,
 ): MapEntry => {
   if (value === undefined) return deletionOf(key, stamp, writerId)
@@ -107,7 +142,8 @@ const decodeEntry = (
   // Use 0 rather than the current time for a value that arrives expired. Entries are kept for an hour after
   // `visibleUntil`, so the current time would restart that hour on each replica that received the entry.
   const visibleUntil = visibleForMs === 0 ? 0 : Math.min(Math.floor(fromMs) + visibleForMs, Number.MAX_SAFE_INTEGER)
-  return { key, stamp, writerId, value, expiresAt, visibleUntil }
+  const dated = (fromMs === storageEpochMs || isDated === 1) && ({ isDated: true } as const)
+  return { key, stamp, writerId, value, expiresAt, visibleUntil, ...dated }
 }
 
 const encodeEntry = (entry: MapEntry, fromMs: number): EncodedEntry => {
@@ -115,7 +151,8 @@ const encodeEntry = (entry: MapEntry, fromMs: number): EncodedEntry => {
   if (isDeletion(entry)) return [key, stamp, writerId]
   if (expiresAt === undefined) return [key, stamp, writerId, value]
   if (entry.value === undefined) return [key, stamp, writerId, null, expiresAt]
-  return [key, stamp, writerId, value, expiresAt, Math.max(0, visibleUntil - Math.floor(fromMs))]
+  const fields = [key, stamp, writerId, value, expiresAt, Math.max(0, visibleUntil - Math.floor(fromMs))] as const
+  return entry.isDated === true && fromMs !== storageEpochMs ? [...fields, 1] : fields
 }
 
 export const stringifyEntries = (entries: readonly MapEntry[], fromMs: number): string =>
