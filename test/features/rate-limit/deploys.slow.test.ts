@@ -67,9 +67,9 @@ describe('when nine processes start simultaneously,', () => {
   const clients = Array.from({ length: 30 }, (_, i) => `client-${i}`)
 
   /** Scales from three processes to twelve. Each new process counts one hit per client as soon as it's ready. */
-  const scaleUp = async (seed: number, timeout: { timeoutMs?: number }) => {
+  const scaleUp = async (seed: number) => {
     const deployment = new SimulatedDeployment(
-      ({ gossip }) => limiters.express(gossip, { limit: 10, windowMs: 600_000, ...timeout }),
+      ({ gossip }) => limiters.express(gossip, { limit: 10, windowMs: 600_000 }),
       { seed, createsAppFirst: true, link: { latencyMs: 1, jitterMs: 3 } },
     )
     const { cluster } = deployment
@@ -87,19 +87,8 @@ describe('when nine processes start simultaneously,', () => {
     }
   }
 
-  // A new process may not learn that another one is ready until its next gossip round. This test shows that the random
-  // seeds cover that case.
-  test('the default timeout sometimes expires before a counter has moved', async () => {
-    let warnings: readonly string[] = []
-    for (const seed of seeds) {
-      warnings = (await scaleUp(seed, {})).warnings
-      if (warnings.length > 0) break
-    }
-    expect(warnings).not.toEqual([])
-  }, 120_000)
-
-  test.each(seeds)('a 3 s timeout keeps the counts exact (seed %d)', async (seed) => {
-    expect(await scaleUp(seed, { timeoutMs: 3000 })).toEqual({
+  test.each(seeds)('the counts stay exact (seed %d)', async (seed) => {
+    expect(await scaleUp(seed)).toEqual({
       warnings: [],
       counts: clients.map(() => new Set([1, 2, 3, 4, 5, 6, 7, 8, 9])),
     })
