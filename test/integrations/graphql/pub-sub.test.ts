@@ -135,7 +135,7 @@ test('PubSubs created at the same time can reach each other once ready() resolve
 
 test.each([
   [{}, ['before', 'MISSED_EVENTS']],
-  [{ failsOn: 'possible-loss' }, ['before', 'MISSED_EVENTS']],
+  [{ failsOn: 'loss' }, ['before', 'MISSED_EVENTS']],
   [{ failsOn: 'never' }, ['before', 'after']],
 ] as const)(
   'if an iterator misses an event during a long partition, options %j result in %j [slow]',
@@ -159,8 +159,8 @@ test.each([
 )
 
 test.each([
-  [{}, ['before', 'after']],
-  [{ failsOn: 'possible-loss' }, ['before', 'MISSED_EVENTS']],
+  [{}, ['before', 'MISSED_EVENTS']],
+  [{ failsOn: 'loss' }, ['before', 'after']],
 ] as const)(
   'if another process crashes while an iterator is open, options %j result in %j',
   async (options, expected) => {

@@ -92,7 +92,7 @@ const feedOf$ = () => of(...collect(clusterFeed(mixedCluster(), { keys: 'all' })
 
 export const adapterTables = [
   table<PubSubOptions>('createPubSub', ['PubSubOptions'], {
-    failsOn: (given) => eventWith(given('possible-loss')),
+    failsOn: (given) => eventWith(given('loss')),
     reviver: (given) => {
       const options = given(() => 'revived')
       // In an object literal, a reviver gets its `this` from `JSON.parse`, so it has to be bound to use its own.
