@@ -36,7 +36,7 @@ const stepSeconds = 5
 
 interface Monitoring {
   /** The scrape and rule evaluation interval. Our Kubernetes guide uses 15 s, and Prometheus defaults to 60 s. */
-  readonly intervalSeconds?: 15 | 60
+  readonly intervalSeconds?: 15 | 30 | 60
   /** PromQL queries that must return a result at the end of the run. */
   readonly queries?: readonly string[]
   /** Returns a node's `namespace` label. By default, nodes don't have that label. */
@@ -48,6 +48,9 @@ interface Target {
   readonly metrics: readonly Metric[]
   readonly phase: number
   isRemoved: boolean
+  /** Prometheus keeps a removed target's last samples until it has missed a second scrape. */
+  isLingering?: boolean
+  missesNextScrape?: boolean
 }
 
 /**
@@ -77,14 +80,19 @@ export class MonitoredCluster {
     const metrics = nodeMetrics(gossip).metrics.filter((metric) => used.includes(prometheusName(metric)))
     gossip.diagnostics$.subscribe(({ kind, message }: Diagnostic) => this.log.push(`${name}: ${kind}: ${message}`))
     this.cluster.run(name)
-    const phase = this.#targets.get(name)?.phase ?? (this.#targets.size * 7) % this.#stepsPerScrape // multiplying by 7 staggers the targets for either scrape interval
+    const phase = this.#targets.get(name)?.phase ?? (this.#targets.size * 7) % this.#stepsPerScrape // multiplying by 7 staggers the targets for every scrape interval
     this.#targets.set(name, { gossip, metrics, phase, isRemoved: false })
     return gossip
   }
 
   /** Stops scraping a node, as service discovery would once its pod is deleted. */
   removeTarget(name: string): void {
-    this.#targets.get(name)!.isRemoved = true
+    Object.assign(this.#targets.get(name)!, { isRemoved: true, isLingering: true })
+  }
+
+  /** Makes a node's next scrape fail, although the node is running. */
+  missScrape(name: string): void {
+    this.#targets.get(name)!.missesNextScrape = true
   }
 
   /** Advances the simulation and records scrapes. Calls `everySecond` once per simulated second. */
@@ -135,9 +143,14 @@ export class MonitoredCluster {
     this.#step += 1
     for (const [instance, target] of this.#targets) {
       if (this.#step % this.#stepsPerScrape !== target.phase) continue
+      if (target.isLingering === true) {
+        target.isLingering = false
+        continue
+      }
       const series = this.#series.get(instance) ?? new Map<string, (number | 'stale' | undefined)[]>()
       this.#series.set(instance, series)
       const samples = this.#samplesOf(instance, target)
+      target.missesNextScrape = false
       for (const name of new Set([...series.keys(), ...samples.keys()])) {
         const values = series.get(name) ?? []
         if (samples.has(name) || values.at(-1) !== 'stale') values[this.#step] = samples.get(name) ?? 'stale'
@@ -146,11 +159,11 @@ export class MonitoredCluster {
     }
   }
 
-  #samplesOf(instance: string, { gossip, metrics, isRemoved }: Target): ReadonlyMap<string, number> {
+  #samplesOf(instance: string, { gossip, metrics, isRemoved, missesNextScrape }: Target): ReadonlyMap<string, number> {
     if (isRemoved) return new Map()
     const namespace = this.monitoring.namespaceOf?.(instance)
     const labels = `job="shop",instance="${instance}"${namespace === undefined ? '' : `,namespace="${namespace}"`}`
-    const isUp = gossip.status !== 'stopped' && !this.cluster.time(instance).paused
+    const isUp = gossip.status !== 'stopped' && !this.cluster.time(instance).paused && missesNextScrape !== true
     const samples = new Map([[`up{${labels}}`, Number(isUp)]])
     for (const metric of isUp ? metrics : []) {
       for (const { attributes, value } of metric.read()) {
