@@ -73,14 +73,14 @@ test('a mutation on one server reaches subscribers on both servers over real con
   expect([a.seen, b.seen]).toEqual(Array(2).fill(['hello', 'again']))
 })
 
-describe('during a rolling deploy with failsOn "possible-loss"', () => {
+describe('during a rolling deploy', () => {
   /**
    * Simulates a deploy, with a post at each stage. Server a leaves and is replaced, then `fault` takes server b away.
    */
   const deploy = async (fault: (cluster: SimulatedCluster) => void) => {
     const cluster = new SimulatedCluster({ link: { latencyMs: 5 } })
     const start = async (name: string) => {
-      const server = await serve(cluster.start(name, { seeds: cluster.names }), { failsOn: 'possible-loss' })
+      const server = await serve(cluster.start(name, { seeds: cluster.names }))
       cluster.advanceBy(5000)
       return server
     }

@@ -26,14 +26,14 @@ import { filterSamples, mixedCluster } from './node.js'
 import { collect, twoNodes } from './support.js'
 import { sampled, table } from './table.js'
 
-/** Returns an iterator's first result, after its node's peer has crashed and the node has published an event. */
-const eventWith = async (options: PubSubOptions): Promise<unknown> => {
+/** Returns an iterator's first result, after its node has published an event. A peer may crash before that. */
+const eventWith = async (options: PubSubOptions, { hasCrash = false } = {}): Promise<unknown> => {
   const { cluster, a, b } = twoNodes()
   const pubSub = createPubSub(a, options)
   createPubSub(b)
   const next = pubSub.asyncIterableIterator('price').next().catch(String)
   await cluster.advanceByAsync(2000)
-  cluster.crash('b')
+  if (hasCrash) cluster.crash('b')
   await cluster.advanceByAsync(60_000)
   await cluster.settle(pubSub.publish('price', 1))
   return cluster.settle(next)
@@ -92,7 +92,7 @@ const feedOf$ = () => of(...collect(clusterFeed(mixedCluster(), { keys: 'all' })
 
 export const adapterTables = [
   table<PubSubOptions>('createPubSub', ['PubSubOptions'], {
-    failsOn: (given) => eventWith(given('loss')),
+    failsOn: (given) => eventWith(given('loss'), { hasCrash: true }),
     reviver: (given) => {
       const options = given(() => 'revived')
       // In an object literal, a reviver gets its `this` from `JSON.parse`, so it has to be bound to use its own.
