@@ -3,6 +3,7 @@ import { RateLimiter } from '../../lib/pure/pacing.js'
 import type { Gossip, Namespace, Peer, PeerName } from '../../gossip/index.js'
 import { versionOf } from '../../gossip/for-features.js'
 import { show } from '../../lib/show.js'
+import { nextStart$ } from '../common/start.js'
 import { createFeatureMessages, type TopicsOf, type TypedMessages } from '../messages/for-features.js'
 import { rateLimitFormat, registration, schema } from './protocol.js'
 
@@ -20,7 +21,8 @@ export class Cluster {
   readonly subscriptions = new Subscription()
   /** Why we suspect that processes outside `members` are counting the same keys, or `undefined` if we don't. */
   splitReason: string | undefined
-  readonly #id: number
+  #id: number
+  #isClosing = false
   readonly #warnings = new RateLimiter({ intervalMs: 10_000 })
   readonly #members = new BehaviorSubject<readonly Member[]>([])
 
@@ -38,6 +40,12 @@ export class Cluster {
     this.node = gossip.namespace('rate-limit')
     this.#id = this.randomId()
     this.register({ isClosing: false })
+    this.subscriptions.add(
+      nextStart$(gossip).subscribe(() => {
+        this.#id = this.randomId()
+        this.register({ isClosing: this.#isClosing })
+      }),
+    )
     this.subscriptions.add(
       combineLatest([gossip.members$, this.node.values$(channel)]).subscribe(() => this.#readMembers()),
     )
@@ -61,6 +69,7 @@ export class Cluster {
   }
 
   register({ isClosing }: { readonly isClosing: boolean }): void {
+    this.#isClosing = isClosing
     if (!this.subscriptions.closed)
       this.node.set(this.channel, { format: rateLimitFormat.version, id: this.#id, isClosing })
   }

@@ -1,7 +1,10 @@
+import { uniqueBytes } from '../../lib/random.js'
+
 /** A server's position for each sender: the sequence number of the last event it has received from that sender. */
 export type VersionVector = Readonly<Record<string, number>>
 
 const senderLength = 8
+const randomSender = (): string => uniqueBytes(6).toString('base64url')
 /**
  * How long we remember the position of a sender that we don't hear from. A session transfer compares positions, so they
  * must not expire while it's running. Each transfer starts with a sync that resets this timeout for every live sender,
@@ -16,7 +19,7 @@ const senderTtlMs = 45_000
  * restarted process may reuse its name and starts counting again, so it would otherwise repeat earlier event ids.
  */
 export class Positions {
-  readonly #sender = Buffer.from(crypto.getRandomValues(new Uint8Array(6))).toString('base64url')
+  #sender = randomSender()
   readonly #bySender = new Map<string, { number: number; heardMs: number }>()
   #events = 0
   #localEvents = 0
@@ -27,6 +30,13 @@ export class Positions {
     this.#forgetSilent()
     const others = [...this.#bySender].map(([sender, { number }]) => [sender, number] as const)
     return { [this.#sender]: this.#events, ...Object.fromEntries(others) }
+  }
+
+  /** Switches to a new sender id. Any events that we've already numbered then count as another server's. */
+  renewSender(): void {
+    if (this.#events > 0) this.advance(this.idOf())
+    this.#sender = randomSender()
+    this.#events = 0
   }
 
   /** Returns the id for one of our sequence numbers, by default the latest. */
