@@ -112,3 +112,42 @@ test('boards recipe: a leaving node hands its boards to the next owner in line i
   await cluster.advanceByAsync(2000)
   expect(await lostStrokes()).toEqual([])
 })
+
+describe('boards recipe: a leaving process', () => {
+  /** Starts the replicas, and puts `strokes` strokes of 100 kB on each of `count` boards that `a` owns. */
+  const fill = async (count: number, strokes: number) => {
+    // Expose the boards, because `read$` can't return one that's larger than a response.
+    const code = recipe.replace('return { add$', 'return { boards, add$')
+    type App = ReturnType<Recipe['createBoards']> & { readonly boards: ReadonlyMap<string, ReadonlySet<string>> }
+    const replicas = await startReplicas(code, ({ createBoards }: Recipe, gossip) => createBoards(gossip) as App)
+    const { cluster } = replicas
+    const names = Array.from({ length: 1000 }, (_, i) => `board-${i}`)
+    for (const board of names.filter((name) => cluster.gossip('a').owner(name) === 'a:7000').slice(0, count)) {
+      for (let i = 0; i < strokes; i++) await cluster.settle(replicas.on('a').add$(board, [`${i}`.padEnd(100_000)]))
+    }
+    const strokesOn = (...hosts: string[]): number =>
+      hosts.flatMap((host) => [...replicas.on(host).boards.values()]).reduce((sum, { size }) => sum + size, 0)
+    return { replicas, cluster, strokesOn }
+  }
+
+  test("hands over a board that doesn't fit in one request", async () => {
+    const { replicas, strokesOn } = await fill(1, 100)
+    await replicas.leave('a')
+    expect(strokesOn('b', 'c')).toBe(100)
+  })
+
+  test('hands over boards that take longer to send than a request may wait', async () => {
+    const { replicas, cluster, strokesOn } = await fill(20, 15)
+    cluster.network.setLinks({ bytesPerSecond: 1_500_000 })
+    await replicas.leave('a')
+    expect(strokesOn('b', 'c')).toBe(300)
+  })
+
+  test("doesn't wait for its whole timeout if no ready peer remains", async () => {
+    const { replicas, cluster } = await fill(1, 1)
+    for (const host of ['b', 'c']) await replicas.leave(host)
+    const startMs = cluster.now()
+    await replicas.leave('a')
+    expect(cluster.now() - startMs).toBeLessThan(7000)
+  })
+})
