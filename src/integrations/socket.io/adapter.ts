@@ -215,6 +215,7 @@ export class GossipAdapter extends Adapter implements LocalSockets {
   /** Delays a connection until the other servers have started routing this client's packets to us. */
   async #admit(socket: IoSocket, next: () => void): Promise<void> {
     const { servers, routes } = this.parts
+    servers.oversized.watch(socket)
     const routed = routes.isEnabled ? socket.join(socket.id) : undefined
     await Promise.all([servers.started, routed])
     // We're handing our sessions over, so turn the client away. It keeps its session id and retries on another server.

@@ -1,0 +1,57 @@
+import { ValueError } from '../../gossip/index.js'
+import { asJson, type IoSocket } from './socket-io.js'
+
+/**
+ * How many times larger than a client's message an event can be, and still consist of clients' data. It allows for a
+ * list with an entry from each of several hundred clients, and for escaping.
+ */
+const maxGrowth = 1000
+
+/**
+ * Decides whether `emit` throws for an event that exceeds `maxPayloadBytes`.
+ *
+ * Few applications catch errors from `emit`, and many emit what their clients send. If we always threw, a client could
+ * crash the server by sending large messages. We therefore only throw if clients' messages can't explain the size.
+ */
+export class OversizedEvents {
+  /** The size of the largest message or handshake that a client has sent to this server. */
+  #largestInput = 0
+  /** A connection has a socket for each namespace that its client uses. */
+  readonly #watched = new WeakSet<object>()
+
+  /** Starts measuring what a client sends. */
+  watch({ conn, handshake: { auth, headers, url } }: IoSocket): void {
+    this.#noteInput(sizeOf([auth, headers, url]))
+    if (this.#watched.has(conn)) return
+    this.#watched.add(conn)
+    conn.prependListener('data', (data) => this.#noteInput(typeof data === 'string' ? data.length : data.byteLength))
+  }
+
+  /** Rethrows the error from sending `message` if the message was too large, unless clients may be to blame. */
+  rethrow(cause: unknown, message: unknown): void {
+    const isTooLarge = cause instanceof ValueError && cause.message.includes('"maxPayloadBytes"')
+    if (isTooLarge && sizeOf(asJson(message)) > maxGrowth * this.#largestInput) throw cause
+  }
+
+  #noteInput(size: number): void {
+    this.#largestInput = Math.max(this.#largestInput, size)
+  }
+}
+
+/** Returns a value's approximate size in bytes. It doesn't recurse, because a client may nest values very deeply. */
+const sizeOf = (value: unknown): number => {
+  let size = 0
+  const parts = [value]
+  const visited = new Set<object>()
+  while (parts.length > 0) {
+    const part = parts.pop()
+    if (typeof part !== 'object' || part === null) size += Buffer.byteLength(String(part)) + 1
+    else if (ArrayBuffer.isView(part) || part instanceof ArrayBuffer) size += part.byteLength
+    else if (!visited.has(part)) {
+      visited.add(part)
+      size += 2
+      for (const child of Array.isArray(part) ? (part as unknown[]) : Object.entries(part).flat()) parts.push(child)
+    }
+  }
+  return size
+}
