@@ -2,7 +2,11 @@ import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import fc from 'fast-check'
 import { ExpiryDeadlines } from '../../../../../src/gossip/core/state/maps/deadlines.js'
+import { ExpiryHolds } from '../../../../../src/gossip/core/state/maps/expiry-holds.js'
 import type { Entry } from '../../../../../src/gossip/core/state/maps/entry.js'
+
+const whileCopying = (isCopying: (owner: string) => boolean): ExpiryDeadlines =>
+  new ExpiryDeadlines(new ExpiryHolds({ isCopying, mayHideRenewal: () => false }))
 
 setFlagsFromString('--expose-gc')
 const collectGarbage = runInNewContext('gc') as () => void
@@ -57,7 +61,7 @@ describe('ExpiryDeadlines', () => {
 
   it("holds back a writer's expired entries while waiting to hear from it, without delaying other writers", () => {
     const awaited = new Set(['p'])
-    const deadlines = new ExpiryDeadlines((owner) => awaited.has(owner))
+    const deadlines = whileCopying((owner) => awaited.has(owner))
     deadlines.newMap('p').put(entry(1, 'a', 10))
     deadlines.newMap('q').put(entry(2, 'a', 20))
     expect([deadlines.earliestMs, dueAt(deadlines, 30), deadlines.earliestMs]).toEqual([20, [2], Infinity])
@@ -78,7 +82,7 @@ describe('ExpiryDeadlines', () => {
 
   it('keeps one heap item per map when the same deadline repeatedly becomes the earliest again', () => {
     let visits = 0
-    const deadlines = new ExpiryDeadlines(() => ++visits > 0)
+    const deadlines = whileCopying(() => ++visits > 0)
     const maps = Array.from({ length: 20 }, (_, i) => deadlines.newMap(`p${i}`))
     for (const map of maps) map.put(entry(1, 'lease', 1e9))
     for (let version = 2; version < 200; version += 2) {
@@ -129,7 +133,7 @@ describe('ExpiryDeadlines', () => {
     const write = fc.record({ owner: fc.nat(3), key: fc.nat(9), deadlineMs: deadline })
     fc.assert(
       fc.property(fc.array(write, { minLength: 2000, maxLength: 3000 }), fc.nat(1000), (writes, nowMs) => {
-        const deadlines = new ExpiryDeadlines((owner) => owner === '0')
+        const deadlines = whileCopying((owner) => owner === '0')
         const maps = ['0', '1', '2', '3'].map((owner) => deadlines.newMap(owner))
         writes.forEach(({ owner, key, deadlineMs }, i) => maps[owner]!.put(entry(i + 1, `k${key}`, deadlineMs)))
         const ending = maps.map((map) => [...map].filter((held) => held.deadlineMs <= nowMs))
