@@ -9,6 +9,11 @@ export interface Instant {
   readonly monotonicMs: number
   /** Milliseconds since the Unix epoch. */
   readonly wallMs: number
+  /**
+   * Milliseconds that the monotonic clock has missed while the machine was suspended, from an arbitrary origin. This
+   * time counts toward the TTLs of the node's own values. Omit it if you can't tell.
+   */
+  readonly sleptMs?: number
 }
 
 export interface NodeInstant extends Instant {
@@ -33,7 +38,7 @@ export const wallTimeOf = (deadlineMs: number, { monotonicMs, wallMs }: Instant)
   Math.min(latestDateMs, Math.round(wallMs + deadlineMs - monotonicMs))
 
 /** The smallest wall clock jump that counts as a suspension. Smaller jumps are ordinary clock corrections. */
-const minSuspensionMs = 1000
+export const minSuspensionMs = 1000
 
 /**
  * Estimates how long the machine was suspended between two instants. Suspending stops the monotonic clock but not the
@@ -42,6 +47,12 @@ const minSuspensionMs = 1000
 export const suspendedMsBetween = (before: Instant, now: Instant): number => {
   const jumpMs = now.wallMs - now.monotonicMs - (before.wallMs - before.monotonicMs)
   return jumpMs < minSuspensionMs ? 0 : jumpMs
+}
+
+/** Returns how long the machine is known to have been suspended between two instants, ignoring clock corrections. */
+export const sleptMsBetween = (before: Instant, now: Instant): number => {
+  const sleptMs = (now.sleptMs ?? 0) - (before.sleptMs ?? 0)
+  return sleptMs < minSuspensionMs ? 0 : sleptMs
 }
 
 /** Formats a duration in a suitable unit, such as `0.4 s` or `5 min`. */

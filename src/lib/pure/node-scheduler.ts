@@ -23,6 +23,7 @@ interface NodeTimer {
 export class NodeScheduler implements SchedulerLike, NodeInstant {
   monotonicMs: number
   wallMs: number
+  sleptMs: number
   awakeMs: number
   /** How far the awake time is behind the monotonic clock. */
   #lostMs = 0
@@ -33,12 +34,13 @@ export class NodeScheduler implements SchedulerLike, NodeInstant {
   )
 
   constructor(
-    { monotonicMs, wallMs }: Instant,
+    { monotonicMs, wallMs, sleptMs = 0 }: Instant,
     private readonly toleranceMs: number,
   ) {
     this.monotonicMs = monotonicMs
     this.awakeMs = monotonicMs
     this.wallMs = wallMs
+    this.sleptMs = sleptMs
   }
 
   now(): number {
@@ -62,10 +64,11 @@ export class NodeScheduler implements SchedulerLike, NodeInstant {
 
   /** Advances the clock without running timers. */
   moveTo(now: Instant): void {
-    const { monotonicMs, wallMs } = now
+    const { monotonicMs, wallMs, sleptMs = 0 } = now
     this.#lostMs += this.lostMsAt(now)
     this.monotonicMs = monotonicMs
     this.wallMs = wallMs
+    this.sleptMs = sleptMs
     this.awakeMs = Math.max(this.awakeMs, monotonicMs - this.#lostMs)
   }
 

@@ -11,7 +11,7 @@ describe("NodeTime's clocks", () => {
   it('start at the given times, and advance with the simulation', () => {
     const { scheduler, time } = make(5000)
     scheduler.advanceTo(250)
-    expect(time.clock()).toEqual({ monotonicMs: 5250, wallMs: simulationEpochMs + 250 })
+    expect(time.clock()).toEqual({ monotonicMs: 5250, wallMs: simulationEpochMs + 250, sleptMs: 0 })
     expect(time.now()).toBe(5250)
   })
 
@@ -19,10 +19,10 @@ describe("NodeTime's clocks", () => {
     const { scheduler, time } = make()
     scheduler.advanceTo(1000)
     time.step(-3_600_000)
-    expect(time.clock()).toEqual({ monotonicMs: 1000, wallMs: simulationEpochMs + 1000 - 3_600_000 })
+    expect(time.clock()).toEqual({ monotonicMs: 1000, wallMs: simulationEpochMs + 1000 - 3_600_000, sleptMs: 0 })
     time.step(3_600_000)
     time.step(20)
-    expect(time.clock()).toEqual({ monotonicMs: 1000, wallMs: simulationEpochMs + 1020 })
+    expect(time.clock()).toEqual({ monotonicMs: 1000, wallMs: simulationEpochMs + 1020, sleptMs: 0 })
   })
 
   it('change speed after drift(), without a jump in monotonic time', () => {

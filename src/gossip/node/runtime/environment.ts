@@ -22,6 +22,7 @@ import { processScheduler } from '../../../lib/schedulers.js'
 import { nssocketTransport } from '../../network/transport/tcp/transport.js'
 import type { Transport } from '../../network/transport/transport.js'
 import { optionPaths, usageOf } from '../options/parse.js'
+import { systemClock } from './system-clock.js'
 
 /** The node passed to `environment.watch`. */
 export interface WatchedNode {
@@ -53,7 +54,7 @@ export const completeEnvironment = (overrides: Overrides<GossipEnvironment>): Go
   return {
     transport: given.transport ?? nssocketTransport(),
     scheduler: given.scheduler ?? processScheduler,
-    clock: checkingResults('"clock"', given.clock) ?? (() => ({ monotonicMs: performance.now(), wallMs: Date.now() })),
+    clock: checkingResults('"clock"', given.clock) ?? systemClock(),
     random: checkingResults('"random"', given.random) ?? uniqueRandom(),
     watch: given.watch ?? (() => undefined),
   }

@@ -97,16 +97,13 @@ describe("when a node's wall clock jumps forward, its values with a TTL", () => 
     return { cluster, owner, peer }
   }
 
-  it.each([1500, 20_000])("aren't emitted again, and expire only once (jump of %i ms)", (stepMs) => {
+  it.each([1500, 20_000, year])("aren't emitted again, and expire once, on time (jump of %i ms)", (stepMs) => {
     const { cluster, owner, peer } = stepped(stepMs)
+    cluster.advanceBy(23_500)
     expect(peer.updatesOf('owner')).toEqual(['set tag@1', 'set lasting@2'])
-    cluster.advanceBy(24_000 - stepMs + 500)
+    cluster.advanceBy(1000)
     expect([owner.valuesOf('owner'), peer.valuesOf('owner')]).toEqual([{ lasting: 1 }, { lasting: 1 }])
-    cluster.advanceBy(stepMs + 1000)
-    expect(peer.updatesOf('owner').slice(2)).toEqual(['expired tag@3'])
-  })
-
-  it('expire on its peers too if the jump exceeds their remaining TTL', () => {
-    expect(stepped(year).peer.updatesOf('owner')).toEqual(['set tag@1', 'set lasting@2', 'expired tag@3'])
+    cluster.advanceBy(5000)
+    expect(peer.updatesOf('owner').slice(2)).toEqual(['expired tag@1'])
   })
 })
