@@ -25,6 +25,8 @@ export interface SeedAddress extends Address {
   readonly isOneOfSeveral?: boolean
   /** Whether the host is a DNS name that hasn't resolved yet. */
   readonly isUnresolved?: boolean
+  /** Whether the host is a DNS name whose first lookup is still queued or running. */
+  readonly isPending?: boolean
 }
 
 const longestHost = 253

@@ -84,6 +84,19 @@ describe('HostNames.resolve', () => {
   })
 })
 
+test("HostNames.resolveInTurn doesn't count the time that a lookup waits behind another", async () => {
+  const { asked, lookup } = manual()
+  const names = make(lookup, { connectTimeoutMs: 20 })
+  const stopped = names.resolveInTurn('stopped.test')
+  const live = names.resolveInTurn('live.test')
+  await expect(stopped).rejects.toThrow('stopped.test did not resolve within 20 ms')
+  await expect(names.resolve('live.test')).rejects.toThrow('live.test did not resolve within 20 ms')
+  asked[0]!.fail()
+  await turn()
+  asked[1]!.answer(['10.0.0.1'])
+  expect(await live).toEqual(['10.0.0.1'])
+})
+
 describe('host name lookups', () => {
   it("run one at a time and are deduplicated by name, so they can't exhaust the thread pool", async () => {
     const { asked, lookup } = manual()
