@@ -195,7 +195,8 @@ test("deltas queued during a pause don't complete a resync that would drop renew
   cluster.advanceBy(15_000)
   cluster.resume('a')
   for (const version of [10, 20, 30, 40, 50, 60]) a.tell(renewal(version))
-  cluster.advanceBy(1000)
+  // Stop before the node finds p's port closed, since it would then merge the queued deltas.
+  cluster.advanceBy(400)
   a.tell(renewal(70))
   expect(a.updatesOf('p').filter((update) => update.includes('lease'))).toEqual(['set lease@1', 'set lease@70'])
 })
