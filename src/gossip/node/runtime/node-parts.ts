@@ -14,6 +14,6 @@ export const createParts = (driver: Driver, isSimulated: boolean) => {
   const printer = new DiagnosticPrinter(driver.environment.clock, stderrLog(isSimulated))
   const streams = new Streams(driver, values, printer)
   const tracker = new StatusTracker(driver, streams)
-  const draining = new Draining(driver, tracker.stopped$)
+  const draining = new Draining(driver, tracker.stopped$, streams.effects$('flushed'))
   return { driver, streams, tracker, values, own: new OwnValues(values, driver), draining }
 }

@@ -1,4 +1,5 @@
 import { merge } from 'rxjs'
+import type { LeaveOptions } from '../../../../src/gossip/node/contract/lifecycle-types.js'
 import type { FlatOptions } from '../../../../src/gossip/node/options/config.js'
 import { generateKey } from '../../../../src/gossip/network/security/keyring.js'
 import { SimulatedCluster } from '../../../../src/tools/testing/simulated-cluster.js'
@@ -7,13 +8,13 @@ import { deltasIn, RecordedCluster } from '../recorded-cluster.js'
 import { hosts } from '../support.js'
 
 /** Has b write `count` 100-character values and leave immediately. Returns the events and keys that a saw. */
-const afterLastWrites = (count: number, settings: FlatOptions) => {
+const afterLastWrites = (count: number, settings: FlatOptions, options?: LeaveOptions) => {
   const cluster = new RecordedCluster(settings)
   const [a, b] = cluster.join('a', 'b')
   const kinds: string[] = []
   merge(a.gossip.updates$, a.gossip.membership$).subscribe(({ kind }) => kinds.push(kind))
   for (const key of hosts(count, 'k')) b.gossip.set(key, 'x'.repeat(100))
-  cluster.leave('b')
+  void b.gossip.leave(options)
   cluster.advanceBy(5000)
   return { kinds, keys: Object.keys(a.valuesOf('b')!) }
 }
@@ -25,12 +26,14 @@ describe("a leaving node's final writes", () => {
     ['in one message', 1, {}],
     ['even if rumors are off', 1, { rumorFanout: 0 }],
     ['in several messages', 50, smallMessages],
+    ['in more messages than follow a goodbye', 500, smallMessages],
+    ['in many messages, even if rumors are off', 500, { ...smallMessages, rumorFanout: 0 }],
   ])('arrive before the `left` event, %s', (_, count, settings) => {
     expect(afterLastWrites(count, settings).kinds).toEqual([...Array<string>(count).fill('set'), 'left'])
   })
 
-  it('arrive oldest first if there are too many to send, followed by the `left` event [slow]', () => {
-    const { kinds, keys } = afterLastWrites(2000, smallMessages)
+  it('arrive oldest first if there is no time to send them all, followed by the `left` event [slow]', () => {
+    const { kinds, keys } = afterLastWrites(2000, smallMessages, { timeoutMs: 0 })
     expect(kinds.at(-1)).toBe('left')
     expect(keys.length).toBeGreaterThan(50)
     expect(keys).toEqual(hosts(keys.length, 'k'))
@@ -74,7 +77,7 @@ describe("a leaving node's final writes", () => {
       cluster.advanceBy(2000)
       b.gossip.set('last', true)
       cluster.leave('b')
-      cluster.advanceBy(100)
+      cluster.until(() => b.gossip.status === 'stopped', 10_000)
       cluster.resume('a')
       cluster.advanceBy(100)
       expect(a.statuses.b).toBe('left')
@@ -92,6 +95,55 @@ describe("a leaving node's final writes", () => {
     it("only if the map is small enough, so the reader doesn't start a resync that it can't finish [slow]", () => {
       expect(readerAfterPause(120).state.peers.get('b')).toMatchObject({ maxVersion: 120, resync: undefined })
     })
+  })
+})
+
+describe('a node that leaves with a backlog of writes', () => {
+  /** Has the last node write 25 messages' worth and leave. Returns how long that took, and the first node. */
+  const leave = (size: number, disturb: (cluster: SimulatedCluster) => void, resumeMs = Infinity) => {
+    const cluster = new SimulatedCluster({ options: { limits: smallMessages } })
+    const nodes = cluster.startMany(hosts(size))
+    const reader = nodes[0]!
+    const writer = nodes.at(-1)!
+    cluster.advanceBy(3000)
+    for (const key of hosts(300, 'k')) writer.set(key, 'x'.repeat(100))
+    disturb(cluster)
+    if (resumeMs < Infinity) cluster.scheduler.schedule(() => cluster.resume('n0'), resumeMs)
+    void writer.leave()
+    const tookMs = cluster.runUntil(() => writer.status === 'stopped', 30_000, 10)
+    cluster.advanceBy(5000)
+    return { tookMs, copied: reader.entries(writer.name).size }
+  }
+
+  it('waits out a pause of its only peer', () => {
+    expect(leave(2, (cluster) => cluster.pause('n0'), 3000).copied).toBe(300)
+  })
+
+  it('waits out a pause if its other peer is draining', () => {
+    const pauseAndDrain = (cluster: SimulatedCluster): void => {
+      cluster.pause('n0')
+      void cluster.gossip('n1').drain()
+    }
+    const { copied, tookMs } = leave(3, pauseAndDrain, 3000)
+    expect(copied).toBe(300)
+    expect(tookMs).toBeGreaterThan(3000)
+  })
+
+  it('waits only a second for a paused peer that can get the writes elsewhere', () => {
+    expect(leave(3, (cluster) => cluster.pause('n0'), 3000)).toEqual({ tookMs: 1000, copied: 300 })
+  })
+
+  it('gives up on its only peer if that keeps hanging', () => {
+    expect(leave(2, (cluster) => cluster.pause('n0')).tookMs).toBeLessThan(6000)
+  })
+
+  it("doesn't wait for a peer that has crashed", () => {
+    expect(leave(2, (cluster) => cluster.crash('n0')).tookMs).toBeLessThan(100)
+  })
+
+  it('waits only `pauseToleranceMs` for a slow peer that can get the writes elsewhere', () => {
+    const { tookMs } = leave(3, (cluster) => cluster.network.setLink('n2', 'n0', { bytesPerSecond: 3000 }))
+    expect(tookMs).toBeLessThan(4500)
   })
 })
 

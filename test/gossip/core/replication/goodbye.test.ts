@@ -1,10 +1,10 @@
-import { map, NEVER } from 'rxjs'
+import { EMPTY, map, NEVER } from 'rxjs'
 import { missedGoodbyeChecks } from '../../../../src/gossip/core/replication/extra-exchanges.js'
-import { announceLeave } from '../../../../src/gossip/core/replication/pushes.js'
+import { leaveCluster } from '../../../../src/gossip/core/leaving/leave.js'
 import { incomingDeltas } from '../../../../src/gossip/core/replication/incoming-deltas.js'
 import type { RumorMessage } from '../../../../src/gossip/core/state/messages/message.js'
 import type { NodeState } from '../../../../src/gossip/core/state/node-state.js'
-import type { Outgoing } from '../../../../src/gossip/core/state/routing.js'
+import type { Effect } from '../../../../src/gossip/core/state/journal.js'
 import { inVirtualTime, type VirtualTime } from '../../../support/virtual-time.js'
 import { digest, rumor, senderOf } from '../support/scene.js'
 import { delta } from '../support/make.js'
@@ -22,14 +22,15 @@ const write = ({ writes }: NodeState, count: number, bytes: number): void => {
 }
 
 /** Formats a message as its recipient, followed by each delta's name, status and entry count. */
-const inWords = map((sent: Outgoing): string => {
+const inWords = map((sent: Effect): string => {
+  if (sent.kind !== 'send') return sent.kind
   const told = (sent.message as RumorMessage).deltas.map(
     ({ name, status, entries }) => `${name} ${status} ${entries.length}`,
   )
-  return `${sent.kind === 'send' ? sent.to.host : ''}: ${told.join(', ')}`
+  return `${sent.to.host}: ${told.join(', ')}`
 })
 
-describe('announceLeave', () => {
+describe('leaveCluster', () => {
   it("immediately sends the whole map, including queued writes, to each peer and the last digest's sender", () =>
     inVirtualTime((time) => {
       const initiators = '-x-y-    '
@@ -39,7 +40,12 @@ describe('announceLeave', () => {
       state.writes.limitPerSecond = 1
       write(state, 20, 100)
       const merged$ = incomingDeltas(time.hot(initiators).pipe(map((name) => digest(name))), state)
-      const sent$ = announceLeave(time.hot(leaves), merged$, state).pipe(inWords)
+      const sent$ = leaveCluster(
+        { flushes$: NEVER, leaves$: time.hot(leaves), control$: merged$ },
+        () => NEVER,
+        state,
+        time.scheduler,
+      ).pipe(inWords)
       time.expectObservable(sent$).toBe(sent, { a: 'a: me left 20', y: 'y: me left 20' })
     }))
 
@@ -49,8 +55,13 @@ describe('announceLeave', () => {
       const sent = '  -(12g)'
       const state = node(time)
       write(state, 100, 1000)
-      const sent$ = announceLeave(time.hot(leaves), NEVER, state).pipe(inWords)
-      time.expectObservable(sent$).toBe(sent, { 1: 'a: me alive 65', 2: 'a: me alive 35', g: 'a: me left 16' })
+      const sent$ = leaveCluster(
+        { flushes$: NEVER, leaves$: time.hot(leaves), control$: NEVER },
+        () => NEVER,
+        state,
+        time.scheduler,
+      ).pipe(inWords)
+      time.expectObservable(sent$).toBe(sent, { 1: 'a: me alive 65', 2: 'a: me alive 35', g: 'a: me left 4' })
     }))
 
   it("passes on other peers' goodbyes from the last round", () =>
@@ -61,7 +72,14 @@ describe('announceLeave', () => {
       const state = node(time)
       time.hot(departures).subscribe((name) => meet(state, name, { status: 'left' }))
       time
-        .expectObservable(announceLeave(time.hot(leaves), NEVER, state).pipe(inWords))
+        .expectObservable(
+          leaveCluster(
+            { flushes$: NEVER, leaves$: time.hot(leaves), control$: NEVER },
+            () => NEVER,
+            state,
+            time.scheduler,
+          ).pipe(inWords),
+        )
         .toBe(sent, { g: 'a: me left 0, y left 0' })
     }))
 
@@ -69,7 +87,16 @@ describe('announceLeave', () => {
     inVirtualTime((time) => {
       const state = node(time)
       state.claim.incumbent = senderOf('me')
-      time.expectObservable(announceLeave(time.hot('-l|'), NEVER, state)).toBe('--|')
+      time
+        .expectObservable(
+          leaveCluster(
+            { flushes$: EMPTY, leaves$: time.hot('-l|'), control$: NEVER },
+            () => NEVER,
+            state,
+            time.scheduler,
+          ),
+        )
+        .toBe('--|')
     }))
 })
 

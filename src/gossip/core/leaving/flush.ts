@@ -1,0 +1,167 @@
+import {
+  concat,
+  defer,
+  EMPTY,
+  filter,
+  from,
+  ignoreElements,
+  interval,
+  merge,
+  mergeMap,
+  type Observable,
+  repeat,
+  type SchedulerLike,
+  takeWhile,
+  tap,
+  timer,
+} from 'rxjs'
+import { type Emit, handle } from '../../../lib/pure/operators.js'
+import type { PushState } from '../replication/pushes.js'
+import { type Exchange, type ExchangeReply, maxExchangesInFlight } from '../rounds/exchange.js'
+import { probeDigest } from '../state/digests/digest.js'
+import { mayAnnounce } from '../state/join-progress.js'
+import { isDraining } from '../state/maps/peer-state.js'
+import type { Replica } from '../state/peers/replica.js'
+import { turnPauseMs } from '../state/tuning.js'
+import { fitsInGoodbye, type FlushProgress, isNearlyComplete, lastTargets, sentVersionOf } from './last-writes.js'
+
+/** A peer has stalled if it acknowledges nothing new for this many ack timeouts. */
+const stallTimeouts = 4
+
+/**
+ * How long we keep waiting for slow peers once another peer has our writes. Together with the delay before a shutdown,
+ * it fits in Docker's 10 s grace period.
+ */
+const slowPeersMs = 4000
+
+/** The pause between two probes of a peer, as a share of the time we've waited so far. */
+const pauseShare = 0.25
+
+interface Goal {
+  readonly version: number
+  /** Returns when we stop waiting for slow peers, or `undefined` if no peer that's staying has our writes yet. */
+  readonly slowPeersDueMs: () => number | undefined
+}
+
+/**
+ * Completes when peers have our writes, since nobody can pull them from us after we leave. The writes travel as usual,
+ * under flow control. We only probe each peer to learn how far it has got.
+ *
+ * The application can keep writing meanwhile, so we make three passes, each up to our latest version. With no limit, a
+ * writer that outpaces its peers would never finish. A pass skips the peers whose copy the goodbye can complete, so an
+ * ordinary leave doesn't wait at all.
+ */
+export const flushWrites = (
+  progress: FlushProgress,
+  ask: Exchange,
+  state: PushState,
+  scheduler: SchedulerLike,
+): Observable<never> =>
+  defer(() => {
+    const { own, peers, writes, now, settings } = state
+    writes.release()
+    if (fitsInGoodbye(state) || !mayAnnounce(state)) return EMPTY
+    progress.targets = lastTargets(state)
+    const givenUp = new Set<Replica>()
+    let safeSinceMs: number | undefined
+
+    const pass$ = (awaited: () => readonly Replica[]): Observable<never> =>
+      defer(() => {
+        writes.release()
+        const version = own.maxVersion
+        const targets = [...new Set(awaited())]
+        const behind = new Set(targets.filter(({ sent }) => !isNearlyComplete(state, sent.ackedVersion)))
+        const hasWrites = (peer: Replica): boolean => !behind.has(peer) || peer.sent.ackedVersion >= version
+        const slowPeersDueMs = (): number | undefined => {
+          if (!targets.some((peer) => hasWrites(peer) && peers.isLive(peer) && !isDraining(peer))) return undefined
+          safeSinceMs ??= now.awakeMs
+          return safeSinceMs + slowPeersMs
+        }
+        // A peer whose copy is nearly complete doesn't have to confirm this version.
+        if (behind.size === targets.length) progress.version = version
+        return from(behind).pipe(
+          filter((peer) => !givenUp.has(peer)),
+          mergeMap(
+            (peer) => untilAcked(peer, { version, slowPeersDueMs }, ask, state, scheduler),
+            maxExchangesInFlight,
+          ),
+          tap({
+            complete: () => {
+              for (const peer of behind) if (!hasWrites(peer)) givenUp.add(peer)
+            },
+          }),
+        )
+      })
+
+    // In a large cluster, a backlog still has to travel down our tree once our targets have it. The goodbye would
+    // overtake it, and our targets may be leaving too, so the second pass covers every peer that's staying.
+    const hasBacklog =
+      settings.rumorFanout === 0 ||
+      !progress.targets.some((peer) => isNearlyComplete(state, sentVersionOf(state, peer)))
+    const targets = (): Replica[] => lastTargets(state)
+    const staying = (): Replica[] => peers.live.filter((peer) => hasBacklog && !isDraining(peer))
+    return concat(
+      pass$(targets),
+      pass$(() => [...targets(), ...staying()]),
+      pass$(targets),
+    )
+  })
+
+/**
+ * Completes when the peer has our writes up to `version`, is gone, or isn't worth waiting for:
+ *
+ * - Until a peer that's staying has the writes, they could be lost. We wait as long as this peer makes progress, and
+ *   sit out any pause that we would normally tolerate.
+ * - After that, this peer can get them from the other one, though only after our goodbye. We wait until it stalls, or
+ *   until the time for slow peers is up.
+ * - A peer that declines our writes without pulling them has no room, so we only wait until it stalls.
+ */
+const untilAcked = (
+  peer: Replica,
+  { version, slowPeersDueMs }: Goal,
+  ask: Exchange,
+  state: PushState,
+  scheduler: SchedulerLike,
+): Observable<never> => {
+  const { own, peers, roundTrips, settings, now } = state
+  const startMs = now.awakeMs
+  let acked = { version: peer.sent.ackedVersion, atMs: startMs }
+  let declinedMs = -Infinity
+  const pauseMs = (): number =>
+    Math.max(turnPauseMs, Math.min(roundTrips.timeoutMs, pauseShare * (now.awakeMs - startMs)))
+  const probes$ = defer(() => ask({ purpose: 'probe', to: peer.address, peer, digest: probeDigest(state, peer) })).pipe(
+    takeWhile(({ kind }) => kind !== 'timed-out'),
+    tap((outcome) => {
+      if (outcome.kind !== 'replied') return
+      noteCompleteCopy(state, peer, outcome)
+      // A peer also declines writes that it's already pulling.
+      const isPulling = peer.sent.pushed?.congestion.awaitsPull(now.awakeMs) === true
+      if (outcome.message.declined?.includes(own.name) === true && !isPulling) declinedMs = now.awakeMs
+    }),
+    repeat({ delay: () => timer(pauseMs(), scheduler) }),
+  )
+  const updateDeadline = (): number => {
+    if (peer.sent.ackedVersion !== acked.version) acked = { version: peer.sent.ackedVersion, atMs: now.awakeMs }
+    const stalledMs = acked.atMs + stallTimeouts * roundTrips.timeoutMs
+    const dueMs = slowPeersDueMs()
+    if (dueMs !== undefined) return Math.min(stalledMs, dueMs)
+    const hasNoRoom = declinedMs >= stalledMs
+    return hasNoRoom ? stalledMs : stalledMs + settings.pauseToleranceMs
+  }
+  const isGone = (): boolean => !peers.isLive(peer) || peer.liveness.isPortClosed
+  // Let a pending push go first, so that the reply to our first probe can confirm it.
+  return merge(concat(timer(0, scheduler), probes$), interval(settings.rumorDelayMs, scheduler)).pipe(
+    handle((_, emit: Emit<number>) => emit(updateDeadline())),
+    takeWhile((deadlineMs) => peer.sent.ackedVersion < version && !isGone() && now.awakeMs < deadlineMs),
+    ignoreElements(),
+  )
+}
+
+/** A peer that's behind replies with a row for us, which the merge records. A reply without one confirms our row. */
+const noteCompleteCopy = ({ own }: PushState, peer: Replica, { message, request }: ExchangeReply): void => {
+  const { sender, rows } = message
+  if (sender.name !== peer.name || sender.generation !== peer.generation) return
+  const ourRow = request.digest.rows.find(({ name }) => name === own.name)
+  const isBehind = rows.some(({ name }) => name === own.name)
+  if (ourRow !== undefined && !isBehind) peer.sent.acknowledged(ourRow.maxVersion)
+}

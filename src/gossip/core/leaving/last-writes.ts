@@ -1,0 +1,130 @@
+import { pack, type Push, pushedTo, type PushState } from '../replication/pushes.js'
+import { reachesAllPeers, rumorBytes } from '../replication/rumors.js'
+import { isMemberKey } from '../state/maps/peer-state.js'
+import type { State } from '../state/node-state.js'
+import type { Replica } from '../state/peers/replica.js'
+import { maxWindowBytes } from '../state/tuning.js'
+
+/** The goodbye carries up to this many bytes of writes. Any more would keep it from crossing a slow link before we exit. */
+const maxGoodbyeBytes = 4096
+
+/** The maximum number of messages that we send along with the goodbye to a target that hasn't acknowledged our writes. */
+const maxLastPushes = 8
+
+/** How many bytes the TCP transport queues per connection by default. It drops a connection that exceeds this. */
+const sendQueueBytes = 2 * maxWindowBytes
+
+/** What the flush has waited for. The goodbye needs this to make up for whatever the flush didn't achieve. */
+export interface FlushProgress {
+  /** The latest version that the flush needed some peer to acknowledge, or 0 if it never did. */
+  version: number
+  /** Our targets when the flush began. Some may have been declared failed since. */
+  targets: readonly Replica[]
+}
+
+/** Returns the peers that get our last writes directly. Unlike `directTargets`, this doesn't depend on `rumorFanout`. */
+export const lastTargets = (state: State<'own' | 'peers'>): Replica[] =>
+  reachesAllPeers(state) ? [...state.peers.live] : state.peers.childrenFor(state.own.name)
+
+/** Returns how many bytes of writes fit in the goodbye. */
+export const goodbyeBytes = (state: State<'own'>): number =>
+  Math.min(maxGoodbyeBytes, rumorBytes(state) - state.sizes.deltaHeader(state.own))
+
+/** Whether our whole map fits in the goodbye, which then completes any peer's copy. */
+export const fitsInGoodbye = (state: State<'own'>): boolean => state.own.entries.bytes <= goodbyeBytes(state)
+
+/** Whether the goodbye alone can complete a copy of our map at this version. */
+export const isNearlyComplete = (state: State<'own'>, version: number): boolean =>
+  fitsInGoodbye(state) || (version >= state.own.gcVersion && fitsIn(state, version, goodbyeBytes(state)))
+
+const fitsIn = (state: State<'own'>, fromVersion: number, maxBytes: number): boolean =>
+  bytesBetween(state, fromVersion, Infinity, maxBytes) <= maxBytes
+
+/** Returns the size of our writes between two versions. Stops counting once the size exceeds `limitBytes`. */
+const bytesBetween = ({ own }: State<'own'>, fromVersion: number, toVersion: number, limitBytes: number): number => {
+  let bytes = 0
+  for (const entry of own.entries.since(fromVersion)) {
+    if (entry.version > toVersion || bytes > limitBytes) break
+    bytes += entry.bytes
+  }
+  return bytes
+}
+
+/** Returns the highest version that a target has acknowledged, or whose writes we've sent to it. */
+export const sentVersionOf = (state: PushState, peer: Replica): number =>
+  Math.max(peer.sent.ackedVersion, pushedTo(state, peer).sentVersion)
+
+/** The messages that we send to a target even if they exceed its send window, since we won't be around to answer pulls. */
+export interface LastPushes {
+  /** The writes that the target is likely to lack. They go ahead of the goodbye. */
+  readonly unsent: readonly Push[]
+  /** Writes that are usually duplicates. They follow the goodbye, so that they don't delay it on a slow link. */
+  readonly resent: readonly Push[]
+  /** Whether the target will have all our writes if everything that we've sent arrives. */
+  readonly isComplete: boolean
+}
+
+/** Packs a target's last pushes. Together with the writes that may still be in flight, they fit in its send queue. */
+export const lastPushesFor = (state: PushState, peer: Replica): LastPushes => {
+  const { own, batching } = state
+  const { ackedVersion } = peer.sent
+  const sentVersion = sentVersionOf(state, peer)
+  // An earlier push may have been lost with its connection, so repeat the unacknowledged writes if that's cheap.
+  const fromVersion = fitsIn(state, ackedVersion, rumorBytes(state)) ? ackedVersion : sentVersion
+  const inFlightBytes = Math.min(maxWindowBytes, bytesBetween(state, ackedVersion, sentVersion, maxWindowBytes))
+  const room = { messages: maxLastPushes, bytes: sendQueueBytes - inFlightBytes }
+  const unsent = packMissing(state, fromVersion, room)
+  // If the target's send window was used up, a batch only announced our writes, and once we leave a small cluster, there
+  // may be nobody to pull them from.
+  const mayLackBatches = ackedVersion < Math.min(fromVersion, batching.returned?.version ?? 0)
+  const rest = {
+    messages: room.messages - unsent.length,
+    bytes: unsent.reduce((free, { bytes }) => free - bytes, room.bytes),
+  }
+  const resent = mayLackBatches && reachesAllPeers(state) ? packMissing(state, ackedVersion, rest) : []
+  const isContinued = fromVersion >= own.gcVersion || unsent[0]?.message.deltas[0]?.fromVersion === 0
+  return { unsent, resent, isComplete: isContinued && isNearlyComplete(state, unsent.at(-1)?.toVersion ?? fromVersion) }
+}
+
+interface Room {
+  readonly messages: number
+  readonly bytes: number
+}
+
+/**
+ * Packs the writes after `fromVersion`. A target that missed garbage-collected tombstones ignores further writes until
+ * it resyncs from version 0, so it gets the whole map instead. We only do that if there's room for all of it, because
+ * the target couldn't pull the rest to finish its resync.
+ */
+const packMissing = (state: PushState, fromVersion: number, room: Room): Push[] => {
+  const { gcVersion, maxVersion } = state.own
+  const fromStart = fromVersion < gcVersion ? packSeries(state, 0, room) : []
+  return fromStart.at(-1)?.toVersion === maxVersion ? fromStart : packSeries(state, fromVersion, room)
+}
+
+const packSeries = (state: PushState, fromVersion: number, room: Room): Push[] => {
+  const series: Push[] = []
+  let version = fromVersion
+  let freeBytes = room.bytes
+  while (series.length < room.messages && version < state.own.maxVersion) {
+    const push = pack(state, version)
+    if (push === undefined || push.bytes > freeBytes) break
+    series.push(push)
+    version = push.toVersion
+    freeBytes -= push.bytes
+  }
+  return series
+}
+
+/** Reports the writes that no peer has acknowledged. Says nothing if every peer has exited, since nobody will miss them. */
+export const reportUnconfirmed = ({ own, peers, journal }: State<'own' | 'peers'>): void => {
+  const readers = [...peers.live, ...peers.failed].filter(({ liveness }) => !liveness.isPortClosed)
+  if (readers.length === 0) return
+  const ackedVersion = Math.max(...readers.map(({ sent }) => sent.ackedVersion))
+  const count = Array.from(own.entries.since(ackedVersion, (key) => !isMemberKey(key))).length
+  if (count === 0) return
+  const message =
+    `this node is leaving, but no peer has confirmed ${count} of its writes, so they may be lost; ` +
+    'check that its peers are reachable and have room for its values, or give leave() a longer "timeoutMs"'
+  journal.report({ kind: 'unconfirmed-writes', message, count })
+}
