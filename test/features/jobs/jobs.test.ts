@@ -263,11 +263,16 @@ test.each([
   [false, 'ready'],
 ])('with delaysReady: %p, a node that is still loading the job records is %s', (delaysReady, status) => {
   const cluster = new SimulatedCluster()
-  const gossip = cluster.prepare('a', { seeds: ['a'] })
+  createJobs(cluster.start('holder'))
+  cluster.advanceBy(1000)
+  const gossip = cluster.prepare('a')
   createJobs(gossip, { delaysReady })
   cluster.run('a')
+  cluster.runUntil(() => gossip.status !== 'joining', 1000, 1)
+  cluster.pause('holder')
   cluster.advanceBy(2000)
   expect(gossip.status).toBe(status)
+  cluster.resume('holder')
   cluster.advanceBy(2000)
   expect(gossip.status).toBe('ready')
 })

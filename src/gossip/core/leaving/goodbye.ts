@@ -21,6 +21,9 @@ import {
  */
 const newRouteGoodbyes = 3
 
+/** A map of up to this many bytes goes into the goodbye whole. Repeating it costs little, and relies on no acknowledgment. */
+const maxRepeatedBytes = 4096
+
 /** Marks this node as left, and returns its final messages. Reports any writes that are unlikely to reach a peer. */
 export const sayGoodbye = (state: PushState, flush: FlushProgress, alsoTo: readonly Sender[]): Outgoing[] => {
   const { own, peers, writes, now, random, settings } = state
@@ -81,9 +84,11 @@ const goodbyeMessage = (state: PushState, ackedVersion: number): RumorMessage =>
  * carries as many of the newest writes as fit, apart from those that every recipient has acknowledged.
  */
 const goodbyeFromVersion = (state: PushState, ackedVersion: number): number => {
-  if (fitsInGoodbye(state)) return 0
+  const { entries, gcVersion } = state.own
+  const needsResync = ackedVersion < gcVersion
+  if (fitsInGoodbye(state) && (needsResync || entries.bytes <= maxRepeatedBytes)) return 0
   let freeBytes = goodbyeBytes(state)
-  for (const { version, bytes } of [...state.own.entries.since(ackedVersion)].reverse()) {
+  for (const { version, bytes } of [...entries.since(ackedVersion)].reverse()) {
     freeBytes -= bytes
     if (freeBytes < 0) return version
   }

@@ -5,8 +5,11 @@ import type { State } from '../state/node-state.js'
 import type { Replica } from '../state/peers/replica.js'
 import { maxWindowBytes } from '../state/tuning.js'
 
-/** The goodbye carries up to this many bytes of writes. Any more would keep it from crossing a slow link before we exit. */
-const maxGoodbyeBytes = 4096
+/**
+ * The goodbye carries up to this many bytes of unacknowledged writes, as many as we'd push to a new target. For any
+ * more, we wait for an acknowledgment, because they might not cross a slow link before we exit.
+ */
+const maxGoodbyeBytes = 16_384
 
 /** The maximum number of messages that we send along with the goodbye to a target that hasn't acknowledged our writes. */
 const maxLastPushes = 8
@@ -30,7 +33,7 @@ export const lastTargets = (state: State<'own' | 'peers'>): Replica[] =>
 export const goodbyeBytes = (state: State<'own'>): number =>
   Math.min(maxGoodbyeBytes, rumorBytes(state) - state.sizes.deltaHeader(state.own))
 
-/** Whether our whole map fits in the goodbye, which then completes any peer's copy. */
+/** Whether our whole map fits in the goodbye, which can then complete any peer's copy. */
 export const fitsInGoodbye = (state: State<'own'>): boolean => state.own.entries.bytes <= goodbyeBytes(state)
 
 /** Whether the goodbye alone can complete a copy of our map at this version. */

@@ -21,7 +21,8 @@ export const publishing = ({ nodes = 6, writers = nodes, keys = 5, ttlMs, tuning
   const cluster = new SimulatedCluster({ options: { tuning } })
   const names = hosts(nodes)
   for (const name of names) cluster.start(name, { seeds: ['n0'], options: { name } })
-  cluster.runUntilSettled()
+  // Each node writes when it becomes ready, which would count toward the load.
+  cluster.advanceBy(5000)
 
   const load = new Subscription()
   for (const name of names.slice(0, writers)) {

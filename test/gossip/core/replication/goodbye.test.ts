@@ -61,7 +61,7 @@ describe('leaveCluster', () => {
         state,
         time.scheduler,
       ).pipe(inWords)
-      time.expectObservable(sent$).toBe(sent, { 1: 'a: me alive 65', 2: 'a: me alive 35', g: 'a: me left 4' })
+      time.expectObservable(sent$).toBe(sent, { 1: 'a: me alive 65', 2: 'a: me alive 35', g: 'a: me left 16' })
     }))
 
   it("passes on other peers' goodbyes from the last round", () =>

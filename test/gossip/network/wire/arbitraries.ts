@@ -132,9 +132,10 @@ export const delta: fc.Arbitrary<Delta> = fc
     gc: fc.double({ min: 0, max: 1, noNaN: true }),
     beyond: fc.nat(1000),
     unsent: fc.nat(1000),
+    lacking: fc.nat(2),
     parts: fc.uniqueArray(fc.tuple(anyText(90), smallStep, content), { maxLength: 6, selector: ([key]) => key }),
   })
-  .map(({ status, gc, beyond, unsent, parts, ...rest }) => {
+  .map(({ status, gc, beyond, unsent, lacking, parts, ...rest }) => {
     const versions = rising(
       rest.fromVersion,
       parts.map(([, step]) => step),
@@ -144,7 +145,9 @@ export const delta: fc.Arbitrary<Delta> = fc
     const entries = parts.map(([key, , content], i) => {
       return { key, version: versions[i]!, ...content, bytes: jsonSizes.entry(key, content.value) }
     })
-    return { ...rest, ...status, gcVersion: Math.floor(gc * senderMaxVersion), toVersion, senderMaxVersion, entries }
+    const gcVersion = Math.floor(gc * senderMaxVersion)
+    const partial = lacking > 0 && { wholeAtVersion: senderMaxVersion + lacking }
+    return { ...rest, ...status, ...partial, gcVersion, toVersion, senderMaxVersion, entries }
   })
 
 export const suspicion: fc.Arbitrary<SuspicionReport> = fc.record({
