@@ -124,21 +124,21 @@ test('a node bootstraps immediately even if another cluster is running in its po
   expect([a.status, kinds]).toEqual(['ready', ['refused-by-peer']])
 })
 
-test.each([
-  [undefined, 1],
-  [{ aloneAfterMs: 10_000 }, 3],
-])('when the only seed restarts with bootstrap set to %j, it becomes ready with %i member(s)', (bootstrap, members) => {
-  const cluster = new SimulatedCluster({ options: { seeds: 'a:7000', bootstrap } })
-  cluster.startMany(['a', 'b', 'c'])
-  cluster.advanceBy(20_000)
-  cluster.crash('a')
-  cluster.advanceBy(5000)
-  const a = cluster.restart('a')
-  const atJoin: number[] = []
-  a.status$.subscribe((status) => status === 'ready' && atJoin.push(a.members.size))
-  cluster.advanceBy(15_000)
-  expect([atJoin, a.members.size]).toEqual([[members], 3])
-})
+test.each([undefined, { aloneAfterMs: 10_000 }])(
+  'when the only seed restarts with bootstrap set to %j, it becomes ready with all members',
+  (bootstrap) => {
+    const cluster = new SimulatedCluster({ options: { seeds: 'a:7000', bootstrap } })
+    cluster.startMany(['a', 'b', 'c'])
+    cluster.advanceBy(20_000)
+    cluster.crash('a')
+    cluster.advanceBy(5000)
+    const a = cluster.restart('a')
+    const atJoin: number[] = []
+    a.status$.subscribe((status) => status === 'ready' && atJoin.push(a.members.size))
+    cluster.advanceBy(15_000)
+    expect([atJoin, a.members.size]).toEqual([[3], 3])
+  },
+)
 
 test('nodes that start together and list each other as seeds bootstrap a single cluster after 3 s', () => {
   const cluster = new SimulatedCluster()
