@@ -13,6 +13,7 @@ import {
   lastPushesFor,
   lastTargets,
   reportUnconfirmed,
+  resentPushes,
 } from './last-writes.js'
 
 /**
@@ -36,7 +37,7 @@ export const sayGoodbye = (state: PushState, flush: FlushProgress, alsoTo: reado
   const targets = fitsInGoodbye(state) ? [] : [...lastTargets(state), ...failed]
   const pushes = targets
     .filter((peer) => !needsOnlyGoodbye(peer) || !recipients.includes(peer))
-    .map((peer) => ({ peer, ...lastPushesFor(state, peer) }))
+    .map((peer) => lastPushesFor(state, peer))
   const isDelivered =
     peers.live.filter(needsOnlyGoodbye).length > 0 ||
     pushes.some(
@@ -55,7 +56,7 @@ export const sayGoodbye = (state: PushState, flush: FlushProgress, alsoTo: reado
     ...pushes.flatMap(({ peer, unsent }) => unsent.map((push) => sendTo(peer, push.message))),
     ...addresses.map((to): Outgoing => ({ kind: 'send', to, message })),
     ...redialled.slice(0, newRouteGoodbyes).map((to): Outgoing => ({ kind: 'send', to, message, route: 'new' })),
-    ...pushes.flatMap(({ peer, resent }) => resent.map((push) => sendTo(peer, push.message))),
+    ...pushes.flatMap((last) => resentPushes(state, last).map((push) => sendTo(last.peer, push.message))),
   ]
 }
 

@@ -59,34 +59,44 @@ export const sentVersionOf = (state: PushState, peer: Replica): number =>
 
 /** The messages that we send to a target even if they exceed its send window, since we won't be around to answer pulls. */
 export interface LastPushes {
+  readonly peer: Replica
+  /** The version that we assume the target has. */
+  readonly fromVersion: number
   /** The writes that the target is likely to lack. They go ahead of the goodbye. */
   readonly unsent: readonly Push[]
-  /** Writes that are usually duplicates. They follow the goodbye, so that they don't delay it on a slow link. */
-  readonly resent: readonly Push[]
   /** Whether the target will have all our writes if everything that we've sent arrives. */
   readonly isComplete: boolean
+  /** What's left for `resentPushes`. */
+  readonly room: Room
 }
 
 /** Packs a target's last pushes. Together with the writes that may still be in flight, they fit in its send queue. */
 export const lastPushesFor = (state: PushState, peer: Replica): LastPushes => {
-  const { own, batching } = state
   const { ackedVersion } = peer.sent
   const sentVersion = sentVersionOf(state, peer)
   // An earlier push may have been lost with its connection, so repeat the unacknowledged writes if that's cheap.
   const fromVersion = fitsIn(state, ackedVersion, rumorBytes(state)) ? ackedVersion : sentVersion
   const inFlightBytes = Math.min(maxWindowBytes, bytesBetween(state, ackedVersion, sentVersion, maxWindowBytes))
-  const room = { messages: maxLastPushes, bytes: sendQueueBytes - inFlightBytes }
-  const unsent = packMissing(state, fromVersion, room)
-  // If the target's send window was used up, a batch only announced our writes, and once we leave a small cluster, there
-  // may be nobody to pull them from.
-  const mayLackBatches = ackedVersion < Math.min(fromVersion, batching.returned?.version ?? 0)
-  const rest = {
-    messages: room.messages - unsent.length,
-    bytes: unsent.reduce((free, { bytes }) => free - bytes, room.bytes),
+  const freeBytes = sendQueueBytes - inFlightBytes
+  const unsent = packMissing(state, fromVersion, { messages: maxLastPushes, bytes: freeBytes })
+  const isContinued = fromVersion >= state.own.gcVersion || unsent[0]?.message.deltas[0]?.fromVersion === 0
+  const isComplete = isContinued && isNearlyComplete(state, unsent.at(-1)?.toVersion ?? fromVersion)
+  const room = {
+    messages: maxLastPushes - unsent.length,
+    bytes: unsent.reduce((free, { bytes }) => free - bytes, freeBytes),
   }
-  const resent = mayLackBatches && reachesAllPeers(state) ? packMissing(state, ackedVersion, rest) : []
-  const isContinued = fromVersion >= own.gcVersion || unsent[0]?.message.deltas[0]?.fromVersion === 0
-  return { unsent, resent, isComplete: isContinued && isNearlyComplete(state, unsent.at(-1)?.toVersion ?? fromVersion) }
+  return { peer, fromVersion, unsent, isComplete, room }
+}
+
+/**
+ * Resends batched writes that a target hasn't acknowledged. If its send window was used up, the batch only announced
+ * them, and once we leave a small cluster, there may be nobody to pull them from. They're usually duplicates, so they
+ * follow the goodbye. Pack them after `own.leave`: a paused reader only accepts queued leases from a writer that has left.
+ */
+export const resentPushes = (state: PushState, { peer, fromVersion, room }: LastPushes): Push[] => {
+  const { ackedVersion } = peer.sent
+  const mayLackBatches = ackedVersion < Math.min(fromVersion, state.batching.returned?.version ?? 0)
+  return mayLackBatches && reachesAllPeers(state) ? packMissing(state, ackedVersion, room) : []
 }
 
 interface Room {
