@@ -20,6 +20,13 @@ describe('in a cluster with one fixed seed', () => {
     cluster.until(() => joiner.gossip.status === 'ready', 5000)
   })
 
+  test("the seed doesn't report `not-ready` just because its rounds are long", () => {
+    const cluster = new RecordedCluster({ roundIntervalMs: 10_000, heartbeatIntervalMs: 10_000 })
+    const seed = cluster.add('seed', { seeds })
+    expect(cluster.until(() => seed.gossip.status === 'ready', 60_000)).toBe(30_000)
+    expect(seed.reported('not-ready')).toEqual([])
+  })
+
   test('peers see a node as starting until it knows the members, even if its startup work ends earlier', () => {
     const cluster = new RecordedCluster()
     const seed = cluster.add('seed', { seeds })

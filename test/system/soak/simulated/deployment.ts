@@ -150,7 +150,9 @@ export class Deployment {
   #run(member: Member, onReady: () => void): void {
     const { name, gossip, messages } = member
     this.events.expect(['peer joined', name], this.podNames, { withinMs: startMs })
-    this.events.expect(['ready', name], [wholeCluster], { withinMs: startMs })
+    // The first process is the only seed, so it waits three rounds for running members.
+    const membersMs = this.counts.processes === 1 ? 3 * roundMs : 0
+    this.events.expect(['ready', name], [wholeCluster], { withinMs: startMs + membersMs })
     this.cluster.run(this.#hosts.get(gossip)!)
     void Promise.all([gossip.ready(), messages.ready()]).then(() => {
       this.events.saw(wholeCluster, ['ready', name])
