@@ -9,7 +9,7 @@ const writeKilobytes = (gossip: Pick<Gossip, 'set'>, count: number): void => {
 
 const twoNodes = (readerOptions: Partial<GossipOptions> = {}) => {
   const cluster = new RecordedCluster()
-  const reader = cluster.add('reader', { options: readerOptions as object })
+  const reader = cluster.add('reader', { options: readerOptions })
   const writer = cluster.add('writer')
   cluster.advanceBy(2000)
   const leave = (timeoutMs?: number): number => {
@@ -88,7 +88,7 @@ describe('a leaving node', () => {
     const { cluster, writer, leave } = twoNodes()
     cluster.network.setLinks({ bytesPerSecond: 20_000 })
     writeKilobytes(writer.gossip, 200)
-    ;(writer.gossip as unknown as Lifecycle).limitLastWrites(share)
+    ;(writer.gossip as unknown as Pick<Lifecycle, 'limitLastWrites'>).limitLastWrites(share)
     expect(leave(4000)).toBe(expectedMs)
     expect(writer.diagnostics.map(({ kind }) => kind).filter((kind) => kind !== 'write-pressure')).toEqual([
       'unconfirmed-writes',

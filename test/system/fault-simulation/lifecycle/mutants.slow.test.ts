@@ -30,6 +30,15 @@ const mutants: readonly (Mutant & { readonly kind: HistoryKind; readonly rule: s
     rule: "a ready node has every running member's keys",
   },
   {
+    name: 'partial-copy-passes-for-whole',
+    file: 'state/maps/copy.ts',
+    text: 'delta.wholeAtVersion ?? 0',
+    replacement: '0',
+    also: { file: 'replication/answers.ts', text: '!joining.awaits(peers, delta.peer.name)', replacement: 'true' },
+    kind: 'starts',
+    rule: "a ready node has every running member's keys",
+  },
+  {
     name: 'joiner-introduces-itself-as-ready',
     file: 'joining/joining.ts',
     text: 'mayIntroduceUs && !isFromMember',
