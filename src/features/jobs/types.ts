@@ -141,7 +141,8 @@ export interface JobsOptions {
    */
   readonly store?: Store | undefined
   /**
-   * The path of a file where this node saves run records, so they survive a full cluster restart.
+   * The path of a file where this node saves run records, so they survive a full cluster restart. Use a separate file
+   * for each process. If another process is using it, the jobs close with a `ConfigError`.
    *
    * @defaultValue Records are only kept in memory.
    */

@@ -17,6 +17,10 @@ export interface DurableStorage {
   readonly problem: string
   /** Emits the reason if the replica must close because the storage is in use. `load$` then never completes. */
   readonly refused$?: Observable<ConfigError>
+  /** Whether it holds the whole map as of some time, rather than part of a first copy. Only a file knows this. */
+  readonly hasFullCopy?: boolean
+  /** Records that the replica has finished its first copy. */
+  noteFullCopy?(): void
   /** Loads stored entries. Completes when the replica can start comparing with its peers. */
   load$(): Observable<unknown>
   /** Emits once all our writes so far are durable. May error if a save fails. */

@@ -34,7 +34,10 @@ import { type Line, readLines } from './json-lines.js'
  */
 const durably = { flag: 'as', mode: 0o600, flush: process.platform === 'win32' && !('permission' in process) }
 
-const headerCodec = t.type({ format: t.literal(fileFormat.version), map: t.string, purgedUntilMs: t.number })
+const headerCodec = t.intersection([
+  t.type({ format: t.literal(fileFormat.version), map: t.string, purgedUntilMs: t.number }),
+  t.partial({ isPartial: t.boolean }),
+])
 
 /**
  * Persists a table as an append-only log of JSON lines: a header, followed by slices of entries and marks. Saves
@@ -43,6 +46,9 @@ const headerCodec = t.type({ format: t.literal(fileFormat.version), map: t.strin
  */
 export class MapFile implements DurableStorage {
   readonly problem = 'the file has not been saved yet'
+  hasFullCopy = false
+  /** Whether the header says that the file was saved during the replica's first copy. */
+  #isMarkedPartial = false
   readonly refused$: Observable<ConfigError>
   readonly #guard: FileGuard
   #isClosed = false
@@ -87,7 +93,16 @@ export class MapFile implements DurableStorage {
   }
 
   get isSaved(): boolean {
-    return this.#unsaved.size === 0 && this.#state === 'saved'
+    return this.#unsaved.size === 0 && this.#state === 'saved' && !this.#hasStaleHeader
+  }
+
+  get #hasStaleHeader(): boolean {
+    return this.hasFullCopy && this.#isMarkedPartial
+  }
+
+  noteFullCopy(): void {
+    this.hasFullCopy = true
+    if (this.#hasStaleHeader) this.#changes.next()
   }
 
   /** Waits for the lock, then loads one slice per event loop turn. Completes at the end of the file. */
@@ -150,6 +165,8 @@ export class MapFile implements DurableStorage {
     if (this.#bytes === 0) {
       if (!headerCodec.is(json)) throw invalid()
       table.purgedUntilMs = Math.max(table.purgedUntilMs, json.purgedUntilMs)
+      this.#isMarkedPartial = json.isPartial === true
+      this.hasFullCopy ||= !this.#isMarkedPartial
     } else {
       const content = contentOf(json, this.#bytes)
       if (content === undefined) throw invalid()
@@ -164,6 +181,7 @@ export class MapFile implements DurableStorage {
 
   #noteDamage(cause: unknown): void {
     const { name, namespace } = this.context
+    this.hasFullCopy = false
     this.#damagedPath = `${this.path}.damaged-${Math.floor(namespace.clock().wallMs)}`
     const message = `the file for shared map "${name}" is damaged (${messageOf(cause)}), so only the entries before the damage were loaded; the next save will back up the file to ${this.#damagedPath}`
     namespace.report({ kind: 'map-file', message })
@@ -227,6 +245,7 @@ export class MapFile implements DurableStorage {
   #canAppendTo(fileBytes: number): boolean {
     const { sums, marks } = this.context.table
     const maxBytes = 2 * Math.max(sums.allBytes + marks.bytes, this.#uncompactedBytes) + sliceBytes
+    if (this.#hasStaleHeader) return false
     return fileBytes > 0 && fileBytes === this.#bytes && !this.#lacksNewline && fileBytes < maxBytes
   }
 
@@ -288,7 +307,9 @@ export class MapFile implements DurableStorage {
   /** Appends the whole table to a file of the given size, starting with the header if the file is empty. */
   async #appendTable(path: string, fileBytes: number): Promise<void> {
     const { name, table } = this.context
-    const header = headerCodec.encode({ format: fileFormat.version, map: name, purgedUntilMs: table.purgedUntilMs })
+    this.#isMarkedPartial = !this.hasFullCopy
+    const partial = this.#isMarkedPartial && { isPartial: true }
+    const header = { format: fileFormat.version, map: name, purgedUntilMs: table.purgedUntilMs, ...partial }
     const firstLine = fileBytes === 0 ? `${JSON.stringify(header)}\n` : ''
     if (firstLine !== '') await writeFile(path, firstLine, durably)
     const position = fileBytes + Buffer.byteLength(firstLine)

@@ -96,7 +96,9 @@ export class OwnWrites {
     const slice = takeSlice(entries.values())
     const firstUnsent = entries[slice.length]
     const lastSent = firstUnsent === undefined ? this.count : acked + keys.indexOf(firstUnsent.key)
-    return this.exchange.push$(replica, slice).pipe(tap(() => this.#ack(replica, lastSent)))
+    return this.exchange
+      .push$(replica, slice, { isLast: firstUnsent === undefined })
+      .pipe(tap(() => this.#ack(replica, lastSent)))
   }
 
   #letFetch$(replica: RemoteReplica): Observable<unknown> {
