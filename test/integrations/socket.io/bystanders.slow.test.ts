@@ -56,10 +56,10 @@ test("a leaving server hands over a session even if other sessions' rooms don't 
   expect(site.diagnostics.map(({ kind }) => kind)).toEqual(['messages-lost'])
 })
 
-test('fetchSockets omits rooms over the 32,000-byte limit, counting bytes rather than characters', async () => {
+test('fetchSockets omits handshake.auth over the 32,000-byte limit, counting bytes rather than characters', async () => {
   const [a, b] = await start()
-  const { socket } = await site.connect(b, ['語'.repeat(11_000)])
-  expect(await site.settle(a.fetchSockets())).toMatchObject([{ rooms: new Set([socket.id]) }])
+  ;(await site.connect(b)).onServer().handshake.auth = { name: '語'.repeat(11_000) }
+  expect((await site.settle(a.fetchSockets())).map(({ handshake }) => handshake.auth)).toEqual([{}])
 })
 
 test.each(excesses)(

@@ -395,7 +395,7 @@ describe.each([false, true])('with untrusted client input (routeByRoom: %s)', (r
     expect([refused.mock.calls.length, bytes < 7000]).toEqual([1, true])
   })
 
-  test("an oversized room name or handshake isn't sent to other servers", async () => {
+  test("emitting, recovering and fetching other sockets don't send an oversized room name or handshake to other servers", async () => {
     const servers = await start({ routeByRoom, recovery: {} })
     const [a, b] = servers
     const long = 'x'.repeat(50_000)
@@ -405,9 +405,9 @@ describe.each([false, true])('with untrusted client input (routeByRoom: %s)', (r
     await site.advance(50)
     const bytes = await bytesDuring(servers, async () => {
       b.to(long).emit('x', 1)
-      const found = await site.settle(b.fetchSockets())
+      const found = await site.settle(b.except(long).fetchSockets())
       client.drop()
-      expect([found.length, client.heard, await site.reconnect(client, b)]).toEqual([2, [1], false])
+      expect([found.length, client.heard, await site.reconnect(client, b)]).toEqual([1, [1], false])
     })
     expect(bytes).toBeLessThan(long.length / 2)
   })
