@@ -62,6 +62,10 @@ describe('if the snapshot was taken after creating the features but before start
       createMessages(gossip)
       return () => gossip.namespace('messages').get('endpoint')
     },
+    'replica ids': (gossip) => {
+      createSharedMap(gossip, 'flags')
+      return () => gossip.namespace('shared-map:flags').get('replica')
+    },
     'rate limit ids': (gossip) => {
       createRateLimitStore(gossip, 'api')
       return () => gossip.namespace('rate-limit').get('rate-limit.api')

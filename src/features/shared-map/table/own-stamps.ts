@@ -50,6 +50,14 @@ export class OwnStamps {
     return mark
   }
 
+  /** Switches to a new ID, without a mark for the old one, which clones of this process may also have written under. */
+  writeAs(writerId: number): void {
+    this.#writerId = writerId
+    this.#writerIds.add(writerId)
+    this.#highest = 0
+    this.#published = 0
+  }
+
   /** The table may have forgotten our mark, or have one from an earlier process that happened to draw the same ID. */
   #mark(): number {
     return Math.max(this.#published, this.table.marks.stampOf(this.#writerId))
@@ -57,10 +65,7 @@ export class OwnStamps {
 
   #changeWriterId(): void {
     this.table.marks.add([[this.#writerId, this.#highest]])
-    this.#writerId = Math.floor(this.node.random() * writerIdLimit)
-    this.#writerIds.add(this.#writerId)
-    this.#highest = 0
-    this.#published = 0
+    this.writeAs(Math.floor(this.node.random() * writerIdLimit))
   }
 
   #nowUs(): number {
