@@ -80,7 +80,7 @@ const isIn = (names: readonly string[], name: string): boolean =>
  * concurrently with itself. If the method returns an Observable, the module subscribes to it, and the call lasts until
  * it completes.
  *
- * Calls begin after the last `onApplicationBootstrap`, once the module's shared maps are ready, with the events since the
+ * Calls begin after the last `onApplicationBootstrap`, once shared maps and presence have loaded, with the events since the
  * node started. On shutdown, new calls stop and running ones are awaited (up to `shutdown.timeoutMs`) before the first
  * `onModuleDestroy`.
  *
