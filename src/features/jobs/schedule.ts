@@ -7,6 +7,17 @@ const minuteMs = 60_000
 const dayMs = 86_400_000
 /** Matches wildcard fields, including open-ended steps like `0/5`. */
 const wildcard = /[*?]|^\d*\/|@hourly/i
+/** Matches three-letter time zones that aren't IANA names. ICU accepts some, with surprises: `BST` is Bangladesh. */
+const abbreviation = /^(?!UTC|UCT|GMT|[CEMW]ET|[EHM]ST|PRC|RO[CK])[a-z]{3}$/i
+
+/** Whether any time field is a wildcard, or a full range such as the hours `0-23/1` in NestJS's `EVERY_HOUR`. */
+const hasWildcardTime = (fields: readonly string[]): boolean => {
+  const lastValues = fields.length > 5 ? [59, 59, 23] : [59, 23]
+  return lastValues.some((last, i) => wildcard.test(fields[i] ?? '') || fields[i]?.split('/')[0] === `0-${last}`)
+}
+
+/** AWS ends its six fields with the year, and has `?` in one of its day fields, which are our hour and month. */
+const isFromAws = (fields: readonly string[]): boolean => fields.length === 6 && [fields[2], fields[4]].includes('?')
 
 /** A parsed expression takes 80 kB, so all schedules share this small cache. */
 const parsed = new BoundedMap<string, Cron>(4)
@@ -40,16 +51,18 @@ export class Schedule {
     private readonly catchUpMs: number,
   ) {
     const fields = expression.trim().split(/\s+/)
-    const timeFields = fields.slice(0, fields.length > 5 ? 3 : 2)
-    this.#hasFixedTimes = timezone !== 'UTC' && !timeFields.some((field) => wildcard.test(field))
+    this.#hasFixedTimes = timezone !== 'UTC' && !hasWildcardTime(fields)
     try {
+      if (abbreviation.test(timezone)) throw new Error('an abbreviation can stand for several time zones')
       // UTC needs no check, and loading the time zone data blocks the event loop.
       if (timezone !== 'UTC') this.#offsetAt(0)
     } catch (cause) {
-      const message = `option "timezone" must be an IANA name like "Europe/Berlin", not ${show(timezone)}`
+      const message = `option "timezone" must be an IANA name like "Europe/London", not ${show(timezone)}`
       throw new ConfigError(message, { cause })
     }
     try {
+      if (isFromAws(fields))
+        throw new Error('six fields start with the seconds; if the last one is the year, remove it')
       if (this.after(0) === Infinity) throw new Error('no day matches it')
     } catch (cause) {
       throw new ConfigError(

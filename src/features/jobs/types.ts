@@ -196,11 +196,12 @@ export interface JobOptions {
 /** Options for `schedule`. */
 export interface ScheduleOptions extends JobOptions {
   /**
-   * The IANA time zone for the cron expression, such as `'Europe/Berlin'`.
+   * The IANA time zone for the cron expression, such as `'Europe/Berlin'`. Abbreviations like `BST` are refused.
    *
    * Across daylight saving changes, a job with fixed times (such as `0 2,14 * * *`) still runs once per scheduled time.
    * If that time is skipped, the job runs when the clocks change. If it occurs twice, the job runs at the first
-   * occurrence. Expressions with a `*` in their time fields simply follow local time.
+   * occurrence. Expressions with a `*` or a full range such as `0-23` in their time fields simply
+   * follow local time.
    *
    * @defaultValue `'UTC'`, so that machines with different settings agree.
    */

@@ -37,11 +37,14 @@ test.each<[string, keyof typeof days, string[]]>([
   expect(timesOf(new Schedule(expression, timezone, 0), from, 20)).toEqual(times)
 })
 
-test.each(['0 * * * *', '@hourly', '0 0/1 * * *'])('%j is due every hour, even across a DST change', (expression) => {
-  const schedule = new Schedule(expression, 'Europe/Berlin', 0)
-  expect(timesOf(schedule, '2027-03-27T23:30Z', 3)).toEqual(['00:00', '01:00', '02:00'])
-  expect(timesOf(schedule, '2027-10-30T23:30Z', 3)).toEqual(['00:00', '01:00', '02:00'])
-})
+test.each(['0 * * * *', '@hourly', '0 0/1 * * *', '0 0-23/1 * * *', '0 0 0-23 * * *'])(
+  '%j is due every hour, even across a DST change',
+  (expression) => {
+    const schedule = new Schedule(expression, 'Europe/Berlin', 0)
+    expect(timesOf(schedule, '2027-03-27T23:30Z', 3)).toEqual(['00:00', '01:00', '02:00'])
+    expect(timesOf(schedule, '2027-10-30T23:30Z', 3)).toEqual(['00:00', '01:00', '02:00'])
+  },
+)
 
 test('a cron step can start from a number (0/5), as in @Cron', () => {
   expect(timesOf(new Schedule('0 0/5 * * * *', 'UTC', 0), '2027-01-01T00:00Z', 0.2)).toEqual(['00:05', '00:10'])
@@ -82,4 +85,26 @@ test("a UTC schedule doesn't load the time zone data", () => {
   } finally {
     formats.mockRestore()
   }
+})
+
+test.each(['BST', 'ast', 'IST', 'PST', 'CEST'])('the abbreviation %s is refused as a time zone', (timezone) => {
+  expect(() => new Schedule('0 9 * * *', timezone, 0)).toThrow('must be an IANA name like "Europe/London"')
+})
+
+test.each([
+  ['UTC', 9],
+  ['gmt', 9],
+  ['CET', 8],
+  ['EST', 14],
+  ['Japan', 0],
+])('the short IANA name %s works', (timezone, hour) => {
+  expect(new Date(new Schedule('0 9 * * *', timezone, 0).after(Date.UTC(2027, 0))).getUTCHours()).toBe(hour)
+})
+
+test.each(['0 3 * * ? *', '0 3 ? * 2 *'])("AWS's expression %j, which ends with the year, is refused", (expression) => {
+  expect(() => new Schedule(expression, 'UTC', 0)).toThrow('if the last one is the year, remove it')
+})
+
+test.each(['0 3 * * ?', '0 0 3 * * ?', '0 0 3 ? * *', '0 0 3 * * ? *'])('%j is due at 3:00', (expression) => {
+  expect(timesOf(new Schedule(expression, 'UTC', 0), '2027-01-01T00:00Z', 24)).toEqual(['03:00'])
 })
