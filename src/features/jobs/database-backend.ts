@@ -171,9 +171,7 @@ export class DatabaseJobBackend implements JobBackend {
   failOnRefusal$(job: Job): Observable<never> {
     return this.#rows.refusals$.pipe(
       filter(({ key }) => key === job.key),
-      switchMap(({ reason }) =>
-        throwError(() => new JobError(`the database rejected the row for job "${job.name}": ${reason}`)),
-      ),
+      switchMap(({ message }) => throwError(() => new JobError(message))),
     )
   }
 

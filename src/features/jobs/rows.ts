@@ -3,6 +3,7 @@ import * as t from 'io-ts'
 import { defer, map, type Observable, Subject, tap } from 'rxjs'
 import type { Namespace } from '../../gossip/index.js'
 import { versionOf } from '../../gossip/for-features.js'
+import { parseJson } from '../../lib/pure/json.js'
 import { RetryableError, type StoreClient, valueOf } from '../storage/for-features.js'
 import { isRunning, jobsFormat, nameOf, recordsName, runRecord, type RunRecord } from './record.js'
 
@@ -30,8 +31,8 @@ const metaCodec = t.partial({ expiresAt: t.number, renewal: t.number })
 
 /** Loads and saves job rows. Each stream emits once or fails with a `RetryableError`. */
 export class JobRows {
-  readonly #refusals = new Subject<{ readonly key: string; readonly reason: string }>()
-  /** Emits when the database rejects a row's contents, just before the save fails. */
+  readonly #refusals = new Subject<{ readonly key: string; readonly message: string }>()
+  /** Emits when we can't read a row or the database rejects its contents, just before the call fails. */
   readonly refusals$ = this.#refusals.asObservable()
 
   constructor(
@@ -60,7 +61,11 @@ export class JobRows {
       const write = { id: key, expectedVersion, version, state: JSON.stringify(record), meta }
       return this.client.save$(recordsName, [write]).pipe(
         tap((reply) => {
-          if (reply.kind === 'store-failed' && reply.isPermanent) this.#refusals.next({ key, reason: reply.reason })
+          if (reply.kind !== 'store-failed' || !reply.isPermanent) return
+          this.#refusals.next({
+            key,
+            message: `the database rejected the row for job "${nameOf(key)}": ${reply.reason}`,
+          })
         }),
         map((reply) => {
           if (!valueOf(reply).has(key)) throw new RetryableError('the row has changed')
@@ -71,15 +76,17 @@ export class JobRows {
   }
 
   #decode(key: string, version: number, stateJson: string, metaJson: string): StoredRecord {
-    const record: unknown = JSON.parse(stateJson)
-    const meta: unknown = JSON.parse(metaJson)
+    const record = parseJson(stateJson)
+    const meta = parseJson(metaJson)
     if (runRecord.is(record) && metaCodec.is(meta)) {
       const { expiresAt = Infinity, renewal = version } = meta
       return { record, expiresAt, renewal: isRunning(record) ? renewal : undefined }
     }
-    const subject = `the row for job "${nameOf(key)}"`
+    const subject = `the store's row for job "${nameOf(key)}" (type "${recordsName}", id "${key}")`
     const consequence = 'this node will keep the row but not run the job'
-    this.namespace.report(jobsFormat.diagnose({ subject, version: versionOf(record), consequence, key: nameOf(key) }))
+    const diagnostic = jobsFormat.diagnose({ subject, version: versionOf(record), consequence, key: nameOf(key) })
+    this.namespace.report(diagnostic)
+    this.#refusals.next({ key, message: diagnostic.message })
     throw new RetryableError('the row is unreadable')
   }
 }

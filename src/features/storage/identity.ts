@@ -25,6 +25,7 @@ import {
   throwError,
   throwIfEmpty,
 } from 'rxjs'
+import { parseJson } from '../../lib/pure/json.js'
 import { perform } from '../../lib/pure/operators.js'
 import type { Gossip, Namespace } from '../../gossip/index.js'
 import { ConfigError } from '../../lib/errors.js'
@@ -184,9 +185,9 @@ const refusalOrFailure$ = (error: unknown): Observable<IdentityVerdict> => {
 }
 
 const decodeIdentity = (state: string): Identity => {
-  const json: unknown = JSON.parse(state)
+  const json = parseJson(state)
   if (identityCodec.is(json)) return json
-  const subject = "the store's identity"
+  const subject = `the store's identity row (type "${identityType}", id "${rowId}")`
   const consequence = 'this node cannot use the store'
   throw new ConfigError(identityFormat.explain({ subject, version: versionOf(json), consequence }))
 }

@@ -460,6 +460,21 @@ test('a row written by a newer release is left untouched and reported as unknown
   expect([fleet.calls, stored(), kindsOf(fleet.diagnostics)]).toEqual([[], { format: 2 }, ['unknown-format']])
 })
 
+test.each([
+  [{ state: '{"format":2}' }, 'uses version 2'],
+  [{ state: '{"format":1,' }, 'is damaged'],
+  [{ meta: '' }, 'does not match'],
+])('once() rejects if its row has %j', async (change, problem) => {
+  const { fleet, cluster, database } = withDatabase()
+  await cluster.settle(fleet.start('a', alone).jobs.once('migrate', nothing))
+  database.edit(recordsName, 'once:migrate', change)
+  const { jobs, work } = fleet.start('b', alone)
+  const error = await cluster.settle(jobs.once('migrate', work()).catch((cause: unknown) => cause))
+  expect(error).toBeInstanceOf(JobError)
+  expect(String(error)).toMatch(new RegExp(`the store's row .* id "once:migrate".* ${problem}`))
+  expect(fleet.calls).toEqual([])
+})
+
 describe('a store is rejected', () => {
   test('when combined with the file option', () => {
     const gossip = new SimulatedCluster().prepare('a')

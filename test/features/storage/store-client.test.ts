@@ -177,3 +177,9 @@ test('a store outage is reported once a minute until it ends', async () => {
   database.fateOf = () => undefined
   expect(reportsAfter(70)).toBe(2)
 })
+
+test('a store with a damaged identity row is rejected with an error that names the row', async () => {
+  await verdictOf(clientOf('production'))
+  database.edit(identityType, 'identity', { state: '{"format":1,' })
+  expect(await verdictOf(clientOf('production'))).toMatch(/identity row .* id "identity".* is damaged/)
+})

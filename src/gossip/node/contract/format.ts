@@ -38,7 +38,7 @@ export class Format {
     const problem =
       version === this.version
         ? `claims to be version ${this.version} of the "${this.name}" format, but does not match this release's definition of that version`
-        : `uses ${version === undefined ? 'an unspecified version' : `version ${show(version)}`} of the "${this.name}" format, but this release reads only version ${this.version}`
+        : `${version === undefined ? 'is damaged or uses an unspecified version' : `uses version ${show(version)}`} of the "${this.name}" format, but this release reads only version ${this.version}`
     return `${subject} ${problem}, so ${consequence}; run a release that can read it`
   }
 
