@@ -162,7 +162,7 @@ describe.each(drivers)('postgresStore with the %s driver', (driver) => {
     test.each([
       { error: 'check_violation', isPermanent: true },
       { error: 'invalid_text_representation', isPermanent: true },
-      { error: 'program_limit_exceeded', isPermanent: true },
+      { error: 'program_limit_exceeded', isPermanent: false }, // the code of a transaction ID wraparound
       { error: 'raise_exception', isPermanent: true },
       { error: 'disk_full', isPermanent: false },
     ])(
@@ -175,6 +175,12 @@ describe.each(drivers)('postgresStore with the %s driver', (driver) => {
         expect(await store.load('any', ['a', 'c'])).toMatchObject([{ id: 'a', version: 1 }])
       },
     )
+
+    test('treats a serialization failure as a lost race', async () => {
+      await beforeEachInsert('RAISE serialization_failure')
+      expect(await store.save('any', [write('a', 1), write('c')])).toEqual([])
+      expect(await store.load('any', ['a', 'c'])).toMatchObject([{ id: 'a', version: 1 }])
+    })
 
     test('treats a connection lost during a save as retryable', async () => {
       await beforeEachInsert('PERFORM pg_terminate_backend(pg_backend_pid()), pg_sleep(10)')
