@@ -8,7 +8,9 @@ const usableToken = /^[!-~]{16,}$/
 const advice = 'at least 16 letters, digits and symbols, for example from: openssl rand -hex 16'
 
 /** Throws a `ConfigError` if the options would allow access from other machines without a strong token. */
-export const checkAccess = (host: string, token: string | undefined): void => {
+export const checkAccess = (host: string, token: unknown): void => {
+  if (token !== undefined && typeof token !== 'string')
+    throw new ConfigError(`the inspector's "token" must be a string; quote it if it comes from YAML or JSON`)
   if (token === undefined && !isLoopback(host)) {
     throw new ConfigError(
       `the inspector needs a "token" to listen on ${host}, which other machines can reach; use ${advice}`,
@@ -65,7 +67,7 @@ export const authorize = (
  */
 export const accessOf = ({ headers }: IncomingMessage, token: string | undefined): Access => {
   if (token === undefined) return isLoopbackHeader(headers.host) ? 'read' : 'none'
-  const [scheme = '', credentials = ''] = headers.authorization?.split(' ') ?? []
+  const [scheme = '', credentials = ''] = headers.authorization?.split(/ +/) ?? []
   if (scheme.toLowerCase() === 'bearer' && isEqual(credentials, token)) return 'write'
   return scheme.toLowerCase() === 'basic' && isEqual(passwordOf(credentials), token) ? 'read' : 'none'
 }
