@@ -1,6 +1,7 @@
 import type { Command } from 'commander'
 import { filter, firstValueFrom, merge, type Observable, of, startWith, switchMap, takeUntil, tap, timer } from 'rxjs'
 import type { Diagnostic } from '../../gossip/index.js'
+import { splitSeeds } from '../../gossip/node/options/addresses.js'
 import { collect, type CliEnvironment, readSecret, UsageError, whenAborted } from './command.js'
 import { Observer } from './observer.js'
 
@@ -28,7 +29,7 @@ export const nodeOptions = ({ cluster, seed = [], key }: ClusterFlags) => {
   const secret = readSecret('--key', key, 'GOSSIP_KEY')
   return {
     cluster,
-    seeds: seed.flatMap((seeds) => seeds.split(',')),
+    seeds: seed.flatMap(splitSeeds),
     encryptionKeys: secret === undefined ? undefined : secret.trim().split(/\s+/),
   }
 }

@@ -1,4 +1,4 @@
-import { parseAssignment } from '../../../src/tools/cli/command.js'
+import { parseAssignment, parseTypedAssignment } from '../../../src/tools/cli/command.js'
 
 test.each(['1234567890123456789', '-9007199254740993', '12e45', '12e4567', '[1e999]'])(
   'parseAssignment keeps %s as a string',
@@ -13,3 +13,23 @@ test.each(['9007199254740991', '-0.5', '1e3', '{"bytes":1e20}', '{"":1e20}', '[1
     expect(parseAssignment(`id=${text}`).value).toEqual(JSON.parse(text))
   },
 )
+
+test.each([
+  ['beta = false', false],
+  ['\uFEFFbeta=on\r', 'on'],
+  [' beta =\ta = b', 'a = b'],
+  ['beta=" on "', ' on '],
+  ['beta=0.50', 0.5],
+])('parseAssignment reads %j like its clean form', (text, value) => {
+  expect(parseAssignment(text)).toEqual({ key: 'beta', value })
+})
+
+test.each(['beta', ' =1'])('parseAssignment refuses %j', (text) => {
+  expect(() => parseAssignment(text)).toThrow('expected KEY=VALUE')
+})
+
+test('a typed number that would lose a trailing zero is refused, with both ways to write it', () => {
+  expect(() => parseTypedAssignment('v=1.10')).toThrow(`write v=1.1 for the number, or 'v="1.10"' for the text`)
+  const values = ['v=1.1', 'v="1.10"', 'v=10', 'v=1.10.0', 'v=a=1.10'].map((text) => parseTypedAssignment(text).value)
+  expect(values).toEqual([1.1, '1.10', 10, '1.10.0', 'a=1.10'])
+})

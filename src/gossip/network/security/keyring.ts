@@ -40,14 +40,16 @@ export class ClusterKey {
 
 export const generateKey = (): string => randomBytes(keyBytes).toString('base64')
 
-const base64Key = /^[A-Za-z0-9+/]{43}=$/
+const base64Key = /^[\w+/-]{43}=?$/
+const hexKey = /^[\da-f]{64}$/i
 
 /**
- * Parses a key created by {@link generateKey}, returning `undefined` if it's invalid. Trims whitespace, since key files
+ * Parses a key in base64, base64url or hex, returning `undefined` if it's invalid. Trims whitespace, since key files
  * usually end with a newline.
  */
 export const readKey = (text: string): ClusterKey | undefined => {
   const trimmed = text.trim()
+  if (hexKey.test(trimmed)) return new ClusterKey(Buffer.from(trimmed, 'hex'))
   return base64Key.test(trimmed) ? new ClusterKey(Buffer.from(trimmed, 'base64')) : undefined
 }
 
@@ -68,7 +70,7 @@ export const readKeys = (input: unknown): Either<string, KeyList> => {
   if (!Array.isArray(input)) return left(`must be a list of keys, not ${typeof input}; ${howToMakeOne}`)
   const keys: ListedKey[] = []
   for (const entry of input as readonly unknown[]) {
-    const key = entry === plain ? plain : typeof entry === 'string' && readKey(entry)
+    const key = typeof entry === 'string' && (entry.trim().toLowerCase() === plain ? plain : readKey(entry))
     if (!key) return left(`has an invalid key at index ${keys.length}: ${faultOf(entry)}`)
     keys.push(key)
   }
@@ -80,7 +82,9 @@ export const readKeys = (input: unknown): Either<string, KeyList> => {
 const faultOf = (entry: unknown): string => {
   if (entry === undefined) return 'a key must be a string, not undefined; is the environment variable set?'
   if (typeof entry !== 'string') return `a key must be a string, not ${entry === null ? 'null' : typeof entry}`
-  return `a key must be ${keyBytes} random bytes in base64 (44 characters), not ${entry.trim().length} characters; ${howToMakeOne}`
+  const { length } = entry.trim()
+  const fault = length === 44 ? 'but this is other text of that length' : `not ${length} characters`
+  return `a key must be ${keyBytes} random bytes in base64 (44 characters), ${fault}; ${howToMakeOne}`
 }
 
 /** A node's current keys. All connections share this object, so a rotation takes effect immediately. */

@@ -55,6 +55,8 @@ const parseHost = (host: string): Parsed<string> => {
 
 const parseAdvertise = (text: string | undefined): Parsed<Addresses['advertise']> => {
   if (text === undefined) return E.right(undefined)
+  if (/^[1-9]\d*$/.test(text))
+    return E.left(`option "advertise" must be "host:port" or "host", not just the port ${text}`)
   // Kubernetes doesn't put brackets around an IPv6 address in POD_IP.
   const { host, port } = isIPv6(text)
     ? { host: text, port: 0 }
@@ -110,12 +112,11 @@ const parseSrv = (text: string): SrvName | undefined => {
   return { name, server: formatAddress(address) }
 }
 
+export const splitSeeds = (list: string): string[] => list.match(/[^\s,;]+/g) ?? []
+
 const textsOf = (list: unknown): readonly unknown[] | undefined => {
-  if (typeof list !== 'string') return Array.isArray(list) ? list : undefined
-  return list
-    .split(',')
-    .map((text) => text.trim())
-    .filter((text) => text !== '')
+  if (typeof list === 'string') return splitSeeds(list)
+  return Array.isArray(list) ? list.map((text: unknown) => (typeof text === 'string' ? text.trim() : text)) : undefined
 }
 
 /** Parses a `SeedList` into addresses, or returns an error message. */
@@ -140,7 +141,7 @@ export const validSeeds = (list: unknown): readonly SeedAddress[] => {
 const parseSeed = (text: unknown): Parsed<readonly SeedAddress[]> => {
   if (isSrv(text))
     return E.left(`option "seeds": ${showRedacted(text)} cannot be part of a list; pass the SRV name on its own`)
-  const addresses = typeof text === 'string' ? addressesIn(text) : []
+  const addresses = typeof text === 'string' ? addressesIn(text.replace(/^tcp:\/\/|\/$/gi, '')) : []
   if (addresses[0] !== undefined) return unlessUnset('seeds', text, addresses[0].host, addresses)
   return E.left(
     `option "seeds": ${showRedacted(text)} is not "host:port" (IPv6 in brackets, port 1 to 65535 or a range like 7820-7835)`,

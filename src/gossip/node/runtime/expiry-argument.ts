@@ -28,11 +28,19 @@ export const expiresInMs = (key: string, expiry: Expiry | undefined, wallMs: num
   if (!isTime) throw refusal('is not a valid time')
   if (inMs <= 0 && typeof expiry === 'number' && expiry < minUnixMs)
     throw refusal('looks like a duration or Unix seconds')
+  if (inMs <= 0 && isDateFromSeconds(unixMsOf(expiry))) throw refusal('looks like a Date made from Unix seconds')
+  if (isMicroseconds(unixMsOf(expiry))) throw refusal('looks like Unix microseconds')
   if (isTtl(expiry) && inMs > minUnixMs) throw refusal('looks like a point in time, but ttlMs is a duration')
   if (!isTtl(expiry) && isSimulated(wallMs) && isFromRealClock(unixMsOf(expiry), wallMs))
     throw refusal('comes from the real clock, but this node uses a simulated clock')
   return Math.max(0, inMs)
 }
+
+/** Whether a time is in 1970. We spare `new Date(0)`, which is a common way to say "in the past". */
+const isDateFromSeconds = (atMs: number): boolean => atMs > 0 && atMs < 365 * dayMs
+
+/** Whether a time makes sense as microseconds, from 2001 to 2096. Larger ones, like the last `Date`, mean "never". */
+const isMicroseconds = (atMs: number): boolean => atMs >= 1000 * minUnixMs && atMs < 4000 * minUnixMs
 
 /** Converts a `Date` from any realm, or a number, to Unix milliseconds. Returns `NaN` for anything else. */
 const unixMsOf = (time: unknown): number => {

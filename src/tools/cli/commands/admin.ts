@@ -1,6 +1,13 @@
 import type { Command } from 'commander'
 import type { Json } from '../../../gossip/index.js'
-import { type AddCommand, type CliEnvironment, integerIn, parseAssignment, readSecret, UsageError } from '../command.js'
+import {
+  type AddCommand,
+  type CliEnvironment,
+  integerIn,
+  parseTypedAssignment,
+  readSecret,
+  UsageError,
+} from '../command.js'
 
 /** A node waits up to 10 s for a shared map write to replicate before it responds, so we have to wait longer. */
 const timeoutMs = 15_000
@@ -31,7 +38,7 @@ export const set: AddCommand = (program, environment) =>
     .option('--ttl-ms <ms>', 'expire the value after this many milliseconds', integerIn(1, Number.MAX_SAFE_INTEGER))
     .addHelpText('after', '\nExample:\n  grapevine-rx set beta=false --map flags --admin http://10.0.0.1:7840')
     .action((assignment: string, flags: AdminFlags) => {
-      const { key, value } = parseAssignment(assignment)
+      const { key, value } = parseTypedAssignment(assignment)
       return write(flags, environment, key, value)
     })
 

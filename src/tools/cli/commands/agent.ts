@@ -6,7 +6,15 @@ import { formatAddress } from '../../../lib/pure/address.js'
 import { createGossip, type Gossip } from '../../../gossip/index.js'
 import { printable } from '../../../lib/printable.js'
 import { clusterCommand, type ClusterFlags, nodeOptions } from '../cluster.js'
-import { type AddCommand, collect, integerIn, type Output, parseAssignment, whenAborted } from '../command.js'
+import {
+  type AddCommand,
+  collect,
+  integerIn,
+  type Output,
+  parseAssignment,
+  parseTypedAssignment,
+  whenAborted,
+} from '../command.js'
 import { lineOf, valueText } from '../text.js'
 
 interface AgentFlags extends ClusterFlags {
@@ -38,7 +46,7 @@ export const agent: AddCommand = (program, { stdin, stdout, stderr, signal }) =>
         write: ({ severity, message }) => void stderr.write(`${severity}: ${message}\n`),
       })
       gossip.diagnostics$.subscribe((diagnostic) => printer.print(diagnostic))
-      for (const assignment of flags.set ?? []) publish(gossip, assignment)
+      for (const { key, value } of flags.set?.map(parseTypedAssignment) ?? []) gossip.set(key, value)
       const events = merge(gossip.updates$, gossip.membership$)
         .pipe(takeUntil(whenAborted(signal)))
         .forEach((event) => void stdout.write(`${flags.json ? valueText(event) : lineOf(event)}\n`))
@@ -51,11 +59,6 @@ export const agent: AddCommand = (program, { stdin, stdout, stderr, signal }) =>
       if (gossip.statusDetails.reason !== undefined) throw gossip.statusDetails.reason
     })
 
-const publish = (gossip: Gossip, assignment: string): void => {
-  const { key, value } = parseAssignment(assignment)
-  gossip.set(key, value)
-}
-
 /**
  * Publishes each input line, and leaves the cluster when the input closes. A pipe from the parent process closes when
  * the parent exits, so the agent doesn't outlive it.
@@ -64,8 +67,10 @@ const publishLines = (gossip: Gossip, input: NodeJS.ReadableStream, stderr: Outp
   const lines = createInterface({ input })
   lines.on('close', () => void gossip.leave())
   lines.on('line', (line) => {
+    if (line.trim() === '') return
     try {
-      publish(gossip, line)
+      const { key, value } = parseAssignment(line)
+      gossip.set(key, value)
     } catch (cause) {
       stderr.write(`error: ${printable((cause as Error).message)}\n`)
     }
