@@ -16,6 +16,7 @@ import {
   MessagePattern,
   Payload,
   RpcException,
+  type Server,
   Transport,
 } from '@nestjs/microservices'
 import { AsyncLocalStorage } from 'node:async_hooks'
@@ -366,3 +367,32 @@ export const clientAsCustomClass = () =>
   Promise.resolve({ customClass: GossipClient as never })
     .then((options) => ClientProxyFactory.create(options))
     .then(() => 'created', String)
+
+/**
+ * Returns the outcomes of two calls, the first of which makes the processing start hook reject. Both have metadata
+ * with an `undefined` value.
+ */
+export const rejectingHook = async () => {
+  @Controller()
+  class Prices {
+    @MessagePattern('price')
+    price(): number {
+      return 42
+    }
+  }
+
+  const imports = [GossipTestingModule.forRoot(new SimulatedCluster())]
+  const module = moduleOf({ imports, controllers: [Prices], providers: [GossipClient] })
+  const app = await NestFactory.createMicroservice(module, { ...gossipTransport(), ...quiet })
+  let calls = 0
+  const { serverInstance } = app as unknown as { serverInstance: Server }
+  serverInstance.setOnProcessingStartHook((_, __, done) =>
+    ++calls === 1 ? Promise.reject(new Error('no tenant')) : done(),
+  )
+  await app.listen()
+  const client = app.get(GossipClient)
+  client.setOnDispatchHook((packet) => void (packet.metadata = { user: undefined as never }))
+  const outcomes = [await outcomeOf(client.send('price', 1)), await outcomeOf(client.send('price', 1))]
+  await app.close()
+  return outcomes
+}
