@@ -11,8 +11,8 @@ interface PeerDependency {
   readonly entryPoint: string
   readonly version: string
   /**
-   * An export that older versions lack. We check for it instead of reading the version number, because a bundle has no
-   * `package.json`.
+   * An export, or the path to a member of one, that older versions lack. We check for it instead of reading the version
+   * number, because a bundle has no `package.json`.
    */
   readonly marker?: string
   readonly install: string
@@ -40,8 +40,13 @@ const peerDependencies = {
     marker: 'metrics',
     install: '@opentelemetry/api@latest',
   },
-  graphql: { entryPoint: 'graphql', version: '16.3 or later', marker: 'OperationTypeNode', install: 'graphql@latest' },
-  'graphql-subscriptions': { entryPoint: 'graphql', version: '3 or later', install: 'graphql-subscriptions@latest' },
+  graphql: { entryPoint: 'graphql', version: '16.3 or later', marker: 'getVariableValues', install: 'graphql@latest' },
+  'graphql-subscriptions': {
+    entryPoint: 'graphql',
+    version: '3 or later',
+    marker: 'PubSubEngine.prototype.asyncIterableIterator',
+    install: 'graphql-subscriptions@latest',
+  },
   'prom-client': {
     entryPoint: 'inspector',
     version: '15 or later',
@@ -61,7 +66,8 @@ type Name = keyof typeof peerDependencies
 /** Returns a package's exports. If the installed version is too old, throws a `ConfigError` saying what to install. */
 export const checkVersion = (name: Name, exports: object): object => {
   const { marker }: PeerDependency = peerDependencies[name]
-  if (marker === undefined || marker in exports) return exports
+  const found = marker?.split('.').reduce<unknown>((parent, key) => Reflect.get(Object(parent) as object, key), exports)
+  if (marker === undefined || found !== undefined) return exports
   throw unusable(name, 'the installed version is older')
 }
 
