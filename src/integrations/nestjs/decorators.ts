@@ -54,6 +54,9 @@ export const handlersOf = (instance: unknown): Handler[] =>
     return { instance, label: `${(instance as object).constructor.name}.${String(name)}`, method, triggers }
   })
 
+export const wants = ({ triggers }: Handler, event: ClusterEvent): boolean =>
+  triggers.some((trigger) => trigger.wants?.(event))
+
 export const neverCalled = (label: string, reason: string): ConfigError =>
   new ConfigError(`${label} would never be called, because ${reason}`)
 
@@ -63,7 +66,7 @@ const decoratorFor =
   (prototype, name, descriptor?: { readonly value?: unknown }) => {
     if (typeof prototype === 'function')
       throw neverCalled(`${prototype.name}.${String(name)}`, 'it is static: make it an instance method')
-    if (!Object.hasOwn(prototype, name))
+    if (!(name in prototype))
       throw neverCalled(`${prototype.constructor.name}.${String(name)}`, 'it is a property: make it a method')
     const triggers = [...triggersOf(prototype, name), trigger]
     Reflect.defineMetadata(triggersKey, triggers, prototype, name)

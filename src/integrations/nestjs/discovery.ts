@@ -1,10 +1,11 @@
 import { Inject, Injectable } from '@nestjs/common'
 import { ApplicationConfig, LazyModuleLoader, ModuleRef, ModulesContainer } from '@nestjs/core'
 import { ConfigError, UnknownKeyError } from '../../gossip/index.js'
-import { hostFor } from '../../gossip/for-features.js'
+import { type Host, hostFor } from '../../gossip/for-features.js'
 import { matchesKey } from '../../lib/key-family.js'
 import { show } from '../../lib/show.js'
-import { type Handler, handlersOf, methodsOf, neverCalled } from './decorators.js'
+import { type Handler, handlersOf, methodsOf, neverCalled, wants } from './decorators.js'
+import type { ClusterEvent } from './history.js'
 import { GossipService } from './services.js'
 
 type Module = NonNullable<ReturnType<ModulesContainer['get']>>
@@ -13,17 +14,22 @@ type Wrapper = ReturnType<Module['getProviderByKey']>
 /** Finds the application's decorated methods, and refuses those that would never be called. */
 @Injectable()
 export class DecoratedMethods {
+  /** The instances whose methods are called, once we've looked for them. */
+  #wired: ReadonlySet<unknown> | undefined
+
   constructor(
     @Inject(GossipService) private readonly gossip: GossipService,
     @Inject(ModulesContainer) private readonly modules: ModulesContainer,
     @Inject(ApplicationConfig) private readonly config: ApplicationConfig,
-    @Inject(LazyModuleLoader) private readonly loader: LazyModuleLoader,
-  ) {}
+    @Inject(LazyModuleLoader) loader: LazyModuleLoader,
+  ) {
+    if (loader instanceof LazyModuleLoader) this.#checkLazyModules(loader) // a test may have mocked it
+  }
 
   /** Returns the decorated methods of all providers and controllers. Modules that load later must not have any. */
   discover(): Handler[] {
     const modules = [...this.modules.values()]
-    const handlers = handlersIn(modules)
+    const handlers = handlersIn(wrappersIn(modules))
     for (const handler of handlers) this.#refuseUnknownKeys(handler)
     const wired = new Set<unknown>(handlers.map(({ instance }) => instance))
     const { config } = this
@@ -34,27 +40,31 @@ export class DecoratedMethods {
       config.getGlobalFilters(),
     ]
     refuseUnwired([...globals.flat(), ...modules.flatMap(enhancersIn)], wired, reasons.enhancer)
-    this.#checkLazyModules(wired)
+    this.#wired = wired
     return handlers
   }
 
   /** Nest runs no hooks for a lazy module, so the only place to check one is the loader. */
-  #checkLazyModules(wired: ReadonlySet<unknown>): void {
-    if (!(this.loader instanceof LazyModuleLoader)) return // a test's mock
-    const load = this.loader.load.bind(this.loader)
+  #checkLazyModules(loader: LazyModuleLoader): void {
+    const load = loader.load.bind(loader)
     const checked = new WeakSet<ModuleRef>()
-    this.loader.load = async (...parameters) => {
+    loader.load = async (...parameters) => {
       const loaded = await load(...parameters)
-      if (checked.has(loaded)) return loaded
-      const modules = new Set(
-        [...this.modules.values()].filter((of) => of.getProviderByKey(ModuleRef).instance === loaded),
-      )
-      for (const { imports } of modules) for (const imported of imports) modules.add(imported)
-      const instances = handlersIn([...modules]).map(({ instance }) => instance)
-      refuseUnwired([...instances, ...[...modules].flatMap(enhancersIn)], wired, reasons.lazy)
+      if (this.#wired !== undefined && !checked.has(loaded)) this.#checkLoaded(loaded, this.#wired)
       checked.add(loaded)
       return loaded
     }
+  }
+
+  #checkLoaded(loaded: ModuleRef, wired: ReadonlySet<unknown>): void {
+    const modules = new Set(
+      [...this.modules.values()].filter((of) => of.getProviderByKey(ModuleRef).instance === loaded),
+    )
+    for (const { imports } of modules) for (const imported of imports) modules.add(imported)
+    // A transient class's methods only run on the instances that exist at startup.
+    const late = wrappersIn([...modules]).filter((wrapper) => !instancesOf(wrapper).some((one) => wired.has(one)))
+    const instances = handlersIn(late).map(({ instance }) => instance)
+    refuseUnwired([...instances, ...[...modules].flatMap(enhancersIn)], wired, reasons.lazy)
   }
 
   /**
@@ -62,7 +72,9 @@ export class DecoratedMethods {
    * schema. For example, `'cpu:*'` is accepted if the schema has `'cpu:user'`.
    */
   #refuseUnknownKeys({ label, triggers }: Handler): void {
-    const { schemaNames } = hostFor(this.gossip).settings
+    const host = hostFor(this.gossip) as Host | undefined
+    if (host === undefined) throw neverCalled(label, reasons.mock)
+    const { schemaNames } = host.settings
     if (schemaNames === undefined) return
     for (const name of triggers.flatMap(({ keys = [] }) => keys)) {
       if (schemaNames.some((known) => matchesKey(known, name) || matchesKey(name, known))) continue
@@ -75,8 +87,9 @@ export class DecoratedMethods {
 
 const reasons = {
   enhancer:
-    'it is in an instance of a guard, interceptor, pipe, filter or middleware that is not a provider: move it to a provider, and inject that',
+    'a guard, interceptor, pipe, filter or middleware is a separate instance, even if its class is also a provider: move it to a provider of another class, and inject that',
   lazy: 'its module is loaded lazily: import the module at startup, or subscribe to updates$ or membership$ instead',
+  mock: 'GossipService is a mock: use GossipTestingModule, or override this provider too',
   request: 'its class is request-scoped, or depends on one that is: move it to a singleton',
   transient: 'its class is transient and no singleton injects it: move it to a singleton',
 }
@@ -86,11 +99,22 @@ const refuseUnwired = (instances: readonly unknown[], wired: ReadonlySet<unknown
   if (handler !== undefined) throw neverCalled(handler.label, reason)
 }
 
-const handlersIn = (modules: readonly Module[]): Handler[] => {
-  const wrappers = [
-    ...modules.flatMap(({ providers }) => [...providers.values()]),
-    ...modules.flatMap(({ controllers }) => [...controllers.values()]),
-  ]
+const wrappersIn = (modules: readonly Module[]): Wrapper[] => [
+  ...modules.flatMap(({ providers }) => [...providers.values()]),
+  ...modules.flatMap(({ controllers }) => [...controllers.values()]),
+]
+
+/** Returns a test for the events that decorated methods want. It works on providers that aren't constructed yet. */
+export const watchedIn = (modules: ModulesContainer): ((event: ClusterEvent) => boolean) => {
+  const handlers = wrappersIn([...modules.values()]).flatMap((wrapper) => handlersOf(sampleOf(wrapper)))
+  return (event) => handlers.some((handler) => wants(handler, event))
+}
+
+/** Returns a provider's instance or Nest's placeholder. A factory has no placeholder, but its token may be its class. */
+const sampleOf = ({ instance, token }: Wrapper): unknown =>
+  instance ?? (typeof token === 'function' ? Object.create((token.prototype ?? null) as object | null) : undefined)
+
+const handlersIn = (wrappers: readonly Wrapper[]): Handler[] => {
   for (const wrapper of wrappers) checkScope(wrapper)
   // An instance can be provided under several tokens, but must only be wired up once.
   return [...new Set(wrappers.flatMap(instancesOf))].flatMap(handlersOf)
@@ -98,7 +122,7 @@ const handlersIn = (modules: readonly Module[]): Handler[] => {
 
 const checkScope = (wrapper: Wrapper): void => {
   const [first, second] = new Set(instancesOf(wrapper))
-  const [uncalled] = first === undefined ? handlersOf(wrapper.instance) : []
+  const [uncalled] = first === undefined ? handlersOf(sampleOf(wrapper)) : []
   if (uncalled !== undefined)
     throw neverCalled(uncalled.label, wrapper.isDependencyTreeStatic() ? reasons.transient : reasons.request)
   const repeated = handlersOf(second).find(({ triggers }) => triggers.some(({ job }) => job !== undefined))
@@ -130,8 +154,19 @@ const enhancersIn = ({ injectables, middlewares, controllers, providers }: Modul
 /** The metadata keys of `@UseGuards`, `@UseInterceptors`, `@UsePipes` and `@UseFilters`. */
 const enhancerKeys = ['__guards__', '__interceptors__', '__pipes__', '__exceptionFilters__']
 
+/** The metadata key of parameter decorators such as `@Query`, which may have pipes. */
+const parametersKey = '__routeArguments__'
+type RouteParameters = Record<string, { readonly pipes?: readonly unknown[] }>
+
 const declaredEnhancersOf = (instance: unknown): unknown[] =>
-  [...methodsOf(instance)] // includes `constructor`, which has the metadata of the class
-    .map(([name, prototype]): unknown => Reflect.getOwnPropertyDescriptor(prototype, name)?.value)
-    .filter((method) => typeof method === 'function')
-    .flatMap((method) => enhancerKeys.flatMap((key): unknown => Reflect.getMetadata(key, method)))
+  // The methods include `constructor`, which has the metadata of the class.
+  [...methodsOf(instance)].flatMap(([name, prototype]) => {
+    const method: unknown = Reflect.getOwnPropertyDescriptor(prototype, name)?.value
+    const { constructor } = instance as { readonly constructor: unknown }
+    if (typeof method !== 'function' || typeof constructor !== 'function') return []
+    const parameters = Reflect.getMetadata(parametersKey, constructor, name) as RouteParameters | undefined
+    return [
+      ...enhancerKeys.flatMap((key): unknown => Reflect.getMetadata(key, method)),
+      ...Object.values(parameters ?? {}).flatMap(({ pipes }) => pipes),
+    ]
+  })

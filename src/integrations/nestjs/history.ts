@@ -13,14 +13,17 @@ export const maxChanges = 10_000
  * that leads to the same state.
  */
 export class History<E extends ClusterEvent> {
+  /** Whether the listener will miss events that it wants. */
   isSummarized = false
   #events: E[] = []
   #changes = 0
   /** The index of the next event to play. */
   #position = 0
-  #wants: (event: E) => boolean = () => true
   #listener: ((event: E) => void) | undefined
   readonly #recording = new Subscription(() => (this.#events = []))
+
+  /** @param findWatched Returns a test for the updates that the listener will want. Others are summarized first. */
+  constructor(private readonly findWatched: () => (event: E) => boolean = () => () => true) {}
 
   /** The events that haven't been played. */
   get events(): readonly E[] {
@@ -29,13 +32,6 @@ export class History<E extends ClusterEvent> {
 
   record(events$: Observable<E>): void {
     if (!this.#recording.closed) this.#recording.add(events$.subscribe((event) => this.#add(event)))
-  }
-
-  /** Drops the updates that nobody will listen to, so that they don't count against the limit. */
-  keepUpdates(wants: (event: E) => boolean): void {
-    this.#wants = (event) => !('key' in event) || wants(event)
-    this.#events = this.#events.filter(this.#wants)
-    this.#changes = this.#events.filter(isChange).length
   }
 
   /**
@@ -59,12 +55,23 @@ export class History<E extends ClusterEvent> {
   }
 
   #add(event: E): void {
-    if (!this.#wants(event)) return
     this.#events.push(event)
     if (this.#listener !== undefined) return void this.play(this.#listener, 1)
     if (isChange(event)) this.#changes += 1
-    if (this.#changes <= Math.max(maxChanges, this.#events.length / 2)) return
-    this.#events = summaryOf(this.#events)
+    if (this.#changes > 2 * this.#limit) this.#shorten()
+  }
+
+  /** Grows with the history, so that a large state isn't reread too often. */
+  get #limit(): number {
+    return Math.max(maxChanges, this.#events.length / 4)
+  }
+
+  #shorten(): void {
+    const isWatched = this.findWatched()
+    this.#events = summaryOf(this.#events, (event) => !('key' in event) || isWatched(event))
+    this.#changes = this.#events.filter(isChange).length
+    if (this.#changes <= this.#limit) return
+    this.#events = summaryOf(this.#events, () => false)
     this.#changes = 0
     this.isSummarized = true
   }
@@ -73,12 +80,19 @@ export class History<E extends ClusterEvent> {
 const isChange = (event: ClusterEvent): boolean =>
   event.kind === 'set' ? event.previous !== undefined : event.kind !== 'joined'
 
-/** Keeps the current value of each key, and the last event of each kind for each peer that's still known, in order. */
-const summaryOf = <E extends ClusterEvent>(events: readonly E[]): E[] => {
+/**
+ * Keeps the current value of each key, the last event of each kind for each peer that's still known, and any events that
+ * are spared, in order.
+ */
+const summaryOf = <E extends ClusterEvent>(events: readonly E[], isSpared: (event: E) => boolean): E[] => {
   const seen = new Set<string>()
   const forgotten = new Set<string>()
   const kept: E[] = []
   for (const event of events.toReversed()) {
+    if (isSpared(event)) {
+      kept.push(event)
+      continue
+    }
     const subject = JSON.stringify('key' in event ? [event.peer, 'key', event.key] : [event.peer, event.kind])
     if (event.kind === 'forgotten') forgotten.add(event.peer)
     if (forgotten.has(event.peer) || seen.has(subject)) continue

@@ -53,8 +53,8 @@ const eventsOf = (choices: Iterator<number>, count: number): ClusterEvent[] => {
 const someEvents = (count: number) =>
   fc.infiniteStream(fc.noBias(fc.nat(299))).map((choices) => eventsOf(choices, count))
 
-const recording = () => {
-  const history = new History<ClusterEvent>()
+const recording = (isWatched = (_: ClusterEvent) => true) => {
+  const history = new History<ClusterEvent>(() => isWatched)
   const source = new Subject<ClusterEvent>()
   history.record(source)
   const played: ClusterEvent[] = []
@@ -78,15 +78,29 @@ describe('History', () => {
   })
 
   it('stays bounded during a long wait, and still leads to the current state', () => {
-    const property = fc.property(someEvents(4 * maxChanges), (events) => {
+    const property = fc.property(someEvents(6 * maxChanges), (events) => {
       const { history, source, played, play } = recording()
       for (const event of events) source.next(event)
       play(Infinity)
       expect(history.isSummarized).toBe(true)
-      expect(played.length).toBeLessThan(2 * maxChanges + 100)
+      expect(played.length).toBeLessThan(4 * maxChanges)
       expect(fold(played)).toEqual(fold(events))
     })
     fc.assert(property, { numRuns: 4 })
+  })
+
+  it('summarizes the keys that nobody watches first', () => {
+    const isWatched = (event: ClusterEvent): boolean => 'key' in event && event.key === 'key-0'
+    const property = fc.property(someEvents(3 * maxChanges), (events) => {
+      const { history, source, played, play } = recording(isWatched)
+      for (const event of events) source.next(event)
+      play(Infinity)
+      expect(history.isSummarized).toBe(false)
+      expect(played.length).toBeLessThan(events.length / 2)
+      expect(played.filter(isWatched)).toEqual(events.filter(isWatched))
+      expect(fold(played)).toEqual(fold(events))
+    })
+    fc.assert(property, { numRuns: 2 })
   })
 
   it('plays nothing once a listener has closed it', () => {

@@ -59,7 +59,7 @@ export const departureBehindValues = async () => {
   return { values: kinds.filter((kind) => kind === 'set').length, last: kinds.at(-1) }
 }
 
-/** A peer changes each of 100 keys 150 times during a hook. Reports what a method for `family` got of the first key. */
+/** A peer changes each of 100 keys 250 times during a hook. Reports what a method for `family` got of the first key. */
 export const changesDuringHook = async (family: 'load' | 'load:0') => {
   const cluster = new SimulatedCluster()
   const worker = cluster.start('worker')
@@ -74,14 +74,17 @@ export const changesDuringHook = async (family: 'load' | 'load:0') => {
 
   const write = (): void => {
     cluster.advanceBy(5000)
-    for (let round = 0; round < 150; round++) {
+    for (let round = 0; round < 250; round++) {
       for (let key = 0; key < 100; key++) worker.set(`load:${key}`, round)
       cluster.advanceBy(1000)
     }
   }
-  const module = moduleOf({ imports: [nodeIn(cluster)], providers: [Loads, hook(write)] })
+  const module = moduleOf({
+    imports: [nodeIn(cluster)],
+    providers: [Loads, { provide: 'hook', useValue: { onModuleInit: write } }],
+  })
   await (await NestFactory.createApplicationContext(module, quiet)).close()
-  return { last: values.at(-1), isComplete: values.length === 150, warnings: warnings(/during startup/) }
+  return { last: values.at(-1), isComplete: values.length === 250, warnings: warnings(/during startup/) }
 }
 
 export const firstCallsUnderFakeTimers = async () => {
@@ -128,14 +131,10 @@ export const methodThatReadsMap = async () => {
   const module = moduleOf({ imports: [nodeIn(cluster), SharedMapModule.forRoot('flags')], providers: [Audit] })
   const app = await NestFactory.createApplicationContext(module, quiet)
   const afterInit = [...flags]
-  const whenReady = await cluster.settle(
-    app
-      .get<GossipService>(GossipService)
-      .ready()
-      .then(() => [...flags]),
-  )
+  cluster.advanceBy(10_000)
+  const { status } = app.get<GossipService>(GossipService)
   await app.close()
-  return { afterInit, whenReady }
+  return { afterInit, flags, status }
 }
 
 /** Returns how many broadcasts a handler had taken when 10,000 had arrived during a hook, and after one more. */
@@ -170,22 +169,21 @@ export const broadcastsDuringHook = async () => {
 }
 
 export const workerWithoutHooks = async () => {
-  const cluster = new SimulatedCluster()
-  const values: unknown[] = []
-
   class Loads {
     @OnUpdate('load')
-    onLoad({ value }: Update<AnyValues>): void {
-      values.push(value)
-    }
+    onLoad(): void {}
   }
 
-  const app = await NestFactory.create(moduleOf({ imports: [nodeIn(cluster)], providers: [Loads] }), quiet)
-  await app.connectMicroservice(gossipTransport({ waitsForInit: false })).listen()
-  cluster.start('worker').set('load', 1)
-  cluster.advanceBy(2000)
+  const app = await NestFactory.create(
+    moduleOf({ imports: [nodeIn(new SimulatedCluster())], providers: [Loads] }),
+    quiet,
+  )
+  const outcome = await app
+    .connectMicroservice(gossipTransport({ waitsForInit: false }))
+    .listen()
+    .catch(String)
   await app.close()
-  return values
+  return outcome
 }
 
 export const hungHookWithBufferedLogs = async () => {

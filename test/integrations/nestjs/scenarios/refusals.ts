@@ -1,19 +1,25 @@
 // Decorated methods in unusual places, which must either be called or be refused.
-import { moduleOf, quiet } from './support.js'
-import { Controller, Get, Inject, UseGuards } from '@nestjs/common'
+import { gate, moduleOf, quiet } from './support.js'
+import { Controller, Get, Inject, Injectable, type Provider, Query, Scope, UseGuards } from '@nestjs/common'
 import { LazyModuleLoader, NestFactory } from '@nestjs/core'
-import { GossipTestingModule, OnUpdate } from 'grapevine-rx/nestjs'
+import { Test } from '@nestjs/testing'
+import { setImmediate } from 'node:timers/promises'
+import { GossipService, GossipTestingModule, MessagesService, OnUpdate, PresenceService } from 'grapevine-rx/nestjs'
 import { SimulatedCluster } from 'grapevine-rx/testing'
 
 const nodeIn = (cluster: SimulatedCluster) => GossipTestingModule.forRoot(cluster, 'app', { autoAdvance: false })
 
-export const guardInstance = async (place: 'class' | 'method' | 'global' | 'provided') => {
+export const guardInstance = async (place: 'class' | 'method' | 'parameter' | 'global' | 'provided') => {
   class Bans {
     @OnUpdate('banned')
     onBan(): void {}
 
     canActivate(): boolean {
       return true
+    }
+
+    transform(value: unknown): unknown {
+      return value
     }
   }
   const guardsAt = (where: typeof place) => (place === where ? [new Bans()] : [])
@@ -23,7 +29,7 @@ export const guardInstance = async (place: 'class' | 'method' | 'global' | 'prov
   class Orders {
     @Get()
     @UseGuards(...guardsAt('method'))
-    list(): void {}
+    list(@Query('user', ...guardsAt('parameter')) _user: string): void {}
   }
 
   const module = moduleOf({ imports: [nodeIn(new SimulatedCluster())], controllers: [Orders], providers: [Bans] })
@@ -107,4 +113,52 @@ export const lazyModules = async (when: 'during' | 'after') => {
   cluster.advanceBy(2000)
   await app.close()
   return { loads, calls }
+}
+
+export const unusualProvider = (
+  place:
+    | 'a load that outlasts the startup'
+    | 'a request-scoped factory'
+    | 'a mocked node'
+    | 'a transient class that a lazy module also injects',
+) => {
+  class Bans {
+    @OnUpdate('banned')
+    onBan(): void {}
+  }
+  const node = nodeIn(new SimulatedCluster())
+  const start = (providers: Provider[], imports = [moduleOf({})]) =>
+    NestFactory.createApplicationContext(moduleOf({ imports: [node, ...imports], providers }), quiet)
+  const userOfBans = { provide: 'user', inject: [Bans], useFactory: () => ({}) }
+  const attempts: Record<typeof place, () => Promise<unknown>> = {
+    'a load that outlasts the startup': async () => {
+      const started = gate()
+      const lazy = moduleOf({ providers: [{ provide: Bans, useFactory: () => started.passed.then(() => new Bans()) }] })
+      let loading: Promise<unknown> | undefined
+      const useFactory = (loader: LazyModuleLoader) => ({
+        onModuleInit: (): Promise<void> => {
+          loading = loader.load(() => lazy)
+          return setImmediate()
+        },
+      })
+      const app = await start([{ provide: 'preloader', inject: [LazyModuleLoader], useFactory }])
+      started.open()
+      return loading?.finally(() => app.close())
+    },
+    'a request-scoped factory': () => start([{ provide: Bans, scope: Scope.REQUEST, useFactory: () => new Bans() }]),
+    'a mocked node': async () => {
+      const builder = Test.createTestingModule({ imports: [node], providers: [Bans] })
+      for (const service of [GossipService, MessagesService, PresenceService])
+        builder.overrideProvider(service).useValue({})
+      return (await builder.compile()).init()
+    },
+    'a transient class that a lazy module also injects': async () => {
+      Injectable({ scope: Scope.TRANSIENT })(Bans)
+      const shared = moduleOf({ providers: [Bans], exports: [Bans] })
+      const app = await start([userOfBans], [shared])
+      await app.get(LazyModuleLoader).load(() => moduleOf({ imports: [shared], providers: [userOfBans] }))
+      return app.close()
+    },
+  }
+  return attempts[place]().then(() => 'accepted', String)
 }
