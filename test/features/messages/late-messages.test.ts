@@ -24,7 +24,8 @@ test('a subscriber can still reply while close() waits for acknowledgments', () 
 
 test('in the last stage of a leave, the sender learns that a message is lost and a request is safe to retry', async () => {
   const { cluster, a, b, nameOfA } = startTwo()
-  const [onMessage, onLost] = [jest.fn(), jest.fn()]
+  const onMessage = jest.fn()
+  const onLost = jest.fn()
   a.of$('order').subscribe(onMessage)
   a.answer('price', onMessage)
   b.lost$.subscribe(onLost)

@@ -65,10 +65,10 @@ describe('a new map beside a frozen peer', () => {
   const msUntilReady = (hasMap: boolean): number => {
     const cluster = new SimulatedCluster()
     const [a, , frozen] = cluster.startMany(['a', 'b', 'frozen'])
-    if (hasMap) createSharedMap(frozen!, 'flags')
+    if (hasMap) createSharedMap(frozen, 'flags')
     cluster.advanceBy(5000)
     cluster.pause('frozen')
-    const map = createSharedMap(a!, 'flags')
+    const map = createSharedMap(a, 'flags')
     return cluster.runUntil(() => map.isReady, 20_000)!
   }
 
@@ -80,8 +80,8 @@ describe('messages for a node that is loading a map', () => {
   const start = (maxUnackedBytes?: number) => {
     const cluster = new SimulatedCluster({ link: { latencyMs: 5 } })
     const [holder, other] = cluster.startMany(['holder', 'sender'])
-    createSharedMap(holder!, 'flags').set('beta', true)
-    const sender = createMessages(other!)
+    createSharedMap(holder, 'flags').set('beta', true)
+    const sender = createMessages(other)
     cluster.advanceBy(4000)
     cluster.pause('holder')
     const gossip = cluster.prepare('new', { seeds: ['sender'] })

@@ -49,7 +49,8 @@ const lateWrites = fc.asyncProperty(
     const deployment = deploy(history)
     const { cluster } = deployment
     deployment.startAll(['a', ...peers], 4000)
-    const [a, b] = [deployment.on('a'), deployment.on('b')]
+    const a = deployment.on('a')
+    const b = deployment.on('b')
     const accepted: string[] = []
     const refusals: string[] = []
     const write = (key: string): void =>
@@ -59,7 +60,9 @@ const lateWrites = fc.asyncProperty(
       messages.received += 1
       write(`message-${value}`)
     })
-    b.messages.lost$.subscribe(() => (messages.lost += 1))
+    b.messages.lost$.subscribe(() => {
+      messages.lost += 1
+    })
     const ticks$ = interval(periodMs, cluster.scheduler).pipe(takeUntil(timer(1500, cluster.scheduler)))
     ticks$.subscribe((tick) => {
       write(`timer-${tick}`)
