@@ -50,6 +50,7 @@ export class FileGuard {
     }
     this.#lock = new FileLock(path, context.namespace.clock)
     this.opened$ = waitForLock$(this.#lock, context.namespace).pipe(
+      // eslint-disable-next-line rxjs-x/no-unsafe-takeuntil -- the shared wait itself must end, or it could take the lock later
       takeUntil(context.closed$),
       map((outcome) => this.#open(outcome)),
       shareReplay({ bufferSize: 1, refCount: false }),

@@ -26,9 +26,12 @@ export const confirmedStaysInFile: Property = async (seed) => {
   const start = async (host: string): Promise<void> => {
     deployment.start(host, { file }, { seeds: [] })
     await advance(7000)
-    if (!deployment.on(host).isReady) return deployment.crash(host)
-    running.add(host)
-    await write(host, host)
+    if (deployment.on(host).isReady) {
+      running.add(host)
+      await write(host, host)
+    } else {
+      deployment.crash(host)
+    }
   }
   const write = async (host: string, key: string): Promise<void> => {
     const map = deployment.on(host)
