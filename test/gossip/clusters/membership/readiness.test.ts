@@ -1,7 +1,6 @@
 import { first, NEVER } from 'rxjs'
 import { withCluster } from '../../../../src/tools/testing/index.js'
 import { RecordedCluster } from '../recorded-cluster.js'
-import { hosts } from '../support.js'
 
 const seeds = ['seed']
 
@@ -50,31 +49,4 @@ describe('in a cluster with one fixed seed', () => {
       const members = cluster.names.flatMap((name) => [...cluster.gossip(name).members.values()])
       expect(members.map(({ isReady }) => isReady)).toEqual([true, true, true, true])
     }))
-})
-
-test.each([1, 2, 3])("a new node doesn't take another new node's partial copy for a whole one (seed %i)", (seed) => {
-  const cluster = new RecordedCluster({}, { seed, encode: true })
-  const writer = cluster.add('writer', { seeds: ['writer', 'first'] }).gossip
-  const member = cluster.add('member', { seeds: ['writer'] }).gossip
-  const renewAll = (): void =>
-    hosts(100, 'lease:').forEach((key) => writer.set(key, 'x'.repeat(200), { ttlMs: 60_000 }))
-  renewAll()
-  cluster.until(() => member.status === 'ready', 20_000)
-  cluster.advanceBy(4000)
-  for (const to of ['member', 'first', 'second']) cluster.network.setLink('writer', to, { bytesPerSecond: 100_000 })
-  const counts: number[] = []
-  const start = (name: string, from: readonly string[]) => {
-    const { gossip } = cluster.add(name, { seeds: from })
-    gossip.membersKnown$.subscribe(() => counts.push(gossip.entries('writer').size))
-    return gossip
-  }
-  // The writer dials the first node, which therefore gets values before any member has replied to it.
-  const firstNode = start('first', ['first', 'second'])
-  const sent = cluster.recordMessages()
-  cluster.until(() => sent.some(({ from, to }) => from === 'writer' && to === 'first'), 10_000, 1)
-  renewAll()
-  cluster.until(() => firstNode.entries('writer').size > 0, 10_000, 1)
-  start('second', ['first', 'member'])
-  cluster.until(() => counts.length === 2, 5000)
-  expect(counts).toEqual([100, 100])
 })

@@ -34,8 +34,7 @@ const mutants: readonly (Mutant & { readonly kind: HistoryKind; readonly rule: s
     file: 'state/maps/copy.ts',
     text: 'delta.wholeAtVersion ?? 0',
     replacement: '0',
-    also: { file: 'replication/answers.ts', text: '!joining.awaits(peers, delta.peer.name)', replacement: 'true' },
-    kind: 'starts',
+    kind: 'joins',
     rule: "a ready node has every running member's keys",
   },
   {

@@ -1,7 +1,8 @@
+import { joinViolations } from './joins.js'
 import { leaveViolations } from './leaves.js'
 import { startViolations } from './starts.js'
 
-const histories = { leaves: leaveViolations, starts: startViolations }
+const histories = { leaves: leaveViolations, starts: startViolations, joins: joinViolations }
 
 export type HistoryKind = keyof typeof histories
 
