@@ -11,7 +11,7 @@ describe('data in an unreadable format', () => {
       { format: 1 },
       `claims to be version 1 of the "notes" format, but does not match this release's definition of that version`,
     ],
-    [null, 'uses an unspecified version of the "notes" format, but this release reads only version 1'],
+    [null, 'is damaged or uses an unspecified version of the "notes" format, but this release reads only version 1'],
   ])('is explained in terms of its format version: %j', (json, problem) => {
     expect(format.explain({ ...unreadable, version: versionOf(json) })).toBe(
       `the note of b ${problem}, so this node hides it; run a release that can read it`,

@@ -34,6 +34,7 @@ export const exemptRows: Rows = {
   ),
   ...exempt(
     'the library creates this object, and the application only passes it back',
+    'ClusterStreams.*',
     'EntrySnapshot.*',
     'Gossip.*',
     'GossipLifecycle.*',
