@@ -6,6 +6,8 @@ import { asJson, type IoSocket } from './socket-io.js'
  * list with an entry from each of several hundred clients, and for escaping.
  */
 const maxGrowth = 1000
+/** How many times larger than all that clients have sent an event can be, and still list it. It allows for escaping. */
+const maxTotalGrowth = 10
 
 /**
  * Decides whether `emit` throws for an event that exceeds `maxPayloadBytes`.
@@ -16,6 +18,7 @@ const maxGrowth = 1000
 export class OversizedEvents {
   /** The size of the largest message or handshake that a client has sent to this server. */
   #largestInput = 0
+  #totalInput = 0
   /** A connection has a socket for each namespace that its client uses. */
   readonly #watched = new WeakSet<object>()
 
@@ -30,11 +33,13 @@ export class OversizedEvents {
   /** Rethrows the error from sending `message` if the message was too large, unless clients may be to blame. */
   rethrow(cause: unknown, message: unknown): void {
     const isTooLarge = cause instanceof ValueError && cause.message.includes('"maxPayloadBytes"')
-    if (isTooLarge && sizeOf(asJson(message)) > maxGrowth * this.#largestInput) throw cause
+    const explainedSize = Math.max(maxGrowth * this.#largestInput, maxTotalGrowth * this.#totalInput)
+    if (isTooLarge && sizeOf(asJson(message)) > explainedSize) throw cause
   }
 
   #noteInput(size: number): void {
     this.#largestInput = Math.max(this.#largestInput, size)
+    this.#totalInput += size
   }
 }
 
