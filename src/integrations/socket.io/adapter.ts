@@ -67,9 +67,10 @@ export class GossipAdapter extends Adapter implements LocalSockets {
     super(namespace)
     this.#name = shorten(namespace.name)
     this.#lifetimeMs = namespace.server._opts.connectionStateRecovery?.maxDisconnectionDuration
+    this.#register() // not in `init`, which Socket.IO only calls from 4.8.2 on
   }
 
-  override init(): void {
+  #register(): void {
     const { nsp, parts } = this
     parts.namespaces.add(this.#name, this)
     if (this.#lifetimeMs !== undefined) parts.sessions.isEnabled = true

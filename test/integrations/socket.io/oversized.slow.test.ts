@@ -69,13 +69,16 @@ describe('for an event over maxPayloadBytes,', () => {
     expect([client.heard, reported()]).toEqual([[], ['messages-lost']])
   })
 
-  test("emit doesn't throw if it lists what hundreds of clients' messages have added", async () => {
+  test.each([
+    [500, 20_000],
+    [2200, 4000],
+  ])("emit doesn't throw if it lists %i messages of %i bytes from clients", async (count, bytes) => {
     const [a] = await start()
     const client = await site.connect(a)
     const history: unknown[] = []
     client.onServer().on('post', (post: unknown) => history.push(post))
-    for (let i = 0; i < 500; i++) client.socket.emit('post', text.slice(0, 20_000))
-    await site.until(() => history.length === 500)
+    for (let i = 0; i < count; i++) client.socket.emit('post', text.slice(0, bytes))
+    await site.until(() => history.length === count)
     a.emit('x', JSON.stringify(history))
     expect(reported()).toEqual(['messages-lost'])
   })
@@ -110,4 +113,19 @@ describe('fetchSockets', () => {
     await site.connect(b, rooms)
     await expect(site.settle(a.fetchSockets())).rejects.toThrow(/maxPayloadBytes/)
   })
+})
+
+test("a value's toJSON is called once, even if its result has one too", async () => {
+  const [a, b] = await start()
+  const clients = [await site.connect(a), await site.connect(b)]
+  const user = {
+    name: 'ada',
+    password: 'secret',
+    toJSON() {
+      return { ...this, password: undefined }
+    },
+  }
+  a.emit('x', user)
+  await site.advance(50)
+  expect(clients.map(({ heard }) => heard)).toEqual([[{ name: 'ada' }], [{ name: 'ada' }]])
 })
