@@ -30,6 +30,7 @@ import {
 import { type ClusterFeedMessage, keepAliveMs, topicParameter } from '../../gossip/feed/message.js'
 import type { MembershipEvent } from '../../gossip/core/state/events.js'
 import { type ConnectionState, serverSentEvents$ } from './server-sent-events.js'
+import { FeedCredentials } from './feed-credentials.js'
 import { headersChanges$ } from './feed-headers.js'
 import { checkUrl, type GossipFeedOptions, type GossipFeedStream, hasOwnFeed } from './feed-options.js'
 import { FeedReader } from './feed-reader.js'
@@ -132,37 +133,51 @@ export class Connection {
       const current = fullUrl()
       untracked(() => this.#zone.runOutsideAngular(() => urls.next(current)))
     })
-    const messages$ = headersChanges$(headers, this.#injector).pipe(
-      switchMap((change) => {
-        if (change.maySelectOtherData) this.#reader.markOutdated()
-        return urls.pipe(
-          distinctUntilChanged(),
-          switchMap((current) =>
-            serverSentEvents$<ClusterFeedMessage>(current, { ...options, headers: change.headers }),
-          ),
-        )
-      }),
-    )
+    const credentials = new FeedCredentials(user, {
+      onOutdated: () => this.#reader.markOutdated(),
+      onHandover: () => this.#zone.run(() => this.#startOver()),
+    })
+    const messagesOf$ = (login: Login): Observable<ClusterFeedMessage> => {
+      const requests = credentials.requestsOf(login)
+      return headersChanges$(headers, this.#injector).pipe(
+        switchMap((change) => {
+          if (change.hasFailed) this.#reader.markOutdated()
+          const request = {
+            ...options,
+            omitsCookies: requests.omitsCookies,
+            headers: () => requests.headers$(change.headers),
+          }
+          return urls.pipe(
+            distinctUntilChanged(),
+            switchMap((current) => serverSentEvents$<ClusterFeedMessage>(current, request)),
+          )
+        }),
+      )
+    }
     effect((onCleanup) => {
       const login = user.login()
-      const subscription = untracked(() => this.#connectAs(user, login, messages$))
+      const subscription = untracked(() => this.#connectAs(user, login, messagesOf$(login)))
       onCleanup(() => subscription.unsubscribe())
     })
   }
 
   /** Drops the last user's data, and reads the feed for a new login. */
   #connectAs(user: FeedUser, login: Login, messages$: Observable<ClusterFeedMessage>): Subscription {
-    this.#clear()
+    this.#startOver()
     this.#owner.set({ user, login })
     if ('error' in login) {
       this.state.set('lost')
       this.#report(login.error)
       return this.#zone.runOutsideAngular(() => interval(userRetryMs).subscribe(() => user.recheck()))
     }
-    // Keep `denied`. An effect that reacts to it by logging in again would otherwise loop without any backoff.
-    if (this.state() !== 'denied') this.state.set('connecting')
     // Drop a message that arrives after the user has changed, but before our effect has run again.
     return this.#read(messages$.pipe(filter(() => user.recheck() === login)))
+  }
+
+  #startOver(): void {
+    this.#clear()
+    // Keep `denied`. An effect that reacts to it by logging in again would otherwise loop without any backoff.
+    if (untracked(this.state) !== 'denied') this.state.set('connecting')
   }
 
   #isOwner(): boolean {

@@ -1,5 +1,5 @@
 // Calls the application's `headers` function, and decides when its result calls for a new connection.
-import { effect, type Injector, runInInjectionContext, untracked } from '@angular/core'
+import { effect, type Injector, NgZone, runInInjectionContext, untracked } from '@angular/core'
 import {
   catchError,
   concatMap,
@@ -23,7 +23,7 @@ import { backoffMs } from '../../lib/pure/backoff.js'
 import { reconnectBackoff } from './server-sent-events.js'
 
 /** Headers by lowercase name. */
-type HeaderValues = Readonly<Record<string, string>>
+export type HeaderValues = Readonly<Record<string, string>>
 
 /** What a call of `headers` produced. `values` is missing if it failed. */
 interface Outcome {
@@ -35,8 +35,8 @@ interface Outcome {
 export interface HeadersChange {
   /** Returns the headers for each connection attempt. */
   readonly headers: () => Observable<HeaderValues>
-  /** False if only `authorization` changed. Any other header may select different data, such as another tenant's. */
-  readonly maySelectOtherData: boolean
+  /** Whether `headers` failed, so that we don't know what changed. */
+  readonly hasFailed: boolean
 }
 
 /**
@@ -55,16 +55,16 @@ const maxEchoes = 2
 // eslint-disable-next-line rxjs-x/finnish -- `read` usually doesn't return a stream
 export const headersChanges$ = (read: () => Awaitable<HeaderValues>, injector: Injector): Observable<HeadersChange> =>
   defer(() => {
-    const call$ = awaited$(() => runInInjectionContext(injector, read)).pipe(
+    const given$ = awaited$(() => runInInjectionContext(injector, read))
+    const call$ = outsideZone$(given$, injector.get(NgZone)).pipe(
       throwIfEmpty(),
       map((values): HeaderValues => Object.fromEntries(new Headers(values))),
     )
     /** Unset while a connection attempt is waiting for its headers. */
     let sent: HeaderValues | undefined
-    let accepted: HeaderValues | undefined
 
     // The first attempt reuses the result that we already have, since a call may be slow or use up a ticket.
-    const changeTo = (first$: Observable<HeaderValues>, maySelectOtherData: boolean): HeadersChange => {
+    const changeTo = (first$: Observable<HeaderValues>, hasFailed: boolean): HeadersChange => {
       const unused = [first$]
       const headers = (): Observable<HeaderValues> => {
         sent = undefined
@@ -74,13 +74,10 @@ export const headersChanges$ = (read: () => Awaitable<HeaderValues>, injector: I
           }),
         )
       }
-      return { headers, maySelectOtherData }
+      return { headers, hasFailed }
     }
-    const changeOf = ({ values, error }: Outcome): HeadersChange => {
-      const isRenewal = values && accepted && changedNames(accepted, values).every((name) => name === 'authorization')
-      accepted = values
-      return changeTo(values === undefined ? throwError(() => error as Error) : of(values), isRenewal !== true)
-    }
+    const changeOf = ({ values, error }: Outcome): HeadersChange =>
+      changeTo(values === undefined ? throwError(() => error as Error) : of(values), values === undefined)
     return outcomes$(call$, injector, () => sent).pipe(
       map(changeOf),
       // Start an attempt right away, so that its timeout applies if the first call hangs.
@@ -172,8 +169,18 @@ const tracked$ = <T>(source$: Observable<T>, injector: Injector, onChange: () =>
     return () => watcher.destroy()
   })
 
+/** Emits outside Angular's zone, so that the requests and timers we start in response let the app become stable. */
+const outsideZone$ = <T>(source$: Observable<T>, zone: NgZone): Observable<T> =>
+  new Observable((subscriber) =>
+    source$.subscribe({
+      next: (value) => zone.runOutsideAngular(() => subscriber.next(value)),
+      error: (error: unknown) => zone.runOutsideAngular(() => subscriber.error(error)),
+      complete: () => zone.runOutsideAngular(() => subscriber.complete()),
+    }),
+  )
+
 /** Whether this is NG0602. In development builds, `toObservable` and `toSignal` refuse to run inside an effect. */
 const isRefusedInEffect = (error: unknown): boolean => (error as { code?: unknown } | undefined)?.code === -602
 
-const changedNames = (before: HeaderValues, after: HeaderValues): string[] =>
+export const changedNames = (before: HeaderValues, after: HeaderValues): string[] =>
   Object.keys({ ...before, ...after }).filter((name) => before[name] !== after[name])

@@ -10,7 +10,8 @@ export interface GossipFeedOptions {
   readonly url: string
   /**
    * Returns the id of the user who is logged in, or `undefined` for nobody. Required if you pass `headers`. When the id
-   * changes, the client immediately clears its data and reconnects.
+   * changes, the client immediately clears its data and reconnects. After a logout, it sends neither cookies nor the
+   * last user's token until someone logs in.
    *
    * It runs like a `computed`, in an injection context, so it must be synchronous and have no side effects. If it
    * doesn't read a signal, the client notices a change with the feed's next message.

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { buildSync } from 'esbuild'
 import type { GossipFeedOptions } from 'grapevine-rx/angular'
-import { BehaviorSubject, firstValueFrom, map, NEVER } from 'rxjs'
+import { BehaviorSubject, firstValueFrom, map, NEVER, Subject } from 'rxjs'
 import type * as Bundle from './logins-bundle.js'
 
 const loadBundle = (): typeof Bundle => {
@@ -17,26 +17,36 @@ const { ng, toObservable, createApplication, injectCluster, injectSharedMap, pro
 const wait = (ms: number): Promise<void> => jest.advanceTimersByTimeAsync(ms)
 const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms))
 
-/** Answers after 200 ms with a map whose only key is the request's tenant, or else its token's user. */
+/** Answers after 200 ms with a map whose only key is the request's tenant, or else its token's or cookie's user. */
 class Server {
   status = 200
   /** An unready server sends the map as incomplete and empty. */
   isReady = true
+  /** The browser's login cookie. */
+  cookie: string | undefined
+  /** Who a request without credentials counts as. The server denies it by default. */
+  guest = ''
   readonly requests: Headers[] = []
+  /** Ends the latest feed. */
+  endFeed = (): void => {}
 
   readonly fetch = async (_: unknown, init?: RequestInit): Promise<Response> => {
     const headers = new Headers(init?.headers)
     this.requests.push(headers)
+    const cookie = init?.credentials === 'omit' ? undefined : this.cookie
     await sleep(200)
-    const [user = ''] = (headers.get('authorization') ?? '').split('.')
+    const [user = ''] = (headers.get('authorization') ?? headers.get('x-token') ?? cookie ?? this.guest).split('.')
     if (user === '' || this.status !== 200) return new Response(null, { status: user === '' ? 401 : this.status })
     const set = this.isReady ? [[headers.get('x-tenant') ?? user, 1]] : []
     const maps = [{ name: 'orders', isWhole: this.isReady, set, deleted: [] }]
     const start = (body: ReadableStreamDefaultController): void => {
       const send = (message: object): void => body.enqueue(Buffer.from(`data: ${JSON.stringify(message)}\n\n`))
-      send({ format: 1, kind: 'all', maps, events: [{ kind: 'joined', peer: user }] })
+      const details = [{ key: user, kind: 'set', version: 1 }]
+      const values = [{ name: 'gateway', isWhole: true, set: [[user, 1]], deleted: [], details }]
+      send({ format: 1, kind: 'all', maps, values, events: [{ kind: 'joined', peer: user }] })
       const keepAlives = setInterval(() => send({ kind: 'changes', events: [] }), 10_000)
       init?.signal?.addEventListener('abort', () => clearInterval(keepAlives))
+      this.endFeed = () => body.close()
     }
     return new Response(new ReadableStream({ start }))
   }
@@ -129,6 +139,94 @@ describe("provideGossip's user", () => {
   })
 })
 
+describe('a user id that changes before the credentials do', () => {
+  it.each([undefined, null, ''])('stops sending the cookie after a logout to %p, until the next login', async (id) => {
+    const user = ng.signal<string | null | undefined>('ada')
+    server.cookie = 'ada'
+    const { screens } = await openPage({ user })
+    user.set(id)
+    await wait(5000)
+    server.cookie = 'bob'
+    user.set('bob')
+    await wait(300)
+    expect(screens).toEqual(['connecting: ', 'open: ada', 'connecting: ', 'denied: ', 'open: bob'])
+  })
+
+  it.each(['authorization', 'x-token'])("shows the public feed after a logout, without the user's %s", async (name) => {
+    const user = ng.signal<string | undefined>('ada')
+    server.guest = 'guest'
+    const { screens } = await openPage({ user, headers: () => Promise.resolve({ [name]: 'ada' }) })
+    user.set(undefined)
+    await wait(5000)
+    user.set('ada')
+    await wait(300)
+    expect(screens.filter((screen) => screen.startsWith('open'))).toEqual(['open: ada', 'open: guest', 'open: ada'])
+  })
+
+  it('sends no fresh ticket after a logout, but keeps the other headers', async () => {
+    const user = ng.signal<string | undefined>('ada')
+    let tickets = 0
+    await openPage({ user, headers: () => ({ authorization: `ada.${++tickets}`, 'x-tenant': 'acme' }) })
+    user.set(undefined)
+    await wait(100)
+    expect([...server.requests.at(-1)!.keys()]).toEqual(['accept', 'x-tenant'])
+  })
+
+  it.each([{ cookie: 'ada' }, { headers: () => ({ authorization: 'ada' }) }])(
+    'sends the credentials of a page that has had no user yet: %p',
+    async ({ cookie, headers }) => {
+      const user = ng.signal<string | null | undefined>(undefined)
+      server.cookie = cookie
+      const { screen } = await openPage({ user, headers })
+      for (const id of [null, 'ada']) {
+        user.set(id)
+        await wait(300)
+        expect(screen()).toBe('open: ada')
+      }
+    },
+  )
+
+  it.each([true, false])("waits for the next user's token (in a signal: %p)", async (isTracked) => {
+    const user = ng.signal('ada')
+    const token = ng.signal('ada')
+    const headers = () => ({ authorization: isTracked ? token() : ng.untracked(token) })
+    const { screens } = await openPage({ user, headers })
+    user.set('bob')
+    await wait(500)
+    token.set('bob')
+    await wait(isTracked ? 300 : 2000)
+    expect(screens).toEqual(['connecting: ', 'open: ada', 'connecting: ', 'open: bob'])
+  })
+
+  it('connects if the token stays the same, and clears the page when it changes after all', async () => {
+    const user = ng.signal('ada')
+    const token = ng.signal('ada')
+    const { screen } = await openPage({ user, headers: () => ({ authorization: token() }) })
+    user.set('ada as admin')
+    await wait(3000)
+    expect(screen()).toBe('open: ada')
+    server.status = 503
+    token.set('bob')
+    await wait(100)
+    expect(screen()).toBe('connecting: ')
+  })
+
+  it("retracts the last user's values on updates$, and hides them from a new subscriber", async () => {
+    const user = ng.signal('ada')
+    const { cluster } = await openPage({ user, headers: () => ({ authorization: user() }) })
+    const collect = (): string[] => {
+      const updates: string[] = []
+      cluster.updates$.subscribe(({ kind, key, reason }) => updates.push(`${reason ?? kind} ${key}`))
+      return updates
+    }
+    const early = collect()
+    user.set('bob')
+    const late = collect()
+    await wait(1000)
+    expect([early, late]).toEqual([['set ada', 'missed ada', 'set bob'], ['set bob']])
+  })
+})
+
 describe("provideGossip's headers", () => {
   const tenantPage = async () => {
     const token = ng.signal('ada.1')
@@ -158,6 +256,50 @@ describe("provideGossip's headers", () => {
     tenant.set('globex')
     await wait(300)
     expect(screen()).toBe(`${row.state}: `)
+  })
+
+  it("drops the last tenant's map if it finds a new tenant only when it reconnects", async () => {
+    let tenant = 'acme'
+    const { screen } = await openPage({ headers: () => ({ authorization: 'ada', 'x-tenant': tenant }) })
+    await wait(1000)
+    tenant = 'globex'
+    server.isReady = false
+    server.endFeed()
+    await wait(1000)
+    expect(screen()).toBe('open: ')
+  })
+
+  it("starts no timer in Angular's zone when an Observable emits there", async () => {
+    const headers$ = new Subject<Record<string, string>>()
+    const { screen, inPage } = await openPage({ headers: () => headers$ })
+    let isInZone = false
+    jest
+      .spyOn(
+        inPage(() => ng.inject(ng.NgZone)),
+        'runOutsideAngular',
+      )
+      .mockImplementation((work) => {
+        const wasInZone = isInZone
+        isInZone = false
+        const result = work()
+        isInZone = wasInZone
+        return result
+      })
+    const timersInZone: unknown[] = []
+    const start = setInterval // RxJS uses this for all its timers
+    const timers = jest.spyOn(globalThis, 'setInterval').mockImplementation((work: () => void, ms?: number) => {
+      if (isInZone) timersInZone.push(ms)
+      return start(work, ms)
+    })
+    // Enough quick changes to start the timer for a suspected loop, too.
+    for (let i = 0; i < 5; i++) {
+      isInZone = true
+      headers$.next({ authorization: `ada.${i}` })
+      isInZone = false
+      await wait(300)
+    }
+    timers.mockRestore()
+    expect([screen(), timersInZone]).toEqual(['open: ada', []])
   })
 
   it('ends up with the last tenant after many quick switches', async () => {
