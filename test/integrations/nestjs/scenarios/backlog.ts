@@ -156,7 +156,7 @@ export const broadcastsDuringHook = async () => {
     }
 
     @EventPattern('ordered')
-    onOrdered(): void {
+    onOrdered(_: unknown): void {
       count++
     }
   }
