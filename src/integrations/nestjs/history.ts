@@ -20,7 +20,9 @@ export class History<E extends ClusterEvent> {
   /** The index of the next event to play. */
   #position = 0
   #listener: ((event: E) => void) | undefined
-  readonly #recording = new Subscription(() => (this.#events = []))
+  readonly #recording = new Subscription(() => {
+    this.#events = []
+  })
 
   /** @param findWatched Returns a test for the updates that the listener will want. Others are summarized first. */
   constructor(private readonly findWatched: () => (event: E) => boolean = () => () => true) {}

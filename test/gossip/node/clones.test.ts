@@ -78,7 +78,8 @@ describe('if the snapshot was taken after creating the features but before start
 
   test.each(Object.entries(features))('clones get different %s', async (_, createFeature) => {
     const cluster = new SimulatedCluster()
-    const [one, other] = [await restore(cluster, 'a', createFeature), await restore(cluster, 'b', createFeature)]
+    const one = await restore(cluster, 'a', createFeature)
+    const other = await restore(cluster, 'b', createFeature)
     expect(one.app()).toBeDefined()
     expect(one.app()).not.toEqual(other.app())
   })

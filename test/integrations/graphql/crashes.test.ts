@@ -18,7 +18,9 @@ const start = async (createOther: (gossip: Gossip) => unknown): Promise<void> =>
     .asyncIterableIterator<{ text: string }>('posted')
     .next()
     .then(({ value }) => (value as { text: string }).text)
-    .catch((error: unknown) => (outcome = (error as GraphQLError).extensions.code))
+    .catch((error: unknown) => {
+      outcome = (error as GraphQLError).extensions.code
+    })
 }
 
 const outcomeLater = async (): Promise<unknown> => {

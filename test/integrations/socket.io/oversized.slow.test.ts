@@ -19,7 +19,8 @@ describe('for an event over maxPayloadBytes,', () => {
     ['a long list', () => Array.from({ length: 90_000 }, (_, id) => ({ id, name: text.slice(0, 100) }))],
   ])('emit throws if it holds %s, and later events and recovery still work', async (_, create) => {
     const [a, b, c] = await start({ recovery: {} })
-    const [away, local] = [await site.connect(b), await site.connect(a)]
+    const away = await site.connect(b)
+    const local = await site.connect(a)
     away.drop()
     expect(() => a.emit('x', create())).toThrow(ValueError)
     a.emit('x', 'next')

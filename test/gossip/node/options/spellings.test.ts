@@ -53,7 +53,7 @@ describe('an expiry', () => {
       gossip.set('grant', 'new', expiryAt(cluster.now()))
       return gossip.get('grant')
     } catch (error) {
-      return `${String(gossip.get('grant'))}, ${String(error)}`
+      return `${gossip.get('grant') as string}, ${String(error)}`
     }
   }
 

@@ -178,7 +178,7 @@ export const workerWithoutHooks = async () => {
     moduleOf({ imports: [nodeIn(new SimulatedCluster())], providers: [Loads] }),
     quiet,
   )
-  const outcome = await app
+  const outcome: unknown = await app
     .connectMicroservice(gossipTransport({ waitsForInit: false }))
     .listen()
     .catch(String)

@@ -221,7 +221,8 @@ export const brokenPromises = async ({ kind, parts, injectsOptions, initsTwice, 
     }
     await pass(5000)
     if (!isClosing()) check('the node is ready if the app started', (main.gossip.status === 'ready') === hasStarted)
-    if (hasStarted && !isClosing()) check('decorated methods get one history', `${story.told}` === `${story.reported}`)
+    if (hasStarted && !isClosing())
+      check('decorated methods get one history', story.told.join() === story.reported.join())
     if (hasStarted && !isClosing()) check('early microservice events arrive once', pings.taken === pings.emitted)
     // Nest doesn't return a context that failed to start, and NestJS 11 abandons the shutdown if a hook throws.
     if (app === undefined || !(await succeeds(closed ?? app.close()))) return main.gossip.stop()

@@ -143,7 +143,11 @@ export const unusualProvider = (
       })
       const app = await start([{ provide: 'preloader', inject: [LazyModuleLoader], useFactory }])
       started.open()
-      return loading?.finally(() => app.close())
+      try {
+        return await loading
+      } finally {
+        await app.close()
+      }
     },
     'a request-scoped factory': () => start([{ provide: Bans, scope: Scope.REQUEST, useFactory: () => new Bans() }]),
     'a mocked node': async () => {

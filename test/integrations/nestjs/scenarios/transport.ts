@@ -386,12 +386,14 @@ export const rejectingHook = async () => {
   const app = await NestFactory.createMicroservice(module, { ...gossipTransport(), ...quiet })
   let calls = 0
   const { serverInstance } = app as unknown as { serverInstance: Server }
-  serverInstance.setOnProcessingStartHook((_, __, done) =>
-    ++calls === 1 ? Promise.reject(new Error('no tenant')) : done(),
-  )
+  const hook = (_: unknown, __: unknown, done: () => Promise<unknown>): unknown =>
+    ++calls === 1 ? Promise.reject(new Error('no tenant')) : done()
+  serverInstance.setOnProcessingStartHook(hook)
   await app.listen()
   const client = app.get(GossipClient)
-  client.setOnDispatchHook((packet) => void (packet.metadata = { user: undefined as never }))
+  client.setOnDispatchHook((packet) => {
+    packet.metadata = { user: undefined as never }
+  })
   const outcomes = [await outcomeOf(client.send('price', 1)), await outcomeOf(client.send('price', 1))]
   await app.close()
   return outcomes
