@@ -23,7 +23,15 @@ import { mayAnnounce } from '../state/join-progress.js'
 import { isDraining } from '../state/maps/peer-state.js'
 import type { Replica } from '../state/peers/replica.js'
 import { turnPauseMs } from '../state/tuning.js'
-import { fitsInGoodbye, type FlushProgress, isNearlyComplete, lastTargets, sentVersionOf } from './last-writes.js'
+import {
+  fitsInGoodbye,
+  type FlushProgress,
+  isConfirmed,
+  isNearlyComplete,
+  lastTargets,
+  sentVersionOf,
+  unconfirmedBytes,
+} from './last-writes.js'
 
 /** A peer has stalled if it acknowledges nothing new for this many ack timeouts. */
 const stallTimeouts = 4
@@ -39,17 +47,19 @@ const pauseShare = 0.25
 
 interface Goal {
   readonly version: number
-  /** Returns when we stop waiting for slow peers, or `undefined` if no peer that's staying has our writes yet. */
-  readonly slowPeersDueMs: () => number | undefined
+  /** Returns when we stop waiting for slow peers, or `Infinity` if no live peer has our writes. */
+  readonly slowPeersDueMs: () => number
+  /** Whether a peer that's staying has our writes. */
+  readonly isSafe: () => boolean
 }
 
 /**
  * Completes when peers have our writes, since nobody can pull them from us after we leave. The writes travel as usual,
  * under flow control. We only probe each peer to learn how far it has got.
  *
- * The application can keep writing meanwhile, so we make three passes, each up to our latest version. With no limit, a
- * writer that outpaces its peers would never finish. A pass skips the peers whose copy the goodbye can complete, so an
- * ordinary leave doesn't wait at all.
+ * The application can keep writing meanwhile, so we make three passes, each up to our latest version. After that, we
+ * only continue while our writes are unconfirmed and their backlog shrinks, because a writer that outpaces its peers
+ * would never finish. A pass skips the peers whose copy the goodbye can complete, so an ordinary leave doesn't wait.
  */
 export const flushWrites = (
   progress: FlushProgress,
@@ -63,7 +73,7 @@ export const flushWrites = (
     if (fitsInGoodbye(state) || !mayAnnounce(state)) return EMPTY
     progress.targets = lastTargets(state)
     const givenUp = new Set<Replica>()
-    let safeSinceMs: number | undefined
+    let heldSinceMs: number | undefined
 
     const pass$ = (awaited: () => readonly Replica[]): Observable<never> =>
       defer(() => {
@@ -72,17 +82,17 @@ export const flushWrites = (
         const targets = [...new Set(awaited())]
         const behind = new Set(targets.filter(({ sent }) => !isNearlyComplete(state, sent.ackedVersion)))
         const hasWrites = (peer: Replica): boolean => !behind.has(peer) || peer.sent.ackedVersion >= version
-        const slowPeersDueMs = (): number | undefined => {
-          if (!targets.some((peer) => hasWrites(peer) && peers.isLive(peer) && !isDraining(peer))) return undefined
-          safeSinceMs ??= now.awakeMs
-          return safeSinceMs + slowPeersMs
+        const isHolder = (peer: Replica): boolean => hasWrites(peer) && peers.isLive(peer)
+        const slowPeersDueMs = (): number => {
+          if (!targets.some(isHolder)) return Infinity
+          heldSinceMs ??= now.awakeMs
+          return heldSinceMs + slowPeersMs
         }
-        // A peer whose copy is nearly complete doesn't have to confirm this version.
-        if (behind.size === targets.length) progress.version = version
+        const isSafe = (): boolean => targets.some((peer) => isHolder(peer) && !isDraining(peer))
         return from(behind).pipe(
           filter((peer) => !givenUp.has(peer)),
           mergeMap(
-            (peer) => untilAcked(peer, { version, slowPeersDueMs }, ask, state, scheduler),
+            (peer) => untilAcked(peer, { version, slowPeersDueMs, isSafe }, ask, state, scheduler),
             maxExchangesInFlight,
           ),
           tap({
@@ -100,10 +110,23 @@ export const flushWrites = (
       !progress.targets.some((peer) => isNearlyComplete(state, sentVersionOf(state, peer)))
     const targets = (): Replica[] => lastTargets(state)
     const staying = (): Replica[] => peers.live.filter((peer) => hasBacklog && !isDraining(peer))
+    const lastPasses$ = (): Observable<never> =>
+      defer(() => {
+        writes.release()
+        const backlogBytes = unconfirmedBytes(state)
+        const isWorthAnother = (): boolean => {
+          writes.release()
+          return !isConfirmed(state) && unconfirmedBytes(state) < backlogBytes
+        }
+        return concat(
+          pass$(targets),
+          defer(() => (isWorthAnother() ? lastPasses$() : EMPTY)),
+        )
+      })
     return concat(
       pass$(targets),
       pass$(() => [...targets(), ...staying()]),
-      pass$(targets),
+      lastPasses$(),
     )
   })
 
@@ -112,13 +135,13 @@ export const flushWrites = (
  *
  * - Until a peer that's staying has the writes, they could be lost. We wait as long as this peer makes progress, and
  *   sit out any pause that we would normally tolerate.
- * - After that, this peer can get them from the other one, though only after our goodbye. We wait until it stalls, or
- *   until the time for slow peers is up.
+ * - After that, this peer can get them from the other one, though only after our goodbye. We wait until it stalls.
+ * - While any live peer has them, even a draining one, we stop when the time for slow peers is up.
  * - A peer that declines our writes without pulling them has no room, so we only wait until it stalls.
  */
 const untilAcked = (
   peer: Replica,
-  { version, slowPeersDueMs }: Goal,
+  { version, slowPeersDueMs, isSafe }: Goal,
   ask: Exchange,
   state: PushState,
   scheduler: SchedulerLike,
@@ -143,10 +166,8 @@ const untilAcked = (
   const updateDeadline = (): number => {
     if (peer.sent.ackedVersion !== acked.version) acked = { version: peer.sent.ackedVersion, atMs: now.awakeMs }
     const stalledMs = acked.atMs + stallTimeouts * roundTrips.timeoutMs
-    const dueMs = slowPeersDueMs()
-    if (dueMs !== undefined) return Math.min(stalledMs, dueMs)
     const hasNoRoom = declinedMs >= stalledMs
-    return hasNoRoom ? stalledMs : stalledMs + settings.pauseToleranceMs
+    return Math.min(slowPeersDueMs(), isSafe() || hasNoRoom ? stalledMs : stalledMs + settings.pauseToleranceMs)
   }
   const isGone = (): boolean => !peers.isLive(peer) || peer.liveness.isPortClosed
   // Let a pending push go first, so that the reply to our first probe can confirm it.

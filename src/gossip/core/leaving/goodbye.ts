@@ -9,6 +9,7 @@ import {
   fitsInGoodbye,
   type FlushProgress,
   goodbyeBytes,
+  isConfirmed,
   isNearlyComplete,
   lastPushesFor,
   lastTargets,
@@ -25,7 +26,7 @@ const newRouteGoodbyes = 3
 /** A map of up to this many bytes goes into the goodbye whole. Repeating it costs little, and relies on no acknowledgment. */
 const maxRepeatedBytes = 4096
 
-/** Marks this node as left, and returns its final messages. Reports any writes that are unlikely to reach a peer. */
+/** Marks this node as left, and returns its final messages. Reports unconfirmed writes, unless they fit in the goodbye. */
 export const sayGoodbye = (state: PushState, flush: FlushProgress, alsoTo: readonly Sender[]): Outgoing[] => {
   const { own, peers, writes, now, random, settings } = state
   writes.release()
@@ -38,12 +39,7 @@ export const sayGoodbye = (state: PushState, flush: FlushProgress, alsoTo: reado
   const pushes = targets
     .filter((peer) => !needsOnlyGoodbye(peer) || !recipients.includes(peer))
     .map((peer) => lastPushesFor(state, peer))
-  const isDelivered =
-    peers.live.filter(needsOnlyGoodbye).length > 0 ||
-    pushes.some(
-      ({ peer, isComplete }) => isComplete && peer.status === 'alive' && peer.sent.ackedVersion >= flush.version,
-    )
-  if (!isDelivered) reportUnconfirmed(state)
+  if (!isConfirmed(state)) reportUnconfirmed(state)
 
   own.leave(now.monotonicMs)
   const ackedVersions = [...recipients, ...alsoTo].map(({ name }) => peers.get(name)?.sent.ackedVersion ?? 0)

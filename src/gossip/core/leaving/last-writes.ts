@@ -1,6 +1,6 @@
 import { pack, type Push, pushedTo, type PushState } from '../replication/pushes.js'
 import { reachesAllPeers, rumorBytes } from '../replication/rumors.js'
-import { isMemberKey } from '../state/maps/peer-state.js'
+import { isDraining, isMemberKey } from '../state/maps/peer-state.js'
 import type { State } from '../state/node-state.js'
 import type { Replica } from '../state/peers/replica.js'
 import { maxWindowBytes } from '../state/tuning.js'
@@ -19,8 +19,6 @@ const sendQueueBytes = 2 * maxWindowBytes
 
 /** What the flush has waited for. The goodbye needs this to make up for whatever the flush didn't achieve. */
 export interface FlushProgress {
-  /** The latest version that the flush needed some peer to acknowledge, or 0 if it never did. */
-  version: number
   /** Our targets when the flush began. Some may have been declared failed since. */
   targets: readonly Replica[]
 }
@@ -53,6 +51,28 @@ const bytesBetween = ({ own }: State<'own'>, fromVersion: number, toVersion: num
   return bytes
 }
 
+/**
+ * Returns the peers that we rely on to keep our writes: those that haven't exited. A draining peer may leave before it
+ * passes them on, so it only counts if none of our targets is staying.
+ */
+const keepersOf = (state: State<'own' | 'peers'>): Replica[] => {
+  const { peers } = state
+  const isRunning = ({ liveness }: Replica): boolean => !liveness.hasExited
+  const isAnyStaying = lastTargets(state).some((peer) => isRunning(peer) && !isDraining(peer))
+  return [...peers.live, ...peers.failed].filter((peer) => isRunning(peer) && !(isAnyStaying && isDraining(peer)))
+}
+
+const confirmedVersion = (keepers: readonly Replica[]): number =>
+  Math.max(0, ...keepers.map(({ sent }) => sent.ackedVersion))
+
+/** Returns the size of the writes that no keeper has acknowledged. */
+export const unconfirmedBytes = (state: State<'own' | 'peers'>): number =>
+  bytesBetween(state, confirmedVersion(keepersOf(state)), Infinity, Infinity)
+
+/** Whether a live keeper has all our writes, apart from those that fit in the goodbye. */
+export const isConfirmed = (state: State<'own' | 'peers'>): boolean =>
+  keepersOf(state).some((peer) => state.peers.isLive(peer) && isNearlyComplete(state, peer.sent.ackedVersion))
+
 /** Returns the highest version that a target has acknowledged, or whose writes we've sent to it. */
 export const sentVersionOf = (state: PushState, peer: Replica): number =>
   Math.max(peer.sent.ackedVersion, pushedTo(state, peer).sentVersion)
@@ -64,8 +84,6 @@ export interface LastPushes {
   readonly fromVersion: number
   /** The writes that the target is likely to lack. They go ahead of the goodbye. */
   readonly unsent: readonly Push[]
-  /** Whether the target will have all our writes if everything that we've sent arrives. */
-  readonly isComplete: boolean
   /** What's left for `resentPushes`. */
   readonly room: Room
 }
@@ -79,13 +97,11 @@ export const lastPushesFor = (state: PushState, peer: Replica): LastPushes => {
   const inFlightBytes = Math.min(maxWindowBytes, bytesBetween(state, ackedVersion, sentVersion, maxWindowBytes))
   const freeBytes = sendQueueBytes - inFlightBytes
   const unsent = packMissing(state, fromVersion, { messages: maxLastPushes, bytes: freeBytes })
-  const isContinued = fromVersion >= state.own.gcVersion || unsent[0]?.message.deltas[0]?.fromVersion === 0
-  const isComplete = isContinued && isNearlyComplete(state, unsent.at(-1)?.toVersion ?? fromVersion)
   const room = {
     messages: maxLastPushes - unsent.length,
     bytes: unsent.reduce((free, { bytes }) => free - bytes, freeBytes),
   }
-  return { peer, fromVersion, unsent, isComplete, room }
+  return { peer, fromVersion, unsent, room }
 }
 
 /**
@@ -129,15 +145,15 @@ const packSeries = (state: PushState, fromVersion: number, room: Room): Push[] =
   return series
 }
 
-/** Reports the writes that no peer has acknowledged. Says nothing if every peer has exited, since nobody will miss them. */
-export const reportUnconfirmed = ({ own, peers, journal }: State<'own' | 'peers'>): void => {
-  const readers = [...peers.live, ...peers.failed].filter(({ liveness }) => !liveness.isPortClosed)
-  if (readers.length === 0) return
-  const ackedVersion = Math.max(...readers.map(({ sent }) => sent.ackedVersion))
-  const count = Array.from(own.entries.since(ackedVersion, (key) => !isMemberKey(key))).length
+/** Reports the writes that no keeper has acknowledged. Says nothing if every peer has exited, since nobody will miss them. */
+export const reportUnconfirmed = (state: State<'own' | 'peers'>): void => {
+  const { own, journal } = state
+  const keepers = keepersOf(state)
+  if (keepers.length === 0) return
+  const count = Array.from(own.entries.since(confirmedVersion(keepers), (key) => !isMemberKey(key))).length
   if (count === 0) return
   const message =
-    `this node is leaving, but no peer has confirmed ${count} of its writes, so they may be lost; ` +
+    `this node is leaving, but no remaining peer has confirmed ${count} of its writes, so they may be lost; ` +
     'check that its peers are reachable and have room for its values, or give leave() a longer "timeoutMs"'
   journal.report({ kind: 'unconfirmed-writes', message, count })
 }

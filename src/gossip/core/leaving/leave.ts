@@ -39,7 +39,7 @@ export const leaveCluster = (
   scheduler: SchedulerLike,
 ): Observable<Effect> =>
   defer(() => {
-    const progress: FlushProgress = { version: 0, targets: [] }
+    const progress: FlushProgress = { targets: [] }
     const flushed$ = flushes$.pipe(
       exhaustMap(() => flushWrites(progress, ask, state, scheduler).pipe(endWith({ kind: 'flushed' } as const))),
     )

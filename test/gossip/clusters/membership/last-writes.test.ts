@@ -1,3 +1,4 @@
+import { interval, NEVER } from 'rxjs'
 import type { Gossip, GossipOptions } from '../../../../src/gossip/index.js'
 import type { Lifecycle } from '../../../../src/gossip/node/lifecycle.js'
 import { deltasIn, RecordedCluster } from '../recorded-cluster.js'
@@ -70,15 +71,91 @@ describe('a leaving node', () => {
     expect(unconfirmed()).toEqual([])
   })
 
+  test('reports nothing if its only peer has exited, and the address has since vanished', () => {
+    const { cluster, writer, leave, unconfirmed } = twoNodes()
+    cluster.crash('reader')
+    cluster.advanceBy(5000)
+    cluster.network.partition(['writer'])
+    cluster.advanceBy(20_000)
+    writer.gossip.set('last', true)
+    leave()
+    expect(unconfirmed()).toEqual([])
+  })
+
   test.each([
-    [300, []],
-    [700, [700]],
-  ])("with no time to wait and %i kB to send, reports the writes only if they don't fit", (count, reported) => {
+    [10, [], true],
+    [300, [300], true],
+    [700, [700], false],
+  ])('with no time to wait and %i kB to send, sends what fits, and reports %j', (count, reported, arrives) => {
     const { cluster, reader, writer, leave, unconfirmed } = twoNodes()
     writeKilobytes(writer.gossip, count)
     leave(0)
     cluster.advanceBy(100)
-    expect([unconfirmed(), reader.gossip.entries('writer').size === count]).toEqual([reported, reported.length === 0])
+    expect([unconfirmed(), reader.gossip.entries('writer').size === count]).toEqual([reported, arrives])
+  })
+
+  test('reports its writes if a hung task leaves no time to send them', () => {
+    const { cluster, writer, unconfirmed } = twoNodes()
+    cluster.network.setLinks({ bytesPerSecond: 100_000 })
+    writer.gossip.delayLeave('hung', NEVER)
+    void writer.gossip.leave({ timeoutMs: 2000 })
+    cluster.advanceBy(1990)
+    writeKilobytes(writer.gossip, 400)
+    cluster.advanceBy(100)
+    expect(unconfirmed()).toEqual([400])
+  })
+
+  describe('that keeps writing after a burst on a 100 kB/s link', () => {
+    const leaveWhileWriting = (kilobytesPerSecond: number) => {
+      const { cluster, reader, writer, leave, unconfirmed } = twoNodes()
+      cluster.network.setLinks({ bytesPerSecond: 100_000 })
+      let written = 300
+      writeKilobytes(writer.gossip, written)
+      interval(1000 / kilobytesPerSecond, cluster.scheduler).subscribe(() => {
+        if (writer.isRunning) writer.gossip.set(`later${written++}`, 'x'.repeat(1000))
+      })
+      leave()
+      cluster.advanceBy(500)
+      cluster.network.partition(['writer'])
+      return { lost: written - reader.gossip.entries('writer').size, reported: unconfirmed()[0] ?? 0 }
+    }
+
+    test('waits for as long as its backlog shrinks', () => {
+      expect(leaveWhileWriting(70)).toEqual({ lost: 0, reported: 0 })
+    })
+
+    test('reports what it loses if its backlog grows', () => {
+      const { lost, reported } = leaveWhileWriting(100)
+      expect(lost).toBeGreaterThan(16)
+      expect(reported).toBeGreaterThanOrEqual(lost)
+    })
+  })
+
+  describe('whose writes have only reached a draining peer', () => {
+    const besideDrainingPeer = () => {
+      const cluster = new RecordedCluster()
+      const [draining, staying, writer] = cluster.join('draining', 'staying', 'writer')
+      void draining.gossip.drain()
+      cluster.advanceBy(100)
+      for (const from of ['draining', 'writer']) cluster.network.setLink(from, 'staying', { bytesPerSecond: 30_000 })
+      writeKilobytes(writer.gossip, 300)
+      cluster.leave('writer')
+      return { cluster, staying, writer }
+    }
+
+    test('waits at most 4 s for a slow peer, and reports the writes', () => {
+      const { cluster, writer } = besideDrainingPeer()
+      expect(cluster.until(() => !writer.isRunning, 30_000)).toBeLessThan(4200)
+      expect(writer.reported('unconfirmed-writes')).toHaveLength(1)
+    })
+
+    test('keeps waiting for the slow peer if the draining one leaves', () => {
+      const { cluster, staying, writer } = besideDrainingPeer()
+      cluster.advanceBy(2000)
+      cluster.leave('draining')
+      cluster.until(() => !writer.isRunning, 30_000)
+      expect([staying.gossip.entries('writer').size, writer.reported('unconfirmed-writes')]).toEqual([300, []])
+    })
   })
 
   test.each([
@@ -116,4 +193,14 @@ describe('a leaving node', () => {
     cluster.leave('writer')
     expect(cluster.until(() => !writer.isRunning, 30_000)).toBeLessThan(4200)
   })
+})
+
+test('stop() resolves without advancing virtual time, even with a backlog on a slow link', async () => {
+  const { cluster, writer } = twoNodes()
+  cluster.network.setLinks({ bytesPerSecond: 10_000 })
+  writeKilobytes(writer.gossip, 100)
+  cluster.advanceBy(100)
+  const startMs = cluster.scheduler.now()
+  await cluster.settle(writer.gossip.stop())
+  expect(cluster.scheduler.now()).toBe(startMs)
 })

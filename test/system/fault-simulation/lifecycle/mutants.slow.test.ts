@@ -16,7 +16,7 @@ const mutants: readonly (Mutant & { readonly kind: HistoryKind; readonly rule: s
   {
     name: 'leave-reports-no-writes',
     file: 'leaving/goodbye.ts',
-    text: 'if (!isDelivered) reportUnconfirmed(state)',
+    text: 'if (!isConfirmed(state)) reportUnconfirmed(state)',
     replacement: '',
     kind: 'leaves',
     rule: 'the writer reports the writes that reach no peer',
