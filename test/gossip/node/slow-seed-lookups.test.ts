@@ -3,7 +3,8 @@ import { createGossip } from '../../../src/gossip/node/gossip.js'
 import { SimulatedCluster } from '../../../src/tools/testing/simulated-cluster.js'
 
 /** Starts a node that is one of its own seeds. Nobody answers at its other seed's name until that is looked up. */
-const beside = (lookUp$: (cluster: SimulatedCluster) => Observable<readonly string[]>) => {
+const beside = (lookUp$: (cluster: SimulatedCluster) => Observable<readonly string[]>, aloneAfterMs?: number) => {
+  const bootstrap = aloneAfterMs === undefined ? undefined : { aloneAfterMs }
   const cluster = new SimulatedCluster()
   cluster.start('running')
   cluster.network.partition(['running', 'new'], ['seed'])
@@ -11,7 +12,7 @@ const beside = (lookUp$: (cluster: SimulatedCluster) => Observable<readonly stri
   const resolve = (host: string): Observable<readonly string[]> =>
     host === 'seed' ? lookUp$(cluster) : timer(1, time).pipe(map(() => []))
   const gossip = createGossip(
-    { cluster: 'simulation', name: 'new', host: 'new', port: 7000, seeds: ['new:7000', 'seed:7000'] },
+    { cluster: 'simulation', name: 'new', host: 'new', port: 7000, seeds: ['new:7000', 'seed:7000'], bootstrap },
     { transport: Object.assign(cluster.network.transport(), { resolve }), scheduler: time, clock: time.clock },
   )
   gossip.diagnostics$.subscribe()
@@ -35,6 +36,18 @@ describe('a node that may bootstrap a cluster', () => {
     expect(gossip.status).toBe('joining')
     await advanceBy(16_000)
     expect(gossip.status).toBe('ready')
+  })
+
+  it("doesn't wait for a slow lookup beyond `aloneAfterMs`", async () => {
+    const { gossip, advanceBy } = beside(() => NEVER, 3000)
+    await advanceBy(4000)
+    expect(gossip.status).toBe('ready')
+  })
+
+  it('still tries each seed once if `aloneAfterMs` is 0', async () => {
+    const { gossip, advanceBy } = beside(({ scheduler }) => timer(50, scheduler).pipe(map(() => ['running'])), 0)
+    await advanceBy(40)
+    expect(gossip.status).toBe('joining')
   })
 
   it('waits only for the silence of a seed that was looked up promptly', async () => {
