@@ -3,15 +3,15 @@ import { SimulatedCluster } from '../../../../src/tools/testing/simulated-cluste
 import { hosts } from '../support.js'
 
 /** Has a worker renew a 3-second lease, and then publish a burst that takes `seconds` to reach its reader. */
-const behindBurst = (seconds: number) => {
-  const cluster = new SimulatedCluster({ link: { latencyMs: 2, bytesPerSecond: 100_000 } })
+const behindBurst = (seconds: number, valueBytes = 5000) => {
+  const cluster = new SimulatedCluster({ encode: true, link: { latencyMs: 2, bytesPerSecond: 100_000 } })
   const [reader, worker] = cluster.startMany(['reader', 'worker'])
   const ends: string[] = []
   reader.updates$.subscribe(({ key, kind }) => key === 'lease' && kind !== 'set' && ends.push(kind))
   const renewals = timer(0, 1000, cluster.time('worker')).subscribe(() => worker.set('lease', 1, { ttlMs: 3000 }))
   cluster.advanceBy(3500)
-  for (const key of hosts(20 * seconds, 'k')) worker.set(key, 'x'.repeat(5000))
-  return { cluster, worker, renewals, ends }
+  for (const key of hosts((100_000 * seconds) / valueBytes, 'k')) worker.set(key, 'x'.repeat(valueBytes))
+  return { cluster, reader, worker, renewals, ends }
 }
 
 describe('a lease behind a backlog of writes', () => {
@@ -30,6 +30,13 @@ describe('a lease behind a backlog of writes', () => {
     expect(ends).toEqual(['deleted'])
   })
 
+  it("adds little traffic while it's held", () => {
+    const { cluster, reader, worker } = behindBurst(12, 8000)
+    const before = worker.traffic.sent.bytes
+    cluster.runUntil(() => reader.entries(worker.name).size > 150, 30_000, 100)
+    expect((worker.traffic.sent.bytes - before) / 1_200_000).toBeCloseTo(1, 1)
+  })
+
   it('expires about a second after the backlog stalls', () => {
     const { cluster, ends } = behindBurst(8)
     cluster.advanceBy(4000)
@@ -45,6 +52,38 @@ describe('a lease behind a backlog of writes', () => {
     expect(ends).toEqual([])
     cluster.advanceBy(1000)
     expect(ends).toEqual(['expired'])
+  })
+})
+
+describe("a lease behind a relay's backlog", () => {
+  const relayed = () => {
+    const cluster = new SimulatedCluster()
+    const [worker, reader] = cluster.startMany(['worker', 'reader', 'relay'])
+    cluster.advanceBy(5000)
+    cluster.network.setLink('worker', 'relay', { bytesPerSecond: 100_000 })
+    cluster.network.setLink('worker', 'reader', { loss: 1 })
+    cluster.network.setLink('reader', 'worker', { loss: 1 })
+    cluster.advanceBy(15_000)
+    return { cluster, reader, worker }
+  }
+
+  it("doesn't expire while it's being renewed", () => {
+    const { cluster, reader, worker } = relayed()
+    const expired: string[] = []
+    reader.updates$.subscribe(({ key, kind }) => kind === 'expired' && expired.push(key))
+    timer(0, 3000, cluster.time('worker')).subscribe(() => worker.set('lease', 1, { ttlMs: 10_000 }))
+    cluster.advanceBy(5200)
+    for (const key of hosts(1240, 'k')) worker.set(key, 'x'.repeat(1000))
+    cluster.advanceBy(20_000)
+    expect([expired, reader.entries(worker.name).size]).toEqual([[], 1241])
+  })
+
+  it('expires if abandoned, although the relay never catches up [slow]', () => {
+    const { cluster, reader, worker } = relayed()
+    worker.set('lease', 1, { ttlMs: 3000 })
+    cluster.runUntil(() => reader.value(worker.name, 'lease') === 1, 2000, 10)
+    timer(0, 8, cluster.scheduler).subscribe((count) => worker.set(`k${count % 200}`, `${count}`.padEnd(1000)))
+    expect(cluster.runUntil(() => reader.value(worker.name, 'lease') === undefined, 20_000)).toBeLessThan(8000)
   })
 })
 
