@@ -162,6 +162,55 @@ it('a replica whose clock has briefly jumped ahead gets back the live values tha
   expect([b.entries().size, a.entries().size > 0]).toEqual([keys.length, true])
 })
 
+describe('a live value with a TTL', () => {
+  const dayMs = 86_400_000
+  const stepAll = (ms: number): void => {
+    for (const host of cluster.names) cluster.time(host).step(ms)
+    cluster.advanceBy(3000)
+  }
+
+  it("survives if its writer's clock is days ahead when a replica that missed it returns", () => {
+    const [a, b, c] = deployment.joinAll('a', 'b', 'c')
+    cluster.network.partition(['b'])
+    cluster.advanceBy(30_000)
+    a.set('session', true, { ttlMs: dayMs })
+    cluster.advanceBy(1000)
+    revokeAndPurge(b)
+    cluster.network.partition(['a'], ['b'], ['c'])
+    cluster.time('a').step(2 * dayMs)
+    cluster.advanceBy(20_000)
+    cluster.network.heal()
+    cluster.network.partition(['c'])
+    cluster.advanceBy(60_000)
+    a.set('other', true)
+    cluster.advanceBy(5000)
+    cluster.network.heal()
+    cluster.advanceBy(60_000)
+    expect([b, c].map(contentOf)).toEqual(Array(2).fill({ session: true, other: true }))
+  })
+
+  it('survives if a replica purged it during a clock jump, and then passed on its marks', () => {
+    const [, b, c] = deployment.joinAll('a', 'b', 'c')
+    const keys = ['revoked', ...neighbours]
+    cluster.network.partition(['b'])
+    cluster.advanceBy(30_000)
+    for (const key of keys) c.set(key, true, { ttlMs: dayMs })
+    cluster.advanceBy(1000)
+    cluster.network.partition(['a'], ['b'], ['c'])
+    for (const ms of [2 * dayMs, -2 * dayMs]) {
+      cluster.time('a').step(ms)
+      cluster.advanceBy(20_000)
+    }
+    stepAll(twoHoursMs)
+    cluster.network.heal()
+    cluster.network.partition(['c'])
+    cluster.advanceBy(60_000)
+    cluster.network.heal()
+    cluster.advanceBy(60_000)
+    expect([b, c].map((map) => map.entries().size)).toEqual(Array(2).fill(keys.length))
+  })
+})
+
 describe("writers' marks", () => {
   it("aren't taken from a push that was meant for an earlier process", async () => {
     const replica = new MapReplica(cluster.start('a'), 'flags', {})

@@ -90,7 +90,7 @@ export class MarkExchange {
     return (page) => {
       const { wallMs } = namespace.clock()
       const isOutdated = (entry: MapEntry): boolean =>
-        mayBeOutdated(entry, seen.purgedUntilMs, wallMs) && entry.stamp <= (stampsByWriter.get(entry.writerId) ?? -1)
+        mayBeOutdated(entry, seen.purgedUntilMs) && entry.stamp <= (stampsByWriter.get(entry.writerId) ?? -1)
       for (const entry of this.#missingFrom(page, hashes).filter(isOutdated)) table.put(burialOf(entry, wallMs))
     }
   }

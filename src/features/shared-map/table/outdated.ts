@@ -3,25 +3,20 @@ import type { MapContext } from '../context.js'
 import { burialOf, type MapEntry } from './entries.js'
 
 /**
- * Whether the entry is a value that a purged tombstone may have replaced. Marks prove nothing about a value whose
- * `expiresAt` has passed, because a comparison can leave it out. Nor do they if the value itself may have been purged,
- * which happens to live values while a clock is hours ahead.
+ * Whether the entry is a value that a purged tombstone may have replaced. Marks prove nothing about a value with a TTL:
+ * a replica whose clock is hours ahead purges it or leaves it out of comparisons, yet passes on a mark that covers it.
  */
-export const mayBeOutdated = (entry: MapEntry, purgedUntilMs: number, wallMs: number): boolean =>
-  Math.floor(entry.stamp / 1000) <= purgedUntilMs &&
-  entry.value !== undefined &&
-  (entry.expiresAt ?? Infinity) > Math.max(wallMs, purgedUntilMs)
+export const mayBeOutdated = (entry: MapEntry, purgedUntilMs: number): boolean =>
+  Math.floor(entry.stamp / 1000) <= purgedUntilMs && entry.expiresAt === undefined
 
 /**
  * Returns what to put in the table for an entry from a peer or a store. That's the entry itself, unless we've seen it
  * before and yet it would win, which means that we've purged the tombstone that replaced it.
  */
 export const buriedIfOutdated = ({ table, stamps, namespace }: MapContext, entry: MapEntry): MapEntry => {
-  if (entry.stamp >= 1000 * (table.purgedUntilMs + 1)) return entry // the usual case, so don't read the clock
-  const { wallMs } = namespace.clock()
-  if (!mayBeOutdated(entry, table.purgedUntilMs, wallMs)) return entry
+  if (!mayBeOutdated(entry, table.purgedUntilMs)) return entry
   stamps.publish()
   const current = table.get(entry.key)
   const isOutdated = table.marks.covers(entry) && (current === undefined || table.compare(entry, current) > 0)
-  return isOutdated ? burialOf(entry, wallMs) : entry
+  return isOutdated ? burialOf(entry, namespace.clock().wallMs) : entry
 }
