@@ -4,6 +4,7 @@ import { createPresence } from '../../../src/features/presence/index.js'
 import { createSharedMap } from '../../../src/features/shared-map/index.js'
 import { LifecycleError } from '../../../src/gossip/index.js'
 import { SimulatedCluster } from '../../../src/tools/testing/index.js'
+import { SimulatedDatabase } from '../storage/simulated-database.js'
 import { MapDeployment } from './support.js'
 
 /** Returns a deployment in which `b` and `c` are partway through copying the map from `a`. */
@@ -24,6 +25,14 @@ describe('a map that is loading', () => {
     expect([map.get('set'), map.get('deleted')]).toEqual([1, 0])
     expect(() => map.get('other')).toThrow(LifecycleError)
     expect(() => map.keys()).toThrow(LifecycleError)
+  })
+
+  it('still returns a deletion from before start() after it', () => {
+    const cluster = new SimulatedCluster()
+    const map = createSharedMap(cluster.prepare('a', { seeds: ['nobody'] }), 'flags')
+    map.delete('deleted')
+    cluster.run('a')
+    expect([map.isReady, map.get('deleted')]).toEqual([false, undefined])
   })
 
   it('says why it waits for a lost holder, and recovers once the copiers have restarted one at a time', () => {
@@ -61,19 +70,78 @@ describe('a map that is loading', () => {
   })
 })
 
+it('a process that adds a store waits for a source without one that is cut off during the copy', () => {
+  const deployment = new MapDeployment()
+  const { cluster } = deployment
+  const a = deployment.join('a')
+  for (let i = 0; i < 300; i++) a.set(`key-${i}`, 'x'.repeat(1000))
+  cluster.network.setLinks({ latencyMs: 5, bytesPerSecond: 100_000 })
+  const b = deployment.start('b', {
+    store: new SimulatedDatabase(cluster.scheduler).storeFor('b', () => cluster.time('b')),
+  })
+  cluster.advanceBy(1000)
+  cluster.network.partition(['b'])
+  cluster.advanceBy(15_000)
+  expect(b.isReady).toBe(false)
+  cluster.network.heal()
+  deployment.untilSync(() => b.isReady)
+  expect(b.entries().size).toBe(300)
+})
+
+describe('a new map whose holder becomes unreachable before it responds', () => {
+  const start = ({ hasStore = false, delaysReady = true } = {}): MapDeployment => {
+    const deployment = new MapDeployment({ link: { latencyMs: 5 } })
+    const { cluster } = deployment
+    const database = new SimulatedDatabase(cluster.scheduler)
+    const optionsOf = (host: string) => (hasStore ? { store: database.storeFor(host, () => cluster.time(host)) } : {})
+    cluster.start('seed')
+    deployment.join('a', optionsOf('a'), { seeds: ['seed'] }).set('beta', true)
+    cluster.advanceBy(4000)
+    cluster.network.partition(['a'])
+    deployment.start('b', { ...optionsOf('b'), delaysReady }, { seeds: ['seed'] })
+    cluster.advanceBy(20_000)
+    return deployment
+  }
+
+  it('waits for the holder, and says why', () => {
+    const deployment = start()
+    expect(deployment.on('b').isReady).toBe(false)
+    expect(deployment.messagesOf('map-incomplete')).toEqual([expect.stringContaining('a:7000 became unreachable')])
+    deployment.cluster.network.heal()
+    deployment.untilSync(() => deployment.on('b').isReady)
+    expect(deployment.on('b').get('beta')).toBe(true)
+  })
+
+  it('stops waiting once the holder is known to have exited', () => {
+    const deployment = start()
+    deployment.crash('a')
+    deployment.cluster.network.heal()
+    deployment.cluster.advanceBy(5000)
+    expect(deployment.on('b').isReady).toBe(true)
+    expect(deployment.messagesOf('map-incomplete')).toContainEqual(expect.stringContaining('may lack entries'))
+  })
+
+  it("doesn't wait if delaysReady is false", () => expect(start({ delaysReady: false }).on('b').isReady).toBe(true))
+
+  it("doesn't wait if they share a store", () => {
+    const deployment = start({ hasStore: true })
+    expect([deployment.on('b').get('beta'), deployment.messagesOf('map-incomplete')]).toEqual([true, []])
+  })
+})
+
 describe('a new map beside a frozen peer', () => {
-  const msUntilReady = (hasMap: boolean): number => {
+  const msUntilReady = (hasMap: boolean): number | undefined => {
     const cluster = new SimulatedCluster()
     const [a, , frozen] = cluster.startMany(['a', 'b', 'frozen'])
     if (hasMap) createSharedMap(frozen, 'flags')
     cluster.advanceBy(5000)
     cluster.pause('frozen')
     const map = createSharedMap(a, 'flags')
-    return cluster.runUntil(() => map.isReady, 20_000)!
+    return cluster.runUntil(() => map.isReady, 20_000)
   }
 
   it('stops waiting after a second', () => expect(msUntilReady(false)).toBeLessThan(1200))
-  it('waits until the peer has failed if it has the map', () => expect(msUntilReady(true)).toBeGreaterThan(5000))
+  it('keeps waiting if the peer has the map', () => expect(msUntilReady(true)).toBeUndefined())
 })
 
 describe('messages for a node that is loading a map', () => {

@@ -56,4 +56,20 @@ describe('replicated() with no other live replica', () => {
     deployment.join('c')
     expect(await save(deployment)).toBe(1)
   })
+
+  it("remembers a forgotten holder after a peer's brief visit, but not once a peer has replaced it [slow]", async () => {
+    const deployment = startTwo()
+    const visit = async (host: string, ms: number): Promise<void> => {
+      deployment.join(host)
+      deployment.cluster.advanceBy(ms)
+      await deployment.leave(host)
+      deployment.cluster.advanceBy(1000)
+    }
+    deployment.switchOff('b')
+    deployment.cluster.advanceBy(70 * 60_000)
+    await visit('brief', 2000)
+    await expect(save(deployment)).rejects.toThrow('"flags": timed out after 10000 ms; every peer that has the map is')
+    await visit('replacement', 61_000)
+    expect(await save(deployment)).toBe(0)
+  })
 })

@@ -1,3 +1,4 @@
+import { takeWhile } from 'rxjs'
 import type { PeerName } from '../../../gossip/index.js'
 import type { DurableStorage } from '../persistence/durable-storage.js'
 import type { MapStoreContext } from '../persistence/store-sync.js'
@@ -5,6 +6,8 @@ import type { MapReplicaSet, RemoteReplica } from './replica-set.js'
 
 export interface FirstCopyContext extends MapStoreContext {
   readonly storage: DurableStorage | undefined
+  /** Whether to wait for a replica that becomes unreachable before it has responded at all. */
+  readonly awaitsSilentReplicas: boolean
 }
 
 /** A replica that is itself still pulling entries. */
@@ -17,6 +20,8 @@ interface Copier {
 export class FirstCopy {
   /** The replicas whose entries we've begun to pull but haven't finished, by ID. */
   readonly #sources = new Map<number, PeerName>()
+  /** The IDs of the replicas that we've seen alive, whether or not they've responded. */
+  readonly #seen = new Set<number>()
   /** The IDs of the replicas whose entries we've pulled to the end. */
   readonly #pulled = new Set<number>()
   /** What each replica last said about its own pulls, by ID. */
@@ -27,16 +32,28 @@ export class FirstCopy {
   constructor(
     private readonly context: FirstCopyContext,
     private readonly replicaSet: MapReplicaSet,
-  ) {}
+  ) {
+    if (!context.awaitsSilentReplicas) return
+    replicaSet.changed$.pipe(takeWhile(() => !this.#isComplete)).subscribe(() => {
+      for (const { id } of replicaSet.live.values()) this.#seen.add(id)
+    })
+  }
 
   /**
-   * The replicas that we haven't finished pulling from and that may still be running. We tell joiners about these, but
-   * not about our copiers' sources, or two replicas could keep each other waiting after the source has gone.
+   * The replicas that may still be running, and that we haven't finished pulling from or that failed before they
+   * responded. One that had already failed when we started doesn't count, so a restart gives up on a lost machine.
+   *
+   * We tell joiners about these, but not about our copiers' sources, or two replicas could keep each other waiting after
+   * the source has gone.
    */
   get awaitedSources(): RemoteReplica[] {
-    if (this.#sources.size === 0 || this.#hasOtherSource) return []
+    if (this.#isComplete) return []
     const { live, unreachable } = this.replicaSet
-    return [...live.values(), ...unreachable].filter(({ id }) => this.#sources.has(id))
+    const isSilent = (replica: RemoteReplica): boolean =>
+      this.#seen.has(replica.id) && !this.#pulled.has(replica.id) && unreachable.includes(replica)
+    return [...live.values(), ...unreachable].filter(
+      (replica) => (this.#sources.has(replica.id) || isSilent(replica)) && this.#isNeeded(replica.id),
+    )
   }
 
   /** Whether to wait for the rest of the map, which either we or a live peer may still receive. */
@@ -57,8 +74,9 @@ export class FirstCopy {
     if (!this.#isComplete) this.#copiers.set(id, { name, sourceIds })
   }
 
-  /** Explains the wait, once. */
+  /** Explains the wait, once, and remembers whom it's for in case we have to give up. */
   reportWait(): void {
+    for (const source of this.awaitedSources) this.beginPull(source)
     if (this.#hasReportedWait) return
     this.#hasReportedWait = true
     const source = this.awaitedSources[0]?.name
@@ -74,33 +92,36 @@ export class FirstCopy {
   /** Stops waiting, and reports it if we never got the rest of a replica's entries. */
   giveUp(): void {
     const copiers = [...this.#copiers.values()].filter((copier) => this.#mayGetMore(copier))
-    const [peer] = [...this.#sources.values(), ...copiers.map(({ name }) => name)]
-    const isPartial = peer !== undefined && !this.#hasOtherSource
+    const sources = [...this.#sources].flatMap(([id, name]) => (this.#isNeeded(id) ? name : []))
+    const [peer] = [...sources, ...copiers.map(({ name }) => name)]
     this.complete()
-    if (isPartial) this.#report(`may lack entries, because ${peer} went away while this node was copying it`, peer)
+    if (peer !== undefined)
+      this.#report(`may lack entries, because ${peer} went away while this node was copying it`, peer)
   }
 
   complete(): void {
     this.#isComplete = true
     this.#sources.clear()
+    this.#seen.clear()
     this.#pulled.clear()
     this.#copiers.clear()
     this.context.storage?.noteFullCopy?.()
   }
 
-  /** Whether the whole map comes from our store or file anyway. */
-  get #hasOtherSource(): boolean {
-    return this.context.storeGuard.hasStore || this.context.storage?.hasFullCopy === true
+  /** Whether our store or file can't stand in for this replica. A store lacks the entries of a replica without one. */
+  #isNeeded(id: number): boolean {
+    const { storeGuard, storage } = this.context
+    if (!storeGuard.hasStore) return storage?.hasFullCopy !== true
+    return this.replicaSet.storelessIds.includes(id)
   }
 
   get #awaitedCopiers(): Copier[] {
-    if (this.#hasOtherSource) return []
     const copiers = [...this.replicaSet.live.values()].flatMap(({ id }) => this.#copiers.get(id) ?? [])
     return copiers.filter((copier) => this.#mayGetMore(copier))
   }
 
   #mayGetMore({ sourceIds }: Copier): boolean {
-    return sourceIds.some((id) => id !== this.context.id && !this.#pulled.has(id))
+    return sourceIds.some((id) => id !== this.context.id && !this.#pulled.has(id) && this.#isNeeded(id))
   }
 
   #report(problem: string, peer: PeerName | undefined): void {
