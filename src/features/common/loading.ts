@@ -14,13 +14,14 @@ export const loadingCountOf = (gossip: Gossip): BehaviorSubject<number> => {
 
 /**
  * Like `delayReadyIfStarting`, for a feature that refuses reads until `loaded$` completes. It also holds back the
- * application's incoming messages, since their subscribers may read the feature.
+ * application's incoming messages, since their subscribers may read the feature. If `loaded$` errors, the messages are
+ * released, because the feature will never load.
  */
 export const delayReadyUntilLoaded = (gossip: Gossip, name: string, loaded$: Observable<unknown>): void => {
   const count = loadingCountOf(gossip)
   const subscribe = (): void => count.next(count.value + 1)
-  const complete = (): void => {
+  const end = (): void => {
     if (gossip.status !== 'stopped') count.next(count.value - 1)
   }
-  delayReadyIfStarting(gossip, name, loaded$.pipe(tap({ subscribe, complete })))
+  delayReadyIfStarting(gossip, name, loaded$.pipe(tap({ subscribe, complete: end, error: end })))
 }

@@ -1,9 +1,20 @@
-import { mkdtempSync, promises, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  lstatSync,
+  mkdtempSync,
+  promises,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { ConfigError } from '../../../src/gossip/index.js'
 import { createJobs } from '../../../src/features/jobs/index.js'
+import { createMessages } from '../../../src/features/messages/index.js'
 import { createSharedMap, type SharedMap } from '../../../src/features/shared-map/index.js'
 import { type SimulatedCluster, simulationEpochMs } from '../../../src/tools/testing/index.js'
 import { sourceFlags } from '../../support/node-flags.js'
@@ -56,6 +67,40 @@ describe("a map's file lock", () => {
     expect(savedKeys()).toEqual(['first', 'later'])
   })
 
+  it.each(['exists', "doesn't exist yet"])('refuses a process that uses a symlink to a file that %s', async (state) => {
+    const link = join(folder, 'link.json')
+    symlinkSync('flags.json', link)
+    const first = joinAlone('first')
+    if (state === 'exists') await save(first, 'first')
+    const second = deployment.start('second', { file: link }, { seeds: [] })
+    await expect(cluster.settle(second.ready())).rejects.toThrow('in use by process')
+  })
+
+  it("saves to a symlink's target, and keeps the link", async () => {
+    const link = join(folder, 'link.json')
+    symlinkSync('flags.json', link)
+    await save(deployment.join('a', { file: link }), 'saved')
+    expect([lstatSync(link).isSymbolicLink(), savedKeys()]).toEqual([true, ['saved']])
+  })
+
+  it('works next to a FILE.lock that flock has left', async () => {
+    writeFileSync(`${file}.lock`, '')
+    await save(joinAlone('a'), 'saved')
+    expect(savedKeys()).toEqual(['saved'])
+  })
+
+  it('still delivers messages to a process that it has refused', async () => {
+    joinAlone('first')
+    const gossip = cluster.prepare('second', { seeds: ['first'] })
+    gossip.diagnostics$.subscribe()
+    createSharedMap(gossip, 'flags', { file })
+    createMessages(gossip).answer('ping', () => 'pong')
+    const sender = createMessages(cluster.gossip('first'))
+    cluster.run('second')
+    cluster.advanceBy(8000)
+    expect(await cluster.settle(sender.request('second:7000', 'ping', 0))).toBe('pong')
+  })
+
   it('refuses a second process that runs jobs', async () => {
     const work = jest.fn()
     createJobs(cluster.start('first', { seeds: [] }), { file })
@@ -93,9 +138,9 @@ describe("a map's file lock", () => {
     async (clockOffsetMs) => {
       await save(joinAlone('killed'), 'kept')
       // A simulated crash releases the lock, whereas a killed container leaves it behind.
-      renameSync(`${file}.lock`, `${file}.aside`)
+      renameSync(`${file}.grapevine-lock`, `${file}.aside`)
       cluster.crash('killed')
-      renameSync(`${file}.aside`, `${file}.lock`)
+      renameSync(`${file}.aside`, `${file}.grapevine-lock`)
       const restarted = deployment.start('restarted', { file }, { clockOffsetMs })
       cluster.advanceBy(5300)
       expect([restarted.isReady, contentOf(restarted)]).toEqual([true, { kept: true }])
@@ -107,7 +152,7 @@ describe("a map's file lock", () => {
     const { child, exited } = startNode(writer, { stdio: ['ignore', 'pipe', 'inherit'] })
     for await (const line of createInterface(child.stdout!)) if (line.startsWith('safe')) child.kill('SIGKILL')
     await exited
-    expect(readdirSync(`${file}.lock`)).toHaveLength(1)
+    expect(readdirSync(`${file}.grapevine-lock`)).toHaveLength(1)
     const restarted = deployment.start('restarted', { file }, { clockOffsetMs: Date.now() - simulationEpochMs })
     cluster.advanceBy(100)
     expect(restarted.get('count')).toBeGreaterThan(0)
@@ -141,16 +186,16 @@ describe("a map's file lock", () => {
   it('is taken again if someone removes it', async () => {
     const map = joinAlone('a')
     await save(map, 'before')
-    rmSync(`${file}.lock`, { recursive: true })
+    rmSync(`${file}.grapevine-lock`, { recursive: true })
     await save(map, 'after')
-    expect(readdirSync(`${file}.lock`)).toHaveLength(1)
+    expect(readdirSync(`${file}.grapevine-lock`)).toHaveLength(1)
     expect(savedKeys()).toEqual(['after', 'before'])
   })
 
   it("isn't needed to append, and two processes without it keep each other's writes", async () => {
     await save(joinAlone('creator'), 'created')
     cluster.crash('creator')
-    writeFileSync(`${file}.lock`, '') // like a read-only folder, but also when the tests run as root
+    writeFileSync(`${file}.grapevine-lock`, '') // like a read-only folder, but also when the tests run as root
     const maps = [joinAlone('a'), joinAlone('b')]
     for (const i of [0, 1, 2, 3]) await save(maps[i % 2]!, `key ${i}`)
     expect(savedKeys()).toEqual(['created', 'key 0', 'key 1', 'key 2', 'key 3'])

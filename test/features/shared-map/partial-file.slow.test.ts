@@ -1,4 +1,4 @@
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { mkdtempSync, promises, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { MapDeployment } from './support.js'
@@ -37,6 +37,14 @@ test("a process that starts from the lost holder's file completes the other copi
   expect(['new', 'b', 'c'].map(sizeOf)).toEqual([300, 300, 300])
   await saved('b')
   expect(headerOf('b')).not.toHaveProperty('isPartial')
+})
+
+test("a file that can't be replaced stops counting as partial once the copy is complete", async () => {
+  const rename = jest.spyOn(promises, 'rename').mockRejectedValue(new Error('EBUSY'))
+  deployment.join('new', fileOf('a'))
+  deployment.untilSync(() => sizeOf('b') !== undefined)
+  await saved('b').finally(() => rename.mockRestore())
+  expect(headerOf('b')).toEqual({ format: 1, map: 'flags', purgedUntilMs: 0 })
 })
 
 test("a file that was saved during the first copy doesn't count as a full copy", () => {

@@ -21,8 +21,8 @@ export type LockOutcome =
   | { readonly kind: 'unavailable'; readonly cause: unknown }
 
 /**
- * An advisory lock on a file, kept in the folder `FILE.lock`. A process adds its claim to the folder and then lists it,
- * so if two claim the lock together, at least one sees the other and withdraws.
+ * An advisory lock on a file, kept in the folder `FILE.grapevine-lock`. A process adds its claim to the folder and then
+ * lists it, so if two claim the lock together, at least one sees the other and withdraws.
  *
  * A stale claim may belong to a paused process, which can wake up partway through a save. The holder therefore keeps
  * its temporary files inside its claim, so it can't rename them into place once the claim has been removed.
@@ -41,7 +41,7 @@ export class FileLock {
     file: string,
     private readonly clock: Clock,
   ) {
-    this.#folder = `${file}.lock`
+    this.#folder = `${file}.grapevine-lock`
     this.#claimPath = join(this.#folder, this.#name)
     this.temporaryFolder = join(this.#claimPath, 'tmp')
   }

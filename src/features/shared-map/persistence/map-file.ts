@@ -27,6 +27,7 @@ import { fileFormat } from '../format.js'
 import { contentOf, linesOf } from './file-lines.js'
 import { FileGuard } from './file-guard.js'
 import { type Line, readLines } from './json-lines.js'
+import { linkTargetOf } from './link-target.js'
 
 /**
  * `writeFile` options that append and wait for the data to reach the disk. We use `O_SYNC` because Node's permission
@@ -50,6 +51,8 @@ export class MapFile implements DurableStorage {
   /** Whether the header says that the file was saved during the replica's first copy. */
   #isMarkedPartial = false
   readonly refused$: Observable<ConfigError>
+  /** Never a symlink, which would have its own lock, and which compaction would replace. */
+  private readonly path: string
   readonly #guard: FileGuard
   #isClosed = false
   /** Emits when there is something to save. */
@@ -75,11 +78,12 @@ export class MapFile implements DurableStorage {
 
   /** Throws a `ConfigError` if the file can't be used for this map. */
   constructor(
-    private readonly path: string,
+    file: string,
     private readonly context: MapContext,
   ) {
     const { name, namespace, table, closed$ } = context
-    this.#guard = new FileGuard(path, context, () => checkHeader(path, name))
+    this.path = linkTargetOf(file)
+    this.#guard = new FileGuard(this.path, context, () => checkHeader(this.path, name))
     this.refused$ = this.#guard.refused$
     table.changes$.subscribe(({ entry, previous, isFromFile }) => {
       // Peers correct the expiry of every value that we load, which isn't worth saving them all again.
@@ -266,6 +270,7 @@ export class MapFile implements DurableStorage {
       if (this.#bytes < file.size) truncateSync(this.path, this.#bytes) // removes a partial line
       if (this.#lacksNewline) await this.#endLastLine()
       await this.#appendTable(this.path, this.#bytes)
+      if (!this.#isMarkedPartial) await clearPartialFlag(this.path)
       this.#uncompactedBytes = file.size
       const { name, namespace } = this.context
       const message = `saved shared map "${name}" but cannot compact ${this.path}, so the file will keep growing: ${messageOf(cause)}`
@@ -315,6 +320,15 @@ export class MapFile implements DurableStorage {
     const position = fileBytes + Buffer.byteLength(firstLine)
     await writeFile(path, linesOf(table.entries(), this.#takeMarks(0), position), durably)
   }
+}
+
+/** Overwrites the header's `isPartial` field with spaces, so that no other byte moves. */
+const clearPartialFlag = async (path: string): Promise<void> => {
+  const [header] = readLines(path, 0)
+  if (!headerCodec.is(header?.json) || header.json.isPartial !== true) return
+  const line = JSON.stringify({ ...header.json, isPartial: undefined })
+  const padding = ' '.repeat(header.bytes - Buffer.byteLength(`${line}\n`))
+  await writeFile(path, `${line}${padding}\n`, { flag: 'r+' })
 }
 
 /** Throws if this map can't use the file. Missing and damaged files are allowed. */
