@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createMessages } from '../../../src/features/messages/index.js'
-import type { SharedMap, SharedMapOptions } from '../../../src/features/shared-map/index.js'
+import { createSharedMap, type SharedMap, type SharedMapOptions } from '../../../src/features/shared-map/index.js'
 import { MapReplica } from '../../../src/features/shared-map/replica.js'
 import { rowTypeOf } from '../../../src/features/shared-map/persistence/bucket-rows.js'
 import { bucketOf } from '../../../src/features/shared-map/table/entry-table.js'
@@ -90,6 +90,26 @@ describe('a value whose tombstone has been purged', () => {
     cluster.advanceBy(6000)
     expect([contentOf(a), row().meta.includes('secret')]).toEqual([{}, false])
   })
+})
+
+it('a value that was written before start() stays deleted after its deleter has been replaced', () => {
+  const a = createSharedMap(cluster.prepare('a'), 'flags')
+  a.set('revoked', true)
+  a.set('stays', true)
+  cluster.run('a')
+  const b = deployment.join('b', {}, { seeds: ['a'] })
+  cluster.advanceBy(2000)
+  cluster.network.partition(['b'])
+  a.delete('revoked')
+  const next = deployment.join('next', {}, { seeds: ['a', 'b'] })
+  cluster.crash('a')
+  cluster.advanceBy(100)
+  for (const key of neighbours) next.delete(key)
+  for (const host of cluster.names) cluster.time(host).step(twoHoursMs)
+  cluster.advanceBy(3000)
+  cluster.network.heal()
+  cluster.advanceBy(60_000)
+  expect([next, b].map(contentOf)).toEqual(Array(2).fill({ stays: true }))
 })
 
 describe('an old value that no mark covers', () => {

@@ -50,8 +50,23 @@ export class OwnStamps {
     return mark
   }
 
-  /** Switches to a new ID, without a mark for the old one, which clones of this process may also have written under. */
+  /**
+   * Switches to a new ID when the node starts. The old one can't have a complete mark, because clones of this process
+   * may also have written under it. We therefore write our permanent values again, so that the new ID's mark covers them.
+   */
   writeAs(writerId: number): void {
+    const { table } = this
+    const isMarkable = (entry: MapEntry): boolean => entry.writerId === this.#writerId && entry.expiresAt === undefined
+    const values = table.isLastWriterWins && this.#highest > 0 ? [...table.entries()].filter(isMarkable) : []
+    this.#switchTo(writerId)
+    for (const entry of values) {
+      const stamp = entry.stamp + 1
+      this.#highest = Math.max(this.#highest, stamp)
+      table.put({ ...entry, stamp, writerId })
+    }
+  }
+
+  #switchTo(writerId: number): void {
     this.#writerId = writerId
     this.#writerIds.add(writerId)
     this.#highest = 0
@@ -65,7 +80,7 @@ export class OwnStamps {
 
   #changeWriterId(): void {
     this.table.marks.add([[this.#writerId, this.#highest]])
-    this.writeAs(Math.floor(this.node.random() * writerIdLimit))
+    this.#switchTo(Math.floor(this.node.random() * writerIdLimit))
   }
 
   #nowUs(): number {
