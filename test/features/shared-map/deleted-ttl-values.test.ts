@@ -22,6 +22,7 @@ it.each(['deleted', 'shortened', 'made permanent and deleted'])(
     for (const key of keys) a.set(key, true, { ttlMs: 24 * hourMs })
     cluster.advanceBy(1000)
     cluster.network.partition(['b'])
+    cluster.advanceBy(20_000) // until b has failed, so that no push is waiting for it
     for (const key of keys) {
       if (fate !== 'deleted') a.set(key, false, fate === 'shortened' ? { ttlMs: 100 } : undefined)
       if (fate !== 'shortened') a.delete(key)

@@ -1,4 +1,4 @@
-import { takeWhile } from 'rxjs'
+import { filter } from 'rxjs'
 import type { PeerName } from '../../../gossip/index.js'
 import type { DurableStorage } from '../persistence/durable-storage.js'
 import type { MapStoreContext } from '../persistence/store-sync.js'
@@ -34,7 +34,7 @@ export class FirstCopy {
     private readonly replicaSet: MapReplicaSet,
   ) {
     if (!context.awaitsSilentReplicas) return
-    replicaSet.changed$.pipe(takeWhile(() => !this.#isComplete)).subscribe(() => {
+    replicaSet.changed$.pipe(filter(() => !this.#isComplete)).subscribe(() => {
       for (const { id } of replicaSet.live.values()) this.#seen.add(id)
     })
   }
