@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createMessages } from '../../../src/features/messages/index.js'
-import type { SharedMap, SharedMapOptions } from '../../../src/features/shared-map/index.js'
+import { createSharedMap, type SharedMap, type SharedMapOptions } from '../../../src/features/shared-map/index.js'
 import { MapReplica } from '../../../src/features/shared-map/replica.js'
 import { rowTypeOf } from '../../../src/features/shared-map/persistence/bucket-rows.js'
 import { bucketOf } from '../../../src/features/shared-map/table/entry-table.js'
@@ -92,6 +92,26 @@ describe('a value whose tombstone has been purged', () => {
   })
 })
 
+it('a value that was written before start() stays deleted after its deleter has been replaced', () => {
+  const a = createSharedMap(cluster.prepare('a'), 'flags')
+  a.set('revoked', true)
+  a.set('stays', true)
+  cluster.run('a')
+  const b = deployment.join('b', {}, { seeds: ['a'] })
+  cluster.advanceBy(2000)
+  cluster.network.partition(['b'])
+  a.delete('revoked')
+  const next = deployment.join('next', {}, { seeds: ['a', 'b'] })
+  cluster.crash('a')
+  cluster.advanceBy(100)
+  for (const key of neighbours) next.delete(key)
+  for (const host of cluster.names) cluster.time(host).step(twoHoursMs)
+  cluster.advanceBy(3000)
+  cluster.network.heal()
+  cluster.advanceBy(60_000)
+  expect([next, b].map(contentOf)).toEqual(Array(2).fill({ stays: true }))
+})
+
 describe('an old value that no mark covers', () => {
   it.each(['deleted', 'overwritten and deleted'])('keeps its tombstone if it was %s', async (fate) => {
     const a = deployment.join('a')
@@ -160,6 +180,55 @@ it('a replica whose clock has briefly jumped ahead gets back the live values tha
   cluster.network.heal()
   cluster.advanceBy(30_000)
   expect([b.entries().size, a.entries().size > 0]).toEqual([keys.length, true])
+})
+
+describe('a live value with a TTL', () => {
+  const dayMs = 86_400_000
+  const stepAll = (ms: number): void => {
+    for (const host of cluster.names) cluster.time(host).step(ms)
+    cluster.advanceBy(3000)
+  }
+
+  it("survives if its writer's clock is days ahead when a replica that missed it returns", () => {
+    const [a, b, c] = deployment.joinAll('a', 'b', 'c')
+    cluster.network.partition(['b'])
+    cluster.advanceBy(30_000)
+    a.set('session', true, { ttlMs: dayMs })
+    cluster.advanceBy(1000)
+    revokeAndPurge(b)
+    cluster.network.partition(['a'], ['b'], ['c'])
+    cluster.time('a').step(2 * dayMs)
+    cluster.advanceBy(20_000)
+    cluster.network.heal()
+    cluster.network.partition(['c'])
+    cluster.advanceBy(60_000)
+    a.set('other', true)
+    cluster.advanceBy(5000)
+    cluster.network.heal()
+    cluster.advanceBy(60_000)
+    expect([b, c].map(contentOf)).toEqual(Array(2).fill({ session: true, other: true }))
+  })
+
+  it('survives if a replica purged it during a clock jump, and then passed on its marks', () => {
+    const [, b, c] = deployment.joinAll('a', 'b', 'c')
+    const keys = ['revoked', ...neighbours]
+    cluster.network.partition(['b'])
+    cluster.advanceBy(30_000)
+    for (const key of keys) c.set(key, true, { ttlMs: dayMs })
+    cluster.advanceBy(1000)
+    cluster.network.partition(['a'], ['b'], ['c'])
+    for (const ms of [2 * dayMs, -2 * dayMs]) {
+      cluster.time('a').step(ms)
+      cluster.advanceBy(20_000)
+    }
+    stepAll(twoHoursMs)
+    cluster.network.heal()
+    cluster.network.partition(['c'])
+    cluster.advanceBy(60_000)
+    cluster.network.heal()
+    cluster.advanceBy(60_000)
+    expect([b, c].map((map) => map.entries().size)).toEqual(Array(2).fill(keys.length))
+  })
 })
 
 describe("writers' marks", () => {
