@@ -113,7 +113,7 @@ describe('a shared map with a file', () => {
     expect(second.size - first.size).toBeLessThan(150) // the entry and its writer's mark
     chmodSync(file, 0o660)
     const third = await statAfter('large', 1)
-    expect([third.mode & 0o777, readdirSync(folder)]).toEqual([0o660, ['a.json', 'a.json.lock']])
+    expect([third.mode & 0o777, readdirSync(folder)]).toEqual([0o660, ['a.json', 'a.json.grapevine-lock']])
     expect(third.size).toBeLessThan(300)
   })
 

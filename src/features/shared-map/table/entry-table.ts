@@ -19,6 +19,8 @@ export const bucketOf = (key: string): number => mixed(fnv(key)) % bucketCount
  */
 const keptPerBucket = 10
 const maxKeptBytes = 4096
+/** How many more tombstones a bucket keeps, without values, until the values that they replaced would have expired. */
+const guardsPerBucket = 100
 
 /**
  * Whether an entry has expired on both its writer's clock and ours. If the writer's clock is hours behind, a value can
@@ -51,6 +53,8 @@ export class EntryTable {
   readonly #buckets = new Array<Map<string, MapEntry> | undefined>(bucketCount)
   /** For each entry, an earlier value of its key that no mark covered, such as one that we loaded from a store. */
   readonly #uncovered = new WeakMap<MapEntry, WriteId>()
+  /** For each entry, the latest expiry of its key's earlier values, if they could outlast it. Marks don't stop those. */
+  readonly #guardsUntilMs = new WeakMap<MapEntry, number>()
   /** Returns the cutoff for purging tombstones, in Unix ms. Not cached, because the clock can go backwards. */
   #purgeLimitMs = (): number => -Infinity
   readonly #arrivals = new Subject<MapEntryChange>()
@@ -152,6 +156,8 @@ export class EntryTable {
     const isUncovered = value !== undefined && !isSameWrite(entry, previous) && !this.marks.covers(previous)
     const write = this.#uncoveredBefore(previous) ?? (isUncovered ? { stamp, writerId } : undefined)
     if (write !== undefined) this.#uncovered.set(entry, write)
+    const untilMs = Math.max(this.#guardsUntilMs.get(previous) ?? 0, previous.expiresAt ?? 0)
+    if (untilMs > (entry.expiresAt ?? 0)) this.#guardsUntilMs.set(entry, untilMs)
   }
 
   #uncoveredBefore(entry: MapEntry): WriteId | undefined {
@@ -174,15 +180,24 @@ export class EntryTable {
     if (this.isEmpty(bucket)) return
     const limitMs = this.#purgeLimitMs()
     const tombstones = this.entriesIn(bucket).filter((entry) => hasEndedBy(entry, limitMs))
-    const room = { deleted: keptPerBucket, expired: keptPerBucket, uncovered: keptPerBucket }
+    const room = { deleted: keptPerBucket, expired: keptPerBucket, uncovered: keptPerBucket, guard: guardsPerBucket }
     for (const entry of tombstones.toSorted((a, b) => (b.expiresAt ?? 0) - (a.expiresAt ?? 0))) {
-      const usualKind = isDeletion(entry) ? 'deleted' : 'expired'
-      const kind = room[usualKind] === 0 && this.#uncoveredBefore(entry) !== undefined ? 'uncovered' : usualKind
-      const kept = room[kind] > 0 ? this.#smallFormOf(entry) : undefined
-      if (kept === undefined) this.#purge(bucket, entry)
+      const kind = this.#kindsOf(entry, limitMs).find((candidate) => room[candidate] > 0)
+      const form = kind === 'guard' && entry.value !== undefined ? erased(entry) : entry
+      const kept = kind === undefined ? undefined : this.#smallFormOf(form)
+      if (kind === undefined || kept === undefined) this.#purge(bucket, entry)
       else room[kind] -= 1
       if (kept !== undefined && kept !== entry) this.#swap(bucket, entry, kept)
     }
+  }
+
+  /** Returns the allowances that an old tombstone may use, in order. */
+  #kindsOf(entry: MapEntry, limitMs: number): ('deleted' | 'expired' | 'guard' | 'uncovered')[] {
+    return [
+      isDeletion(entry) ? 'deleted' : 'expired',
+      ...((this.#guardsUntilMs.get(entry) ?? -Infinity) > limitMs ? (['guard'] as const) : []),
+      ...(this.#uncoveredBefore(entry) === undefined ? [] : (['uncovered'] as const)),
+    ]
   }
 
   /** Returns a tombstone in a form that's small enough to keep, if there is one. A custom order needs the value. */
