@@ -28,7 +28,7 @@ afterEach(() => jest.restoreAllMocks())
 
 const skipMinutes = (minutes: number): void => {
   skippedMs += minutes * minuteMs
-  for (const name of cluster.names) cluster.time(name).step(minutes * minuteMs)
+  for (const name of cluster.names) cluster.time(name).skip(minutes * minuteMs)
 }
 
 const joinWith = (host: string, options: SharedMapOptions = {}, aheadMs = 0): SharedMap =>
