@@ -10,7 +10,7 @@ interface Alarm {
   readonly dueMs: number
 }
 
-/** How often to recheck the wall clock during a long wait, in case it has jumped. */
+/** How often to recheck the wall clock during a long wait, in case the machine was suspended or a date has moved. */
 const maxWaitMs = 10_000
 /** How long before a deadline we start watching for stalls. */
 export const watchMs = 1000

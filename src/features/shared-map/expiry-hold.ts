@@ -7,7 +7,7 @@ import type { MapReplica } from './replica.js'
  * on their writer. The hold lasts until we've caught up with the live replicas, or for `watchMs` at most.
  */
 export class ExpiryHold {
-  /** The time that expiries are judged by during a hold, in Unix ms, or `undefined` if there's no hold. */
+  /** The time that expiries are judged by during a hold, on the steady clock, or `undefined` if there's no hold. */
   readonly #heldAtMs = new BehaviorSubject<number | undefined>(undefined)
   /** Emits on subscription, and when a hold starts or ends. */
   readonly changed$: Observable<unknown> = this.#heldAtMs.asObservable()
@@ -21,9 +21,9 @@ export class ExpiryHold {
     return this.#heldAtMs.value !== undefined
   }
 
-  /** Returns the time up to which values have expired, in Unix ms. Starts a hold if a stall has just ended. */
+  /** Returns the time up to which values have expired, on the steady clock. Starts a hold if a stall has just ended. */
   nowMs(): number {
-    const now = this.replica.namespace.clock()
+    const now = this.replica.clockSteps.steadyClock()
     const stalledAtMs = this.alarms.takeStall(now)
     if (stalledAtMs !== undefined && this.replica.replicaSet.live.size > 0) this.#hold(stalledAtMs)
     return Math.min(this.#heldAtMs.value ?? Infinity, now.wallMs)

@@ -13,15 +13,18 @@ export const readerService = (name: string): string => `map-reader:${name}`
  *
  * Throws a `ConfigError` if this node is itself an observer.
  */
-export const serveReaders$ = ({ gossip, name, namespace, table }: MapContext): Observable<never> => {
+export const serveReaders$ = ({ gossip, name, table, clockSteps }: MapContext): Observable<never> => {
   if (hostFor(gossip).settings.isObserver)
     throw new ConfigError(
       'an observer cannot hold a shared map; create the map on a cluster member, or read it with "grapevine-rx map"',
     )
   const accept = (channel: Channel): ChannelEvents => {
     const unsent = table.entries()
-    const received = (): void =>
-      void channel.write(Buffer.from(stringifyEntries(takeSlice(unsent), namespace.clock().wallMs)))
+    const received = (): void => {
+      const wallMs = clockSteps.wallMs()
+      const entries = takeSlice(unsent).map((entry) => clockSteps.adjusted(entry))
+      channel.write(Buffer.from(stringifyEntries(entries, wallMs)))
+    }
     return { received, drained: () => undefined, closed: () => undefined }
   }
   // Ignore errors. Anything that breaks these channels also breaks the map's messages, and is reported there.

@@ -14,6 +14,7 @@ import {
 } from 'rxjs'
 import { takeSlice } from '../table/entries.js'
 import type { EntryExchange } from './entry-exchange.js'
+import { Renewals } from './renewals.js'
 import type { RemoteReplica, MapReplicaSet } from './replica-set.js'
 import type { MapStoreContext } from '../persistence/store-sync.js'
 
@@ -37,7 +38,10 @@ export class OwnWrites {
   #lastAdded = 0
   /** The sequence number up to which each replica has acknowledged all writes. A new replica has no entry yet. */
   readonly #acked = new WeakMap<RemoteReplica, number>()
+  /** The replicas whose latest request was a `fetch`, or a push that left writes unsent. */
+  readonly #backlogged = new WeakSet<RemoteReplica>()
   readonly #added = new Subject<void>()
+  readonly #renewals: Renewals
 
   constructor(
     private readonly context: MapStoreContext,
@@ -51,20 +55,36 @@ export class OwnWrites {
     const acks$ = concat(context.storeGuard.checked$, sends$).pipe(takeUntil(context.closed$), share())
     acks$.subscribe()
     this.progress$ = merge(acks$, replicaSet.changed$)
+    this.#renewals = new Renewals(context, replicaSet, exchange, this)
+    concat(context.storeGuard.checked$, this.#renewals.send$()).pipe(takeUntil(context.closed$)).subscribe()
+  }
+
+  /** Returns the sequence number up to which a replica has acknowledged all writes. */
+  ackedBy(replica: RemoteReplica): number {
+    return this.#acked.get(replica) ?? 0
+  }
+
+  hasBacklog(replica: RemoteReplica): boolean {
+    return this.#backlogged.has(replica)
   }
 
   /** Returns the live replicas that haven't acknowledged the given write. */
   lacking(write: number): RemoteReplica[] {
-    return [...this.replicaSet.live.values()].filter((replica) => (this.#acked.get(replica) ?? 0) < write)
+    return [...this.replicaSet.live.values()].filter((replica) => this.ackedBy(replica) < write)
   }
 
-  /** Logs a write. Only the key is logged, so replicas get whichever entry is current at send time. */
-  add(key: string): void {
+  /**
+   * Logs a write. Only the key is logged, so replicas get whichever entry is current at send time.
+   *
+   * @param dueMs If the write replaces a value with a TTL, that value's deadline on the steady clock.
+   */
+  add(key: string, dueMs?: number): void {
     this.#log.push(key)
     if (this.#log.length > 2 * logLength) this.#log.splice(0, logLength)
     this.count += 1
     this.#lastAdded = this.count
     this.isUnacked = true
+    if (dueMs !== undefined) this.#renewals.add(key, this.count, dueMs)
     this.#added.next()
   }
 
@@ -96,6 +116,8 @@ export class OwnWrites {
     const slice = takeSlice(entries.values())
     const firstUnsent = entries[slice.length]
     const lastSent = firstUnsent === undefined ? this.count : acked + keys.indexOf(firstUnsent.key)
+    if (firstUnsent === undefined) this.#backlogged.delete(replica)
+    else this.#backlogged.add(replica)
     return this.exchange
       .push$(replica, slice, { isLast: firstUnsent === undefined })
       .pipe(tap(() => this.#ack(replica, lastSent)))
@@ -103,6 +125,7 @@ export class OwnWrites {
 
   #letFetch$(replica: RemoteReplica): Observable<unknown> {
     const lastSent = this.count
+    this.#backlogged.add(replica)
     return this.exchange.fetch$(replica).pipe(tap(() => this.#ack(replica, lastSent)))
   }
 

@@ -1,8 +1,8 @@
 import { type Observable, tap } from 'rxjs'
 import { hostFor } from '../../../gossip/for-features.js'
 import type { PeerName } from '../../../gossip/index.js'
-import type { Instant } from '../../../lib/pure/clock.js'
-import { msBetween, PauseDetector } from '../../common/pause-detector.js'
+import { type Instant, sleptMsBetween } from '../../../lib/pure/clock.js'
+import { minPauseMs, PauseDetector } from '../../common/pause-detector.js'
 import type { MapContext } from '../context.js'
 
 /**
@@ -37,7 +37,7 @@ export class Pauses {
   maxWaitMs(peer: PeerName): number {
     this.check()
     if (this.#pausedSince === undefined || this.#answered.has(peer)) return 0
-    return Math.ceil(msBetween(this.#pausedSince, this.context.namespace.clock()))
+    return Math.ceil(this.#elapsedMs(this.#pausedSince))
   }
 
   noteAnswer(peer: PeerName): void {
@@ -50,7 +50,14 @@ export class Pauses {
   }
 
   #notePause(since: Instant): void {
+    // The detector also reports a forward clock step, but that doesn't delay any messages.
+    if (this.#elapsedMs(since) <= minPauseMs) return
     this.#pausedSince ??= since
     this.#answered.clear()
+  }
+
+  #elapsedMs(since: Instant): number {
+    const now = this.context.namespace.clock()
+    return now.monotonicMs - since.monotonicMs + sleptMsBetween(since, now)
   }
 }

@@ -24,6 +24,8 @@ export interface MapEntry {
   readonly expiresAt?: number
   /** When the value disappears, in Unix ms on our clock, or 0 if it arrived expired. Sent to peers as a duration. */
   readonly visibleUntil?: number
+  /** How far our clock had been stepped when we computed `visibleUntil`, if at all. See `ClockSteps`. */
+  readonly steppedMs?: number
   /**
    * Set if `visibleUntil` comes from a date in a store or file, loaded by us or by a peer. It's then off by any difference
    * between the clock that saved it and the clock that loaded it.
@@ -162,18 +164,26 @@ export const stringifyEntries = (entries: readonly MapEntry[], fromMs: number): 
 export const entriesOf = (json: unknown, fromMs: number): MapEntry[] | undefined =>
   Array.isArray(json) && json.every(isEncodedEntry) ? json.map((encoded) => decodeEntry(encoded, fromMs)) : undefined
 
-/** Returns a codec for the entries in a message or row. Expiries are encoded as durations relative to `wallMs`. */
-export const entriesCodecOf = (wallMs: () => number) =>
+type EntryMapper = (entry: MapEntry) => MapEntry
+
+/**
+ * Returns a codec for the entries in a message or row. Expiries are encoded as durations relative to `wallMs`.
+ *
+ * @param steps For messages, the `ClockSteps` that `wallMs` reads.
+ */
+export const entriesCodecOf = (wallMs: () => number, steps?: Record<'tagged' | 'adjusted', EntryMapper>) =>
   new t.Type<readonly MapEntry[], readonly EncodedEntry[]>(
     'a list of entries',
     (entries): entries is MapEntry[] => Array.isArray(entries),
     (json, context) => {
       const entries = entriesOf(json, wallMs())
-      return entries === undefined ? t.failure(json, context) : t.success(entries)
+      return entries === undefined
+        ? t.failure(json, context)
+        : t.success(entries.map((entry) => steps?.tagged(entry) ?? entry))
     },
     (entries) => {
       const fromMs = wallMs()
-      return entries.map((entry) => encodeEntry(entry, fromMs))
+      return entries.map((entry) => encodeEntry(steps?.adjusted(entry) ?? entry, fromMs))
     },
   )
 

@@ -60,7 +60,11 @@ export class EntryTable {
   /** Emits during `put`, after the entry is stored. */
   readonly changes$ = this.#changes.asObservable()
 
-  constructor(private readonly order?: EntryOrder) {}
+  /** @param isVisible Protects a value whose TTL is still running although the clock has jumped far past its expiry. */
+  constructor(
+    private readonly order?: EntryOrder,
+    private readonly isVisible: (entry: MapEntry) => boolean = () => false,
+  ) {}
 
   /** Marks are only kept for the default order, since no tombstone is sure to win under a custom one. */
   get isLastWriterWins(): boolean {
@@ -173,7 +177,7 @@ export class EntryTable {
   #purgeSurplus(bucket: number): void {
     if (this.isEmpty(bucket)) return
     const limitMs = this.#purgeLimitMs()
-    const tombstones = this.entriesIn(bucket).filter((entry) => hasEndedBy(entry, limitMs))
+    const tombstones = this.entriesIn(bucket).filter((entry) => hasEndedBy(entry, limitMs) && !this.isVisible(entry))
     const room = { deleted: keptPerBucket, expired: keptPerBucket, uncovered: keptPerBucket }
     for (const entry of tombstones.toSorted((a, b) => (b.expiresAt ?? 0) - (a.expiresAt ?? 0))) {
       const usualKind = isDeletion(entry) ? 'deleted' : 'expired'

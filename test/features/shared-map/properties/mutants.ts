@@ -58,4 +58,18 @@ export const mapMutants: readonly MapMutant[] = [
     replacement: '0',
     property: 'renewedDoesNotExpire',
   },
+  {
+    name: 'ttl-follows-clock-steps',
+    file: inMaps('table/clock-steps.ts'),
+    text: 'this.#steppedMs += stepMs',
+    replacement: '',
+    property: 'renewedDoesNotExpire',
+  },
+  {
+    name: 'renewal-waits-behind-backlog',
+    file: inMaps('replication/renewals.ts'),
+    text: 'progress.hasBacklog(replica)',
+    replacement: 'false',
+    property: 'renewedDoesNotExpire',
+  },
 ]

@@ -126,9 +126,8 @@ class StreamsRun implements Run {
   }
 
   /**
-   * Leaves out map values with a TTL after a clock step, since copies may then disagree on them. A map stores expiries
-   * as dates, so if a process's clock steps back a day, its values last a day longer. Files and stores can only hold
-   * dates, and using a different clock in memory would bring expired values back from them on restart.
+   * Leaves out map values with a TTL after a clock step, since copies may then disagree on them. Files and stores
+   * hold expiries as dates, so a value that was dated or loaded by a clock that's a day off expires a day early or late.
    */
   #comparable(subject: Subject, state: State): State {
     if (subject !== 'the shared map' || this.history.plan.fault.kind !== 'clock step') return state
