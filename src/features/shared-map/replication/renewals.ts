@@ -1,4 +1,18 @@
-import { EMPTY, exhaustMap, filter, interval, map, merge, type Observable, share, Subject, takeWhile, tap } from 'rxjs'
+import {
+  EMPTY,
+  exhaustMap,
+  filter,
+  interval,
+  map,
+  merge,
+  type Observable,
+  pairwise,
+  share,
+  startWith,
+  Subject,
+  takeWhile,
+  tap,
+} from 'rxjs'
 import type { MapContext } from '../context.js'
 import { type MapEntry, takeSlice } from '../table/entries.js'
 import type { EntryExchange } from './entry-exchange.js'
@@ -57,15 +71,14 @@ export class Renewals {
   /** Sends renewals until unsubscribed. */
   send$(): Observable<unknown> {
     const { progress, replicaSet, context } = this
-    let checkedCount = 0
     const checks$ = interval(checkIntervalMs, context.namespace.scheduler).pipe(
-      tap({ subscribe: () => (checkedCount = progress.count), next: () => this.#forgetDelivered() }),
-      takeWhile(() => this.#pending.size > 0),
-      map(() => {
-        const waitingCount = checkedCount
-        checkedCount = progress.count
-        return waitingCount
-      }),
+      tap(() => this.#forgetDelivered()),
+      map(() => this.#pending.size),
+      takeWhile((size) => size > 0),
+      startWith('now'),
+      map(() => progress.count),
+      pairwise(),
+      map(([earlierCount]) => earlierCount),
     )
     /** Emits the number of writes that are at least one interval old. */
     const oldWrites$ = this.#added.pipe(
@@ -98,7 +111,10 @@ export class Renewals {
     const slice = takeSlice(entries())
     if (slice.length === 0) return EMPTY
     const noteSent = (): void => {
-      for (const renewal of taken) (renewal.sentTo ??= new Set()).add(replica)
+      for (const renewal of taken) {
+        renewal.sentTo ??= new Set()
+        renewal.sentTo.add(replica)
+      }
     }
     return this.exchange.push$(replica, slice).pipe(tap(noteSent))
   }
