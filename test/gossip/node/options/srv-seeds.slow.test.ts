@@ -84,10 +84,15 @@ describe('lookUpSrv', () => {
     ])
   })
 
-  test('rejects if the server refuses the query for the name or a target, rather than return a partial list', async () => {
-    await serve([srv(1), srv(2, 'host.elsewhere')])
+  test('rejects if the server refuses the query for the name or for every target', async () => {
+    await serve([srv(2, 'host.elsewhere')])
     await expect(lookUp('orders.elsewhere')).rejects.toThrow('querySrv EREFUSED')
     await expect(lookUp('orders.test')).rejects.toThrow('queryA EREFUSED')
+  })
+
+  test('leaves a target that the server refuses to the system resolver, and keeps the others', async () => {
+    await serve([srv(1), srv(2, 'host.elsewhere')])
+    expect(await lookUp('orders.test')).toEqual(['127.0.0.1:1', 'host.elsewhere:2'])
   })
 
   test("rejects when its signal aborts, even if the server isn't responding", async () => {
