@@ -493,7 +493,8 @@ describe('`set` and `delete` with --map', () => {
     expect((await fetch(`${url}maps/flags/beta`, { method: 'PUT', body: 'true', headers })).status).toBe(401)
     const joining = await inspectFlags(await startNode('bob', { seeds: ['127.0.0.1:1'] }))
     await expectSentence(['set', 'beta=true', ...joining.flags], 'is not ready')
-    expect([...shared.entries(), ...joining.shared.entries()]).toEqual([])
+    expect([...shared.entries()]).toEqual([])
+    expect(() => joining.shared.get('beta')).toThrow('before it has loaded') // it would return a write of its own
   })
 })
 
