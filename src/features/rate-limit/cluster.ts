@@ -40,12 +40,7 @@ export class Cluster {
     this.node = gossip.namespace('rate-limit')
     this.#id = this.randomId()
     this.register({ isClosing: false })
-    this.subscriptions.add(
-      nextStart$(gossip).subscribe(() => {
-        this.#id = this.randomId()
-        this.register({ isClosing: this.#isClosing })
-      }),
-    )
+    this.subscriptions.add(nextStart$(gossip).subscribe(() => this.renewId()))
     this.subscriptions.add(
       combineLatest([gossip.members$, this.node.values$(channel)]).subscribe(() => this.#readMembers()),
     )
@@ -66,6 +61,11 @@ export class Cluster {
 
   isSelf(name: PeerName | undefined): boolean {
     return name !== undefined && name === this.gossip.name
+  }
+
+  renewId(): void {
+    this.#id = this.randomId()
+    this.register({ isClosing: this.#isClosing })
   }
 
   register({ isClosing }: { readonly isClosing: boolean }): void {

@@ -103,8 +103,18 @@ test.each([3, 19].map(drawPlan))(
   },
 )
 
+/**
+ * The next seeds lead to rare events, which test the checker's excuses. Those events depend on the exact sequence of
+ * random numbers and exchanges, so we switch off the two steps that add to it.
+ */
+const keepRareEvents = (): void => {
+  jest.spyOn(Cluster.prototype, 'renewId').mockImplementation()
+  jest.spyOn(Owner.prototype, 'gossipWith').mockImplementation()
+}
+
 describe("a rate limit's counter that waits for a connection to its new owner", () => {
   const seed = 500_000_014
+  beforeEach(keepRareEvents)
   afterEach(() => void jest.restoreAllMocks())
 
   test('may cause a rejection just after its hits should have expired', async () => {
@@ -125,6 +135,7 @@ describe("a rate limit's counter that waits for a connection to its new owner", 
 
 describe("hits that are counted locally while a rate limit's owner is replaced", () => {
   const seed = 610_000_003
+  beforeEach(keepRareEvents)
   afterEach(() => void jest.restoreAllMocks())
 
   test('may undo a reset', async () => {
@@ -148,6 +159,7 @@ describe("hits that are counted locally while a rate limit's owner is replaced",
 
 describe('a rate limit reset that its slow owner has not confirmed', () => {
   const seed = 610_000_046
+  beforeEach(keepRareEvents)
   afterEach(() => void jest.restoreAllMocks())
 
   test('may erase the next hit', async () => {
