@@ -101,7 +101,7 @@ describe("the inspector's recording", () => {
 
   it('is only enabled by the "record" option, which must list the keys', async () => {
     const { ada } = twoNodes()
-    await expect(inspect(ada, { record: {} as never })).rejects.toThrow('option "keys" must be')
+    await expect(inspect(ada, { record: {} })).rejects.toThrow('option "keys" must be')
     await expect(inspect(ada, { record: { keys: [], maxBytes: 1 } as never })).rejects.toThrow('no option "maxBytes"')
     await using inspector = await inspect(ada)
     expect((await fetch(`${inspector.url}recording`)).status).toBe(404)
