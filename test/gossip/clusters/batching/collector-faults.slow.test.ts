@@ -44,22 +44,28 @@ test('a writer pushes its last rewrite directly to readers after three unrespons
   expect(readValues()).toEqual(new Set(['last']))
 })
 
-test("a worker that renews its lease between blocking tasks doesn't lose it when the collector hangs", () => {
-  const { cluster, collectors } = publishing({ nodes: 8, tuning: { roundIntervalMs: 60_000 } })
-  const [worker = '', gateway = ''] = collectors.keys()
-  const kinds = new Set<string>()
-  cluster.gossip(gateway).updates$.subscribe(({ kind }) => kinds.add(kind))
-  for (let step = 0; step < 6; step++) {
-    if (step === 2) cluster.pause(collectors.get(worker)!)
-    cluster.gossip(worker).set('lease', step, { ttlMs: 3000 })
-    cluster.advanceBy(20)
-    cluster.pause(worker)
-    expect(cluster.gossip(gateway).value(worker, 'lease')).toBe(step)
-    cluster.advanceBy(1400)
-    cluster.resume(worker)
-  }
-  expect(kinds).toEqual(new Set(['set']))
-})
+// A node measures a pause by how late its next timer is, which depends on when its heartbeat was due. A block of 1.65 s
+// suspends batching at every phase.
+test.each([0, 50, 500, 950])(
+  "a worker that renews its lease between blocking tasks doesn't lose it when the collector hangs (phase: %i ms)",
+  (phaseMs) => {
+    const { cluster, collectors } = publishing({ nodes: 8, tuning: { roundIntervalMs: 60_000 } })
+    cluster.advanceBy(phaseMs)
+    const [worker = '', gateway = ''] = collectors.keys()
+    const kinds = new Set<string>()
+    cluster.gossip(gateway).updates$.subscribe(({ kind }) => kinds.add(kind))
+    for (let step = 0; step < 6; step++) {
+      if (step === 2) cluster.pause(collectors.get(worker)!)
+      cluster.gossip(worker).set('lease', step, { ttlMs: 3000 })
+      cluster.advanceBy(20)
+      cluster.pause(worker)
+      expect(cluster.gossip(gateway).value(worker, 'lease')).toBe(step)
+      cluster.advanceBy(1650)
+      cluster.resume(worker)
+    }
+    expect(kinds).toEqual(new Set(['set']))
+  },
+)
 
 describe('when values are left to expire instead of being renewed,', () => {
   const banning = (ttlMs: number) => {
