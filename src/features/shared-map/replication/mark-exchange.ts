@@ -1,15 +1,12 @@
-import * as t from 'io-ts'
+import type * as t from 'io-ts'
 import type { MapContext } from '../context.js'
 import { burialOf, isSameWrite, type MapEntry } from '../table/entries.js'
 import { hashIn, horizonAt } from '../table/entry-sums.js'
 import { bucketOf } from '../table/entry-table.js'
 import { mayBeOutdated } from '../table/outdated.js'
-import { countCodec, marksCodec } from '../table/writer-marks.js'
 import { completeBuckets } from './pages.js'
 import type { RemoteReplica } from './replica-set.js'
-
-/** The responder's marks that have risen since the version that the caller named. */
-export const seenCodec = t.type({ marks: marksCodec, version: countCodec, purgedUntilMs: t.number })
+import type { seenCodec } from './requests.js'
 
 type Seen = t.TypeOf<typeof seenCodec>
 

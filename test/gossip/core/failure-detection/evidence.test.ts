@@ -1,5 +1,6 @@
 import { map, NEVER } from 'rxjs'
-import { recordProbeResults, probeOf } from '../../../../src/gossip/core/failure-detection/probes.js'
+import { probeOf } from '../../../../src/gossip/core/rounds/probe-request.js'
+import { recordProbeResults } from '../../../../src/gossip/core/failure-detection/probes.js'
 import type { Status } from '../../../../src/gossip/core/state/messages/message.js'
 import { failedProbesOf } from '../../../../src/gossip/core/state/peers/phi-of-peer.js'
 import type { Replica } from '../../../../src/gossip/core/state/peers/replica.js'
