@@ -391,7 +391,9 @@ export const rejectingHook = async () => {
   serverInstance.setOnProcessingStartHook(hook)
   await app.listen()
   const client = app.get(GossipClient)
-  client.setOnDispatchHook((packet) => {
+  // NestJS 11 has no dispatch hook, and so no metadata.
+  const hooks: Partial<Pick<GossipClient, 'setOnDispatchHook'>> = client
+  hooks.setOnDispatchHook?.((packet) => {
     packet.metadata = { user: undefined as never }
   })
   const outcomes = [await outcomeOf(client.send('price', 1)), await outcomeOf(client.send('price', 1))]
