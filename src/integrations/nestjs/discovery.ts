@@ -16,6 +16,8 @@ type Wrapper = ReturnType<Module['getProviderByKey']>
 export class DecoratedMethods {
   /** The instances whose methods are called, once we've looked for them. */
   #wired: ReadonlySet<unknown> | undefined
+  /** The instances from `moduleRef.create`, until then. A factory may still turn them into providers. */
+  readonly #created: unknown[] = []
 
   constructor(
     @Inject(GossipService) private readonly gossip: GossipService,
@@ -24,6 +26,7 @@ export class DecoratedMethods {
     @Inject(LazyModuleLoader) loader: LazyModuleLoader,
   ) {
     if (loader instanceof LazyModuleLoader) this.#checkLazyModules(loader) // a test may have mocked it
+    for (const module of modules.values()) this.#checkCreated(module.getProviderByKey(ModuleRef).instance)
   }
 
   /** Returns the decorated methods of all providers and controllers. Modules that load later must not have any. */
@@ -40,8 +43,21 @@ export class DecoratedMethods {
       config.getGlobalFilters(),
     ]
     refuseUnwired([...globals.flat(), ...modules.flatMap(enhancersIn)], wired, reasons.enhancer)
+    refuseCreated(this.#created.splice(0), wired)
     this.#wired = wired
     return handlers
+  }
+
+  /** Nest doesn't list the instances that `moduleRef.create` returns, so we check them on their way out. */
+  #checkCreated(moduleRef: unknown): void {
+    if (!(moduleRef instanceof ModuleRef)) return
+    const create = moduleRef.create.bind(moduleRef)
+    moduleRef.create = async (...parameters) => {
+      const instance = await create(...parameters)
+      if (this.#wired === undefined) this.#created.push(instance)
+      else refuseCreated([instance], this.#wired)
+      return instance
+    }
   }
 
   /** Nest runs no hooks for a lazy module, so the only place to check one is the loader. */
@@ -86,6 +102,7 @@ export class DecoratedMethods {
 }
 
 const reasons = {
+  created: 'its instance comes from moduleRef.create: make its class a provider',
   enhancer:
     'a guard, interceptor, pipe, filter or middleware is a separate instance, even if its class is also a provider: move it to a provider of another class, and inject that',
   lazy: 'its module is loaded lazily: import the module at startup, or subscribe to updates$ or membership$ instead',
@@ -97,6 +114,13 @@ const reasons = {
 const refuseUnwired = (instances: readonly unknown[], wired: ReadonlySet<unknown>, reason: string): void => {
   const [handler] = instances.filter((instance) => !wired.has(instance)).flatMap(handlersOf)
   if (handler !== undefined) throw neverCalled(handler.label, reason)
+}
+
+/** Accepts a further instance of a provider's class, since the provider's methods are called. */
+const refuseCreated = (instances: readonly unknown[], wired: ReadonlySet<unknown>): void => {
+  const classes = new Set([...wired].map(Object.getPrototypeOf))
+  const strangers = instances.filter((instance) => !classes.has(Object.getPrototypeOf(instance)))
+  refuseUnwired(strangers, wired, reasons.created)
 }
 
 const wrappersIn = (modules: readonly Module[]): Wrapper[] => [

@@ -1,7 +1,7 @@
 // Decorated methods in unusual places, which must either be called or be refused.
 import { gate, moduleOf, quiet } from './support.js'
 import { Controller, Get, Inject, Injectable, type Provider, Query, Scope, UseGuards } from '@nestjs/common'
-import { LazyModuleLoader, NestFactory } from '@nestjs/core'
+import { LazyModuleLoader, ModuleRef, NestFactory } from '@nestjs/core'
 import { Test } from '@nestjs/testing'
 import { setImmediate } from 'node:timers/promises'
 import { GossipService, GossipTestingModule, MessagesService, OnUpdate, PresenceService } from 'grapevine-rx/nestjs'
@@ -113,6 +113,33 @@ export const lazyModules = async (when: 'during' | 'after') => {
   cluster.advanceBy(2000)
   await app.close()
   return { loads, calls }
+}
+
+export const createdInstance = async (
+  place: 'a startup hook' | 'a running application' | 'a factory' | 'an application that also provides it',
+) => {
+  class Bans {
+    @OnUpdate('banned')
+    onBan(): void {}
+  }
+  const withModuleRef = (useFactory: (moduleRef: ModuleRef) => unknown) => [
+    { provide: 'creator', inject: [ModuleRef], useFactory },
+  ]
+  const providers: Record<typeof place, Provider[]> = {
+    'a startup hook': withModuleRef((moduleRef) => ({ onModuleInit: () => moduleRef.create(Bans) })),
+    'a running application': [],
+    'a factory': withModuleRef((moduleRef) => moduleRef.create(Bans)),
+    'an application that also provides it': [Bans],
+  }
+  const root = moduleOf({ imports: [nodeIn(new SimulatedCluster())], providers: providers[place] })
+  const app = await NestFactory.create(root, quiet)
+  const atStartup = await app.init().then(() => undefined, String)
+  const later = await app
+    .get(ModuleRef, { strict: false })
+    .create(Bans)
+    .then(() => 'accepted', String)
+  await app.close()
+  return atStartup === undefined ? later : `at startup: ${atStartup}`
 }
 
 export const unusualProvider = (
