@@ -9,7 +9,6 @@ import {
   fitsInGoodbye,
   type FlushProgress,
   goodbyeBytes,
-  isConfirmed,
   isNearlyComplete,
   lastPushesFor,
   lastTargets,
@@ -26,10 +25,15 @@ const newRouteGoodbyes = 3
 /** A map of up to this many bytes goes into the goodbye whole. Repeating it costs little, and relies on no acknowledgment. */
 const maxRepeatedBytes = 4096
 
-/** Marks this node as left, and returns its final messages. Reports unconfirmed writes, unless they fit in the goodbye. */
+/** Marks this node as left, reports any writes that may be lost, and returns its final messages. */
 export const sayGoodbye = (state: PushState, flush: FlushProgress, alsoTo: readonly Sender[]): Outgoing[] => {
   const { own, peers, writes, now, random, settings } = state
   writes.release()
+  // While our name is contested, peers don't know our generation, and another process may be using the name.
+  if (state.claim.incumbent !== undefined) {
+    reportUnconfirmed(state, [])
+    return []
+  }
   // A target that failed while we waited for it may only be paused. If so, it reads our last messages when it resumes.
   const failed = flush.targets.filter((peer) => peer.status === 'failed' && peers.get(peer.name) === peer)
   const recipients = [...peers.live.pick(random, settings.goodbyeFanout), ...failed]
@@ -39,7 +43,7 @@ export const sayGoodbye = (state: PushState, flush: FlushProgress, alsoTo: reado
   const pushes = targets
     .filter((peer) => !needsOnlyGoodbye(peer) || !recipients.includes(peer))
     .map((peer) => lastPushesFor(state, peer))
-  if (!isConfirmed(state)) reportUnconfirmed(state)
+  reportUnconfirmed(state, recipients)
 
   own.leave(now.monotonicMs)
   const ackedVersions = [...recipients, ...alsoTo].map(({ name }) => peers.get(name)?.sent.ackedVersion ?? 0)

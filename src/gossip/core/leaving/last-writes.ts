@@ -145,15 +145,25 @@ const packSeries = (state: PushState, fromVersion: number, room: Room): Push[] =
   return series
 }
 
-/** Reports the writes that no keeper has acknowledged. Says nothing if every peer has exited, since nobody will miss them. */
-export const reportUnconfirmed = (state: State<'own' | 'peers'>): void => {
-  const { own, journal } = state
+/**
+ * Reports the writes that no keeper has acknowledged. If the goodbye to `recipients` is likely to deliver them, the
+ * report only applies in case the transport can't get that goodbye through. Says nothing if every peer has exited,
+ * since nobody will miss the writes.
+ */
+export const reportUnconfirmed = (state: State<'own' | 'peers' | 'joining'>, recipients: readonly Replica[]): void => {
+  const { own, peers, joining, journal } = state
   const keepers = keepersOf(state)
-  if (keepers.length === 0) return
+  if (keepers.length === 0 && joining.hasJoined) return
   const count = Array.from(own.entries.since(confirmedVersion(keepers), (key) => !isMemberKey(key))).length
   if (count === 0) return
   const message =
     `this node is leaving, but no remaining peer has confirmed ${count} of its writes, so they may be lost; ` +
     'check that its peers are reachable and have room for its values, or give leave() a longer "timeoutMs"'
-  journal.report({ kind: 'unconfirmed-writes', message, count })
+  const diagnostic = { kind: 'unconfirmed-writes', message, count } as const
+  const awaited = recipients.filter((peer) => keepers.includes(peer) && peers.isLive(peer))
+  if (!isConfirmed(state) || awaited.every(isInDoubt)) journal.report(diagnostic)
+  else journal.emit({ kind: 'unless-read', by: awaited.map(({ address }) => address), diagnostic })
 }
+
+const isInDoubt = ({ liveness }: Replica): boolean =>
+  liveness.failedProbes !== undefined || liveness.suspicion !== undefined

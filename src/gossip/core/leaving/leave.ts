@@ -1,14 +1,4 @@
-import {
-  defer,
-  endWith,
-  exhaustMap,
-  filter,
-  merge,
-  type Observable,
-  type SchedulerLike,
-  startWith,
-  withLatestFrom,
-} from 'rxjs'
+import { defer, endWith, exhaustMap, merge, type Observable, type SchedulerLike, startWith, withLatestFrom } from 'rxjs'
 import { type Emit, filterMap, handle } from '../../../lib/pure/operators.js'
 import type { Merged } from '../replication/incoming-deltas.js'
 import type { PushState } from '../replication/pushes.js'
@@ -29,8 +19,7 @@ interface LeaveSources {
  *
  * 1. `flush` waits until peers have acknowledged our writes, and then emits `flushed`. If the leave runs out of time,
  *    the next stage starts without it.
- * 2. `leave` sends whatever peers may still lack, along with the goodbye. It sends nothing while our name is contested:
- *    peers don't know our generation, and another process may be using the name.
+ * 2. `leave` sends whatever peers may still lack, along with the goodbye.
  */
 export const leaveCluster = (
   { flushes$, leaves$, control$ }: LeaveSources,
@@ -49,7 +38,6 @@ export const leaveCluster = (
       startWith([]),
     )
     const goodbyes$ = leaves$.pipe(
-      filter(() => state.claim.incumbent === undefined),
       withLatestFrom(lastInitiator$),
       handle(([, initiators], emit: Emit<Effect>) => sayGoodbye(state, progress, initiators).forEach(emit)),
     )

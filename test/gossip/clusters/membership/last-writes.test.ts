@@ -63,6 +63,26 @@ describe('a leaving node', () => {
     expect(unconfirmed()).toEqual([30])
   })
 
+  test('reports even a single write if its peer has stopped answering', () => {
+    const { cluster, writer, leave, unconfirmed } = twoNodes()
+    cluster.network.partition(['writer'])
+    cluster.advanceBy(1500)
+    writer.gossip.set('last', true)
+    expect([writer.statuses.reader, leave(), unconfirmed()]).toEqual(['alive', 0, [1]])
+  })
+
+  test.each([
+    [['nobody'], 1],
+    [[], 0],
+  ])('that has found no peer at the seeds %j reports its writes %i times', (seeds, times) => {
+    const cluster = new RecordedCluster()
+    const writer = cluster.add('writer', { seeds })
+    writer.gossip.set('last', true)
+    cluster.advanceBy(500)
+    cluster.leave('writer')
+    expect(writer.reported('unconfirmed-writes')).toHaveLength(times)
+  })
+
   test('reports nothing if its only peer has exited', () => {
     const { cluster, writer, leave, unconfirmed } = twoNodes()
     cluster.crash('reader')

@@ -7,6 +7,7 @@ import type { Received, Route, TransportProblem } from '../transport.js'
 import { ConnectionPool, type Pooled } from './connection-pool.js'
 import type { Connection } from './connection.js'
 import { type Framing, GossipConnection } from './gossip-connection.js'
+import { GoodbyeReceipts, isGoodbye, type Receipt } from './goodbye-receipts.js'
 import type { ConnectionContext, DialEvents, DialFailure } from './port.js'
 
 const maxWaitingMessages = 1024
@@ -25,6 +26,7 @@ interface SenderContext<Frame> {
 
 /** Sends gossip messages, opening connections as needed. */
 export class GossipSender<Frame> {
+  readonly receipts = new GoodbyeReceipts()
   readonly #context: SenderContext<Frame>
 
   constructor(port: Port<Frame>, framing: Framing<Frame>, emit: (received: Received) => void) {
@@ -33,8 +35,10 @@ export class GossipSender<Frame> {
 
   send(to: Address, message: Message, route: Route): void {
     const pooled = this.#context.pool.use(formatAddress(to), route, this.#context.port.time.now())
-    if (pooled === undefined) new Outbound(this.#context, to, route).open(message)
-    else pooled.send(message)
+    const outbound = pooled ?? new Outbound(this.#context, to, route)
+    if (isGoodbye(message)) this.receipts.follow(outbound)
+    if (pooled === undefined) outbound.open(message)
+    else outbound.send(message)
   }
 }
 
@@ -44,6 +48,7 @@ class Outbound<Frame> implements Pooled {
   /** Messages queued until the connection and any TLS handshake complete. */
   #waiting: Message[] = []
   #gossip: GossipConnection<Frame> | undefined
+  #isRefused = false
   #cancelDial = noop
   #cancelTlsTimeout = noop
 
@@ -53,6 +58,12 @@ class Outbound<Frame> implements Pooled {
     readonly route: Route,
   ) {
     this.address = formatAddress(to)
+  }
+
+  get receipt(): Receipt {
+    const ending = this.#gossip?.connection.peerEnding
+    if (ending === 'closed') return 'read'
+    return ending === 'reset' || this.#isRefused ? 'exited' : 'unanswered'
   }
 
   open(first: Message): void {
@@ -142,6 +153,7 @@ class Outbound<Frame> implements Pooled {
   #failed({ kind, refused, detail }: DialFailure): void {
     const { pool, emit } = this.context
     this.#cancelTlsTimeout()
+    this.#isRefused = refused
     pool.remove(this)
     if (kind === 'certificate')
       emit({ from: this.address, content: left({ kind: 'not-admitted', detail }), reply: () => undefined })
