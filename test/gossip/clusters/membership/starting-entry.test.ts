@@ -1,0 +1,50 @@
+import { NEVER } from 'rxjs'
+import { startingKey } from '../../../../src/gossip/core/state/maps/peer-state.js'
+import { SimulatedCluster } from '../../../../src/tools/testing/simulated-cluster.js'
+
+const startingEntry = (cluster: SimulatedCluster, reader: string, writer: string) =>
+  cluster.node(reader).peers.get(cluster.gossip(writer).name)?.entries.get(startingKey)
+
+/** Has `joiner` join through a new seed that then hangs, so that it keeps waiting for the running members. */
+const waitingJoiner = () => {
+  const cluster = new SimulatedCluster({ options: { pauseToleranceMs: 60_000 } })
+  const [, joiner, reader] = ['seed', 'joiner', 'reader'].map((host) => cluster.start(host, { seeds: ['seed'] }))
+  cluster.advanceBy(2000)
+  cluster.pause('seed')
+  const readiness = new Set<boolean | undefined>()
+  reader!.members$.subscribe((members) => readiness.add(members.get(joiner!.name)?.isReady))
+  return { cluster, readiness }
+}
+
+describe("a node's starting entry", () => {
+  // An older reader that has no room for the node's values never reaches the entry's deletion.
+  it('has a TTL while the node only waits for members, and is renewed in time', () => {
+    const { cluster, readiness } = waitingJoiner()
+    for (let second = 0; second < 25; second++) {
+      cluster.advanceBy(1000)
+      const { kind, deadlineMs = Infinity } = startingEntry(cluster, 'reader', 'joiner') ?? {}
+      expect([kind, deadlineMs < Infinity]).toEqual(['set', true])
+    }
+    expect(readiness).toEqual(new Set([false]))
+  })
+
+  it('still counts if it expires while the node hangs, until the node has started', () => {
+    const { cluster, readiness } = waitingJoiner()
+    cluster.pause('joiner')
+    cluster.advanceBy(15_000)
+    expect([startingEntry(cluster, 'reader', 'joiner')?.kind, readiness]).toEqual(['expired', new Set([false])])
+    cluster.resume('seed')
+    cluster.resume('joiner')
+    cluster.advanceBy(5000)
+    expect(readiness).toEqual(new Set([false, true]))
+  })
+
+  it('has no TTL if the application delays readiness', () => {
+    const cluster = new SimulatedCluster()
+    cluster.start('seed', { seeds: ['seed'] })
+    cluster.prepare('joiner', { seeds: ['seed'] }).delayReady('work', NEVER)
+    cluster.run('joiner')
+    cluster.advanceBy(2000)
+    expect(startingEntry(cluster, 'seed', 'joiner')).toMatchObject({ kind: 'set', deadlineMs: Infinity })
+  })
+})
