@@ -37,20 +37,40 @@ describe('a lease behind a backlog of writes', () => {
     expect((worker.traffic.sent.bytes - before) / 1_200_000).toBeCloseTo(1, 1)
   })
 
-  it('expires about a second after the backlog stalls', () => {
+  it("doesn't expire if an outage stalls the backlog", () => {
     const { cluster, ends } = behindBurst(8)
     cluster.advanceBy(4000)
-    cluster.pause('worker')
-    cluster.advanceBy(1700)
+    cluster.network.partition(['reader'])
+    cluster.advanceBy(1500)
+    cluster.network.heal()
+    cluster.advanceBy(15_000)
+    expect(ends).toEqual([])
+  })
+
+  it.each([
+    ['hangs', 'pause', 4700],
+    ['crashes', 'crash', 2000],
+  ] as const)('expires if its writer %s', (_, fault, withinMs) => {
+    const { cluster, ends } = behindBurst(8)
+    cluster.advanceBy(4000)
+    cluster[fault]('worker')
+    cluster.advanceBy(withinMs)
     expect(ends).toEqual(['expired'])
   })
 
-  it('expires 20 rounds after its deadline if the backlog lasts that long [slow]', () => {
-    const { cluster, renewals, ends } = behindBurst(30)
-    renewals.unsubscribe()
-    cluster.advanceBy(22_000)
+  it("doesn't expire behind a backlog of 30 s [slow]", () => {
+    const { cluster, ends } = behindBurst(30)
+    cluster.advanceBy(40_000)
     expect(ends).toEqual([])
-    cluster.advanceBy(1000)
+  })
+
+  it.each([0, 4000])('expires within 2 s of its deadline if its writer abandons it after %i ms', (ms) => {
+    const { cluster, worker, renewals, ends } = behindBurst(15)
+    cluster.advanceBy(ms)
+    renewals.unsubscribe()
+    cluster.runUntil(() => worker.get('lease') === undefined, 3000)
+    expect(ends).toEqual([])
+    cluster.advanceBy(2000)
     expect(ends).toEqual(['expired'])
   })
 })

@@ -89,9 +89,13 @@ describe('jsonSizes', () => {
         const deltas = deltasOf(m)
         const entries = deltas.flatMap((delta) => delta.entries)
         const rowBytes = sum(rowsOf(m).map(jsonSizes.row))
+        const keys = m.type === 'digest' ? m.overdue : m.type === 'reply' ? m.expired : undefined
+        const keyList = keys === undefined ? 0 : jsonSizes.entry('overdue', [])
         const reserved =
           jsonSizes.envelope(m.cluster, m.sender, m.type === 'digest' ? m.to : 'a:1') +
           declinedBytes(m) +
+          keyList +
+          sum((keys ?? []).map(jsonSizes.name)) +
           suspicionBytes(m) +
           probeBytes(m) +
           rowBytes +
@@ -103,7 +107,7 @@ describe('jsonSizes', () => {
         // and a null and a comma per tombstone.
         const slack = 164 + inCommon + 7 * 16 * deltas.length + 2 * deltas.length + 45 * entries.length + probeBytes(m)
         expect(spare).toBeGreaterThanOrEqual(0)
-        expect(spare).toBeLessThanOrEqual(slack)
+        expect(spare).toBeLessThanOrEqual(slack + keyList)
       }),
     )
   })

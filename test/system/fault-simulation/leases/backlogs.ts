@@ -7,8 +7,8 @@ import { type Lease, type Process, type Progress, runningMs, type Write } from '
 const stallMs = 1000
 /** How long a reader takes to notice that a backlog has stalled. */
 const checkIntervalMs = 150
-/** The longest that a backlog may postpone an expiry. */
-const maxPostponedMs = 20_000
+/** The longest stall that a reader may sit out. This is the default `pauseToleranceMs`. */
+const toleratedStallMs = 4000
 /** An abandoned lease may outlive its deadline by this many times its reader's lag. */
 const maxLags = 4
 const roundingMs = 5
@@ -67,25 +67,25 @@ export const isPostponedByBacklog = (reader: Process, writer: Process, dueMs: nu
     writer.published.find((write) => write.version > version)?.atMs ?? Infinity
   if (last === undefined || unreadSinceMs(last) > nowMs) return false
   const latest = reads.at(-1) as Progress
-  if (runningMs(reader, { fromMs: latest.atMs, toMs: nowMs }) > stallMs + checkIntervalMs + roundingMs) return false
+  if (runningMs(reader, { fromMs: latest.atMs, toMs: nowMs }) > toleratedStallMs + checkIntervalMs + roundingMs)
+    return false
   const lagsMs = reads.map((read, i) => {
     const untilMs = reads[i + 1]?.atMs ?? nowMs
     return untilMs < dueMs ? 0 : untilMs - unreadSinceMs(read)
   })
-  const allowedMs = Math.min(maxPostponedMs, maxLags * Math.max(...lagsMs))
+  const allowedMs = maxLags * Math.max(...lagsMs)
   return runningMs(reader, { fromMs: dueMs, toMs: nowMs }) <= allowedMs + checkIntervalMs
 }
 
 /**
- * Returns whether the reader has steadily been working its way toward `next`, which replaces a value due at `dueMs`.
+ * Returns whether the reader has steadily been working its way toward `next`, the write that replaces its value.
  * That's not so once it has passed the write's version, which means that a later renewal has moved the key further on.
  */
-export const isReadingToward = (reader: Process, lease: Lease, next: Write, dueMs: number, nowMs: number): boolean => {
+export const isReadingToward = (reader: Process, lease: Lease, next: Write, nowMs: number): boolean => {
   const reads = readsOf(reader, lease.writer)
   const timesMs = [next.atMs, ...reads.map(({ atMs }) => atMs).filter((atMs) => atMs > next.atMs), nowMs]
   const [version = Infinity] = versionsFrom(lease, next)
   return (
-    nowMs < dueMs + maxPostponedMs &&
     timesMs.every((atMs, i) => atMs - (timesMs[i - 1] ?? atMs) < stallMs) &&
     (reads.at(-1)?.version ?? Infinity) < version
   )

@@ -16,7 +16,7 @@ const mutants: readonly (Mutant & { readonly kind: HistoryKind; readonly rule: s
   {
     name: 'leave-reports-no-writes',
     file: 'leaving/goodbye.ts',
-    text: 'if (!isConfirmed(state)) reportUnconfirmed(state)',
+    text: 'reportUnconfirmed(state, recipients)',
     replacement: '',
     kind: 'leaves',
     rule: 'the writer reports the writes that reach no peer',
@@ -44,6 +44,22 @@ const mutants: readonly (Mutant & { readonly kind: HistoryKind; readonly rule: s
     replacement: 'false',
     kind: 'starts',
     rule: 'no node is seen as ready before it has the keys',
+  },
+  {
+    name: 'reader-asks-for-no-expiries',
+    file: 'expiry/abandoned-leases.ts',
+    text: 'maxWriters = 3',
+    replacement: 'maxWriters = 0',
+    kind: 'backlogs',
+    rule: 'an abandoned lease expires promptly',
+  },
+  {
+    name: 'backlog-tolerates-no-pause',
+    file: 'state/peers/replica.ts',
+    text: "this.status === 'alive' ? settings.pauseToleranceMs : 0",
+    replacement: '0',
+    kind: 'backlogs',
+    rule: "a renewed lease doesn't expire",
   },
 ]
 

@@ -1,8 +1,14 @@
+import { backlogViolations } from './backlogs.js'
 import { joinViolations } from './joins.js'
 import { leaveViolations } from './leaves.js'
 import { startViolations } from './starts.js'
 
-const histories = { leaves: leaveViolations, starts: startViolations, joins: joinViolations }
+const histories = {
+  leaves: leaveViolations,
+  starts: startViolations,
+  joins: joinViolations,
+  backlogs: backlogViolations,
+}
 
 export type HistoryKind = keyof typeof histories
 
