@@ -27,7 +27,7 @@ test('a node retries a seed with a backoff of up to 4 s whenever it knows no liv
     act(events, {
       m: () => {
         peers('p')
-        state.joining.hasJoined = true
+        state.joining.foundCluster()
       },
       l: () => state.peers.setStatus(state.peers.get('p')!, 'failed'),
     })
