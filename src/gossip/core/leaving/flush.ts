@@ -25,13 +25,13 @@ import type { Replica } from '../state/peers/replica.js'
 import { turnPauseMs } from '../state/tuning.js'
 import {
   fitsInGoodbye,
-  type FlushProgress,
   isConfirmed,
   isNearlyComplete,
   lastTargets,
   sentVersionOf,
   unconfirmedBytes,
 } from './last-writes.js'
+import type { LeavePhases } from './leave-phases.js'
 
 /** A peer has stalled if it acknowledges nothing new for this many ack timeouts. */
 const stallTimeouts = 4
@@ -62,7 +62,7 @@ interface Goal {
  * would never finish. A pass skips the peers whose copy the goodbye can complete, so an ordinary leave doesn't wait.
  */
 export const flushWrites = (
-  progress: FlushProgress,
+  leaving: LeavePhases,
   ask: Exchange,
   state: PushState,
   scheduler: SchedulerLike,
@@ -71,9 +71,7 @@ export const flushWrites = (
     const { own, peers, writes, now, settings } = state
     writes.release()
     if (fitsInGoodbye(state) || !mayAnnounce(state)) return EMPTY
-    progress.targets = lastTargets(state)
-    const givenUp = new Set<Replica>()
-    let heldSinceMs: number | undefined
+    leaving.flushBegan(lastTargets(state))
 
     const pass$ = (awaited: () => readonly Replica[]): Observable<never> =>
       defer(() => {
@@ -83,21 +81,18 @@ export const flushWrites = (
         const behind = new Set(targets.filter(({ sent }) => !isNearlyComplete(state, sent.ackedVersion)))
         const hasWrites = (peer: Replica): boolean => !behind.has(peer) || peer.sent.ackedVersion >= version
         const isHolder = (peer: Replica): boolean => hasWrites(peer) && peers.isLive(peer)
-        const slowPeersDueMs = (): number => {
-          if (!targets.some(isHolder)) return Infinity
-          heldSinceMs ??= now.awakeMs
-          return heldSinceMs + slowPeersMs
-        }
+        const slowPeersDueMs = (): number =>
+          targets.some(isHolder) ? leaving.noteHolder(now.awakeMs) + slowPeersMs : Infinity
         const isSafe = (): boolean => targets.some((peer) => isHolder(peer) && !isDraining(peer))
         return from(behind).pipe(
-          filter((peer) => !givenUp.has(peer)),
+          filter((peer) => leaving.isWorthWaitingFor(peer)),
           mergeMap(
             (peer) => untilAcked(peer, { version, slowPeersDueMs, isSafe }, ask, state, scheduler),
             maxExchangesInFlight,
           ),
           tap({
             complete: () => {
-              for (const peer of behind) if (!hasWrites(peer)) givenUp.add(peer)
+              for (const peer of behind) if (!hasWrites(peer)) leaving.giveUpOn(peer)
             },
           }),
         )
@@ -107,7 +102,7 @@ export const flushWrites = (
     // overtake it, and our targets may be leaving too, so the second pass covers every peer that's staying.
     const hasBacklog =
       settings.rumorFanout === 0 ||
-      !progress.targets.some((peer) => isNearlyComplete(state, sentVersionOf(state, peer)))
+      !leaving.flushTargets.some((peer) => isNearlyComplete(state, sentVersionOf(state, peer)))
     const targets = (): Replica[] => lastTargets(state)
     const staying = (): Replica[] => peers.live.filter((peer) => hasBacklog && !isDraining(peer))
     const lastPasses$ = (): Observable<never> =>
@@ -127,7 +122,7 @@ export const flushWrites = (
       pass$(targets),
       pass$(() => [...targets(), ...staying()]),
       lastPasses$(),
-    )
+    ).pipe(tap({ complete: () => leaving.flushEnded() }))
   })
 
 /**

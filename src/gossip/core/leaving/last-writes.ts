@@ -17,12 +17,6 @@ const maxLastPushes = 8
 /** How many bytes the TCP transport queues per connection by default. It drops a connection that exceeds this. */
 const sendQueueBytes = 2 * maxWindowBytes
 
-/** What the flush has waited for. The goodbye needs this to make up for whatever the flush didn't achieve. */
-export interface FlushProgress {
-  /** Our targets when the flush began. Some may have been declared failed since. */
-  targets: readonly Replica[]
-}
-
 /** Returns the peers that get our last writes directly. Unlike `directTargets`, this doesn't depend on `rumorFanout`. */
 export const lastTargets = (state: State<'own' | 'peers'>): Replica[] =>
   reachesAllPeers(state) ? [...state.peers.live] : state.peers.childrenFor(state.own.name)

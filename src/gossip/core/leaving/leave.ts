@@ -6,7 +6,7 @@ import type { Exchange } from '../rounds/exchange.js'
 import type { Effect } from '../state/journal.js'
 import { flushWrites } from './flush.js'
 import { sayGoodbye } from './goodbye.js'
-import type { FlushProgress } from './last-writes.js'
+import { LeavePhases } from './leave-phases.js'
 
 interface LeaveSources {
   readonly flushes$: Observable<unknown>
@@ -15,7 +15,7 @@ interface LeaveSources {
 }
 
 /**
- * Runs the two stages of a leave, each of which has its own command:
+ * Runs the two stages of a leave, each of which has its own command (see `LeavePhases`):
  *
  * 1. `flush` waits until peers have acknowledged our writes, and then emits `flushed`. If the leave runs out of time,
  *    the next stage starts without it.
@@ -28,9 +28,9 @@ export const leaveCluster = (
   scheduler: SchedulerLike,
 ): Observable<Effect> =>
   defer(() => {
-    const progress: FlushProgress = { targets: [] }
+    const leaving = new LeavePhases()
     const flushed$ = flushes$.pipe(
-      exhaustMap(() => flushWrites(progress, ask, state, scheduler).pipe(endWith({ kind: 'flushed' } as const))),
+      exhaustMap(() => flushWrites(leaving, ask, state, scheduler).pipe(endWith({ kind: 'flushed' } as const))),
     )
     // Also notify the last node that sent us a digest: it knows us even if we haven't added it as a peer.
     const lastInitiator$ = control$.pipe(
@@ -39,7 +39,7 @@ export const leaveCluster = (
     )
     const goodbyes$ = leaves$.pipe(
       withLatestFrom(lastInitiator$),
-      handle(([, initiators], emit: Emit<Effect>) => sayGoodbye(state, progress, initiators).forEach(emit)),
+      handle(([, initiators], emit: Emit<Effect>) => sayGoodbye(state, leaving, initiators).forEach(emit)),
     )
     return merge(flushed$, goodbyes$)
   })
