@@ -10,7 +10,7 @@ import { expireCopy } from './expire.js'
 /** How many writers we ask per heartbeat. */
 const maxWriters = 3
 
-type LeaseState = State<'own' | 'peers' | 'budget' | 'deadlines'>
+type LeaseState = State<'own' | 'peers' | 'budget' | 'deadlines' | 'holds'>
 
 /**
  * Asks writers which of the values that their backlogs are holding have really expired, and expires those. Otherwise,
@@ -28,10 +28,10 @@ export const expireAbandonedLeases = (
     mergeMap((writer) => askWriter$(writer, ask, state)),
   )
 
-const backloggedWriters = ({ peers, deadlines, now }: LeaseState): Replica[] =>
+const backloggedWriters = ({ peers, deadlines, holds, now }: LeaseState): Replica[] =>
   [...deadlines.ownersEndingBy(now.monotonicMs)]
     .flatMap((name) => peers.get(name) ?? [])
-    .filter((writer) => writer.status === 'alive' && writer.mayHideRenewal(now.monotonicMs))
+    .filter((writer) => writer.status === 'alive' && holds.mayHideRenewal(writer, now.monotonicMs))
 
 /** The digest has no row for the writer, so the reply doesn't add any writes to a link that's already full. */
 const askWriter$ = (writer: Replica, ask: Exchange, state: LeaseState): Observable<never> => {

@@ -1,4 +1,4 @@
-import { Lag } from '../../../../src/gossip/core/state/peers/replica.js'
+import { Lag } from '../../../../src/gossip/core/state/maps/lag.js'
 
 describe('Lag.passedMs', () => {
   it('is when the last awaited version was heard of, as long as the waits stay about equally long', () => {

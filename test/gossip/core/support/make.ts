@@ -2,6 +2,7 @@ import type { Address } from '../../../../src/lib/pure/address.js'
 import type { Json } from '../../../../src/lib/pure/json.js'
 import type { Delta, DeltaEntry, DigestRow } from '../../../../src/gossip/core/state/messages/message.js'
 import { ExpiryDeadlines } from '../../../../src/gossip/core/state/maps/deadlines.js'
+import { ExpiryHolds } from '../../../../src/gossip/core/state/maps/expiry-holds.js'
 import { MutableReplica } from '../../../../src/gossip/core/state/peers/replica.js'
 import { jsonSizes } from '../../../../src/gossip/network/wire/peer-state.js'
 import { at, generationAt, testSettings } from './settings.js'
@@ -66,10 +67,12 @@ export const row = (parts: Partial<DigestRow> = {}): DigestRow => ({
 
 /** Creates a replica and applies the deltas to it at time 0. */
 export const replicaOf = (...deltas: readonly Delta[]): MutableReplica => {
+  const environment = { settings: testSettings, sizes: jsonSizes, now: at(0) }
   const replica = new MutableReplica(
     deltas[0] ?? delta(),
-    { settings: testSettings, sizes: jsonSizes, now: at(0) },
+    environment,
     new ExpiryDeadlines(),
+    new ExpiryHolds(environment),
   )
   for (const each of deltas) replica.apply(each, Infinity, 0)
   return replica

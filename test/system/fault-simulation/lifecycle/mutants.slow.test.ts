@@ -55,8 +55,8 @@ const mutants: readonly (Mutant & { readonly kind: HistoryKind; readonly rule: s
   },
   {
     name: 'backlog-tolerates-no-pause',
-    file: 'state/peers/replica.ts',
-    text: "this.status === 'alive' ? settings.pauseToleranceMs : 0",
+    file: 'state/maps/expiry-holds.ts',
+    text: "writer.status === 'alive' ? settings.pauseToleranceMs : 0",
     replacement: '0',
     kind: 'backlogs',
     rule: "a renewed lease doesn't expire",

@@ -1,7 +1,27 @@
-import type { PeerName } from '../messages/message.js'
+import type { Environment } from '../environment.js'
+import type { PeerName, Status } from '../messages/message.js'
+import { maxHoldMs, renewalMarginMs } from '../tuning.js'
+import { type Lag, lagAfter } from './lag.js'
 
-/** A period in which we may have missed renewals. Values due after `fromMs` don't expire until we've caught up. */
-export interface Hold {
+/** The parts of a peer's replica that decide whether its values are held. */
+interface Writer {
+  readonly status: Status
+  readonly maxVersion: number
+  readonly lag: Lag | undefined
+  readonly backPressure: object | undefined
+}
+
+/** Looks up writers by name. */
+interface Writers {
+  get(name: PeerName): Writer | undefined
+  /** Whether a join is still copying the writer's values. */
+  isCopying(name: PeerName): boolean
+}
+
+const noWriters: Writers = { get: () => undefined, isCopying: () => false }
+
+/** A period in which we may have missed any writer's renewals. Values due after `fromMs` wait until we've caught up. */
+interface Gap {
   /** The period's start and end, on the monotonic clock. */
   readonly fromMs: number
   readonly toMs: number
@@ -9,68 +29,174 @@ export interface Hold {
   readonly timeoutMs: number
 }
 
-/** Tells which writers' renewals may be waiting behind their other entries, which arrive in version order. */
-export interface Backlogs {
-  /** Whether a join is still copying the writer's values. */
-  isCopying(writer: PeerName): boolean
-  /** Whether a value is overdue, but we're still working through writes that may include its renewal. */
-  mayHideRenewal(writer: PeerName, deadlineMs: number): boolean
+/** How well we're keeping up with one writer. */
+interface Reading {
+  /** Like a replica's lag, but includes writes that haven't reached our sources. We can keep up with a slow relay. */
+  backlog: Lag | undefined
+  /** When a delta last took us further through the writer's map, in awake time. */
+  advancedMs: number
+  /** When the writer last told us its version directly, on the monotonic clock. */
+  confirmedMs: number
 }
 
-const noBacklogs: Backlogs = { isCopying: () => false, mayHideRenewal: () => false }
-
 /**
- * Decides which values outlive their deadlines because we may not have read their renewals yet. A pause or an
- * observer's outdated view holds every writer's values, and a backlog holds only its own writer's.
+ * Decides which values outlive their deadlines because we may not have read their renewals yet. Nothing else postpones
+ * an expiry. There are four reasons for a hold:
+ *
+ * | reason             | holds               | until                                      | see              |
+ * | ------------------ | ------------------- | ------------------------------------------ | ---------------- |
+ * | a local pause      | all writers' values | the writers answer, or `maxHoldMs` is over | `paused`         |
+ * | an observer's view | all writers' values | the next view                              | `viewTaken`      |
+ * | a join             | one writer's values | the copy is whole                          | `isHeldByJoin`   |
+ * | a backlog          | one writer's values | it clears, stalls or passes the deadline   | `mayHideRenewal` |
+ *
+ * The last two exist because entries arrive in version order, so a renewal waits behind the rest of its writer's map.
  */
 export class ExpiryHolds {
   /**
-   * Active holds, oldest first. Each hold has its own timeout. If every pause extended one shared timeout, values would
-   * never expire on a node that keeps pausing.
+   * The gaps that are holding values, oldest first. Each has its own timeout. If every pause extended one shared
+   * timeout, values would never expire on a node that keeps pausing.
    */
-  #holds: readonly Hold[] = []
+  #gaps: readonly Gap[] = []
+  readonly #readings = new WeakMap<Writer, Reading>()
 
-  constructor(private readonly backlogs: Backlogs = noBacklogs) {}
+  constructor(
+    private readonly environment: Pick<Environment, 'settings' | 'now'>,
+    private readonly writers = noWriters,
+  ) {}
 
-  /** Whether a pause or an observer's view is holding values. */
-  get isActive(): boolean {
-    return this.#holds.length > 0
+  // Events
+
+  /** Holds the values that fell due after a pause began, `idleMs` ago. */
+  paused(idleMs: number): void {
+    const { monotonicMs, awakeMs } = this.environment.now
+    this.#gaps = [...this.#gaps, { fromMs: monotonicMs - idleMs, toMs: monotonicMs, timeoutMs: awakeMs + maxHoldMs }]
   }
 
-  get oldest(): Hold | undefined {
-    return this.#holds[0]
-  }
-
-  /** Returns the oldest hold that won't time out before `awakeMs`. */
-  lastingUntil(awakeMs: number): Hold | undefined {
-    return this.#holds.find(({ timeoutMs }) => timeoutMs >= awakeMs)
-  }
-
-  begin(hold: Hold): void {
-    this.#holds = [...this.#holds, hold]
-  }
-
-  end(isOver: (hold: Hold) => boolean): void {
-    this.#holds = this.#holds.filter((hold) => !isOver(hold))
+  /** Ends a pause's hold once all of these writers have answered since that pause, or once the hold has timed out. */
+  releaseAnswered(writers: readonly Writer[]): void {
+    const { awakeMs } = this.environment.now
+    const isOver = ({ toMs, timeoutMs }: Gap): boolean =>
+      awakeMs >= timeoutMs || writers.every((writer) => this.#isConfirmedSince(writer, toMs))
+    this.#gaps = this.#gaps.filter((gap) => !isOver(gap))
   }
 
   /** Holds the values that are due after an observer's view was taken, until the next view replaces it. */
-  holdAfterView(viewMs: number): void {
-    this.#holds = [{ fromMs: viewMs, toMs: Infinity, timeoutMs: Infinity }]
+  viewTaken(viewMs: number): void {
+    this.#gaps = [{ fromMs: viewMs, toMs: Infinity, timeoutMs: Infinity }]
   }
 
+  /** Records that a writer has reached this version. Also call it after every delta, which may have cleared the backlog. */
+  heardOf(writer: Writer, version: number): void {
+    const reading = this.#readingOf(writer)
+    reading.backlog = lagAfter(reading.backlog, version, writer.maxVersion, this.environment.now.monotonicMs)
+  }
+
+  /** Records that a delta took us further through a writer's map. */
+  advanced(writer: Writer): void {
+    this.#readingOf(writer).advancedMs = this.environment.now.awakeMs
+  }
+
+  /** Records that a writer told us directly which version it had at `timeMs`, on the monotonic clock. */
+  confirmed(writer: Writer, timeMs: number): void {
+    const reading = this.#readingOf(writer)
+    reading.confirmedMs = Math.max(reading.confirmedMs, timeMs)
+  }
+
+  // Holds on all writers' values
+
+  /** Whether a pause or an observer's view is holding values. */
+  get isHoldingAll(): boolean {
+    return this.#gaps.length > 0
+  }
+
+  /** When the oldest pause's hold times out, in awake time; `Infinity` if there is none. */
+  get timeoutMs(): number {
+    return this.#gaps[0]?.timeoutMs ?? Infinity
+  }
+
+  /** Whether we're in the first half of a hold, which is the time that writers get to answer. */
+  get awaitsWriters(): boolean {
+    return this.isHoldingAll && this.environment.now.awakeMs < this.timeoutMs - maxHoldMs / 2
+  }
+
+  /** Returns when the earliest pause began that we noticed in the last `withinMs` of awake time, if there is one. */
+  recentPauseMs(withinMs: number): number | undefined {
+    const { awakeMs } = this.environment.now
+    return this.#gaps.find(({ timeoutMs }) => timeoutMs >= awakeMs + maxHoldMs - withinMs)?.fromMs
+  }
+
+  /** Whether a pause or an observer's view holds every value with this deadline, from any writer. */
+  isHeldForAll(deadlineMs: number): boolean {
+    return deadlineMs > (this.#gaps[0]?.fromMs ?? Infinity)
+  }
+
+  // Holds on one writer's values
+
   /** Whether a join holds all of a writer's values. The join fetches their renewals, so we don't ask for them. */
-  isHeldByJoin(writer: PeerName): boolean {
-    return this.backlogs.isCopying(writer)
+  isHeldByJoin(name: PeerName): boolean {
+    return this.writers.isCopying(name)
   }
 
   /** Whether a value is held because of its own writer's unread entries. */
-  isHeldByWriter(writer: PeerName, deadlineMs: number): boolean {
-    return this.isHeldByJoin(writer) || this.backlogs.mayHideRenewal(writer, deadlineMs)
+  isHeldByWriter(name: PeerName, deadlineMs: number): boolean {
+    if (this.isHeldByJoin(name)) return true
+    // This runs on every step, so skip the lookup unless the value is overdue.
+    const writer = deadlineMs <= this.environment.now.monotonicMs ? this.writers.get(name) : undefined
+    return writer !== undefined && this.mayHideRenewal(writer, deadlineMs)
   }
 
-  /** Whether all values with this deadline are held, whoever wrote them. */
-  isHeldForAll(deadlineMs: number): boolean {
-    return deadlineMs > (this.oldest?.fromMs ?? Infinity)
+  /**
+   * Whether an overdue value's renewal or deletion may be waiting in a backlog that we're working through. We stop
+   * waiting if the backlog doesn't fit, if we get past the writes made by the deadline, or if it stalls for longer than
+   * a live peer may pause. The writer can also tell us that there's no renewal (see `expireAbandonedLeases`).
+   */
+  mayHideRenewal(writer: Writer, deadlineMs: number): boolean {
+    const { backlog, advancedMs } = this.#readingOf(writer)
+    if (backlog === undefined || writer.backPressure !== undefined) return false
+    const { now, settings } = this.environment
+    const maxStallMs = Math.max(settings.roundIntervalMs, writer.status === 'alive' ? settings.pauseToleranceMs : 0)
+    const isAdvancing = now.awakeMs - advancedMs < maxStallMs
+    return isAdvancing && backlog.passedMs < deadlineMs
+  }
+
+  /**
+   * Whether we'd hold a value that fell due now, and the backlog advanced within the last half round. Once it stalls,
+   * that leaves time to ask for renewals before the hold ends.
+   */
+  isReadingBacklog(writer: Writer): boolean {
+    const { now, settings } = this.environment
+    const stalledMs = now.awakeMs - this.#readingOf(writer).advancedMs
+    return stalledMs < settings.roundIntervalMs / 2 && this.mayHideRenewal(writer, now.monotonicMs)
+  }
+
+  /** Whether we may have missed the renewal or deletion of a writer's value that's about to expire. */
+  mayLackRenewals(writer: Writer): boolean {
+    const [gap] = this.#gaps
+    const recentMs = this.environment.now.monotonicMs - renewalMarginMs
+    if (gap !== undefined) return !this.#isConfirmedSince(writer, Math.max(recentMs, gap.toMs))
+    // A peer that left or failed can't confirm its version. The rumor about its status included its last known version,
+    // so we only check that we've reached it.
+    return writer.status === 'alive' ? !this.#isConfirmedSince(writer, recentMs) : writer.lag !== undefined
+  }
+
+  /** Whether to keep a value from other nodes, because its deadline may be outdated. */
+  withholds(writer: Writer, deadlineMs: number): boolean {
+    const { monotonicMs } = this.environment.now
+    if (deadlineMs <= monotonicMs && this.mayHideRenewal(writer, deadlineMs)) return true
+    return deadlineMs <= monotonicMs + renewalMarginMs && this.isHoldingAll && this.mayLackRenewals(writer)
+  }
+
+  /** Whether our copy has everything that the writer had written by `timeMs`, on the monotonic clock. */
+  #isConfirmedSince(writer: Writer, timeMs: number): boolean {
+    return this.#readingOf(writer).confirmedMs >= timeMs && writer.lag === undefined
+  }
+
+  #readingOf(writer: Writer): Reading {
+    const known = this.#readings.get(writer)
+    if (known !== undefined) return known
+    const reading = { backlog: undefined, advancedMs: -Infinity, confirmedMs: -Infinity }
+    this.#readings.set(writer, reading)
+    return reading
   }
 }

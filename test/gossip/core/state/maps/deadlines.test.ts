@@ -2,11 +2,10 @@ import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import fc from 'fast-check'
 import { ExpiryDeadlines } from '../../../../../src/gossip/core/state/maps/deadlines.js'
-import { ExpiryHolds } from '../../../../../src/gossip/core/state/maps/expiry-holds.js'
 import type { Entry } from '../../../../../src/gossip/core/state/maps/entry.js'
 
 const whileCopying = (isCopying: (owner: string) => boolean): ExpiryDeadlines =>
-  new ExpiryDeadlines(new ExpiryHolds({ isCopying, mayHideRenewal: () => false }))
+  new ExpiryDeadlines({ isHeldByJoin: isCopying, isHeldByWriter: isCopying, isHeldForAll: () => false })
 
 setFlagsFromString('--expose-gc')
 const collectGarbage = runInNewContext('gc') as () => void

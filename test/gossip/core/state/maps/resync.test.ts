@@ -1,5 +1,6 @@
 import { digestRowOf } from '../../../../../src/gossip/core/state/maps/peer-state.js'
 import { ExpiryDeadlines } from '../../../../../src/gossip/core/state/maps/deadlines.js'
+import { ExpiryHolds } from '../../../../../src/gossip/core/state/maps/expiry-holds.js'
 import { MutableReplica } from '../../../../../src/gossip/core/state/peers/replica.js'
 import { jsonSizes } from '../../../../../src/gossip/network/wire/peer-state.js'
 import { at, testSettings } from '../../support/settings.js'
@@ -158,7 +159,8 @@ describe('finishing a resync', () => {
   const expiring = (remainingMs: number) => set(3, 'k', 'v', remainingMs)
   const swapWith = (visibleMs: number, stagedMs: number, expiredBefore: boolean) => {
     const deadlines = new ExpiryDeadlines()
-    const replica = new MutableReplica(delta(), { settings: testSettings, sizes: jsonSizes, now: at(0) }, deadlines)
+    const environment = { settings: testSettings, sizes: jsonSizes, now: at(0) }
+    const replica = new MutableReplica(delta(), environment, deadlines, new ExpiryHolds(environment))
     replica.apply(delta({ entries: [expiring(visibleMs), set(4, 'd')] }), 100, 0)
     if (expiredBefore) replica.copy.expire(replica.entries.get('k')!)
     const whole = delta({ gcVersion: 6, entries: [expiring(stagedMs), set(10, 'e')] })
