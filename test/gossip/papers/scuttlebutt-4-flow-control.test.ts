@@ -1,6 +1,6 @@
 import { Congestion } from '../../../src/gossip/core/state/peers/sent.js'
 import { fixedSettings } from '../../../src/gossip/core/state/settings.js'
-import { Window } from '../../../src/gossip/core/replication/pulls.js'
+import { Window } from '../../../src/gossip/core/replication/window.js'
 
 describe("flow control (Scuttlebutt, section 4): a sender's window", () => {
   const makeWindow = (): Window => new Window(fixedSettings)

@@ -16,7 +16,8 @@ import type { Merged } from '../replication/incoming-deltas.js'
 import { raiseHeartbeat } from '../replication/heartbeat-ticks.js'
 import type { Request } from '../rounds/exchange.js'
 import { type DigestState, takeLargestDigest } from '../state/digests/digest.js'
-import type { State, ViewStatus } from '../state/node-state.js'
+import type { ViewStatus } from '../state/health.js'
+import type { State } from '../state/node-state.js'
 import { type Delay, viewAfter } from './local-health.js'
 
 type ViewState = DigestState & State<'health' | 'requests'>

@@ -9,19 +9,13 @@ import {
   repeat,
   type SchedulerLike,
   share,
-  startWith,
-  switchMap,
   take,
-  takeUntil,
   takeWhile,
-  tap,
-  throttleTime,
   timer,
 } from 'rxjs'
-import { type Address, formatAddress } from '../../../lib/pure/address.js'
-import { filterMap, handle, ofKind } from '../../../lib/pure/operators.js'
-import { pickOne } from '../../../lib/pure/random.js'
-import type { Exchange, Outcome, Request } from '../rounds/exchange.js'
+import { formatAddress } from '../../../lib/pure/address.js'
+import { handle } from '../../../lib/pure/operators.js'
+import type { Exchange, Outcome } from '../rounds/exchange.js'
 import { seedRequest } from '../rounds/gossip-rounds.js'
 import { type DigestState, takeLargestDigest } from '../state/digests/digest.js'
 import type { CoreDiagnostic } from '../state/events.js'
@@ -39,9 +33,6 @@ const nextSeedMs = 100
  * because the transport rate-limits connections to new addresses.
  */
 const maxQuickAttempts = 32
-
-/** For this many rounds after our address changes, we assume that unresponsive peers have moved too. */
-const searchRounds = 5
 
 /**
  * Tries seeds one after another while we don't know any member, instead of waiting for rounds. Each seed is retried as
@@ -141,39 +132,4 @@ const recordResult = ({ seeds, joining }: SeedState, seed: Seed, outcome: Outcom
     )
   }
   return undefined
-}
-
-/**
- * Handles changes to our address. A move is neither a restart nor a failure. It bumps our version like a write, so
- * gossip carries the new address to every node.
- *
- * If all nodes moved at once, a seed's hostname is the only way to find them, so this emits seed requests while
- * exchanges keep failing.
- */
-export const handleAddressChanges = (
-  addresses$: Observable<Address>,
-  outcomes$: Observable<Outcome>,
-  state: SeedState,
-  scheduler: SchedulerLike,
-): Observable<Request> => {
-  const { own, seeds, now, random, settings, journal } = state
-  const moveTo = (address: Address): void => {
-    const former = formatAddress(own.address)
-    const current = formatAddress(address)
-    own.moveTo(address, now.monotonicMs)
-    const message = `this machine's address changed from ${former} to ${current}; notifying peers`
-    journal.report({ kind: 'address-changed', message, address: current })
-  }
-  const search$ = outcomes$.pipe(
-    ofKind('late', 'unreachable'),
-    startWith(undefined),
-    throttleTime(settings.evaluationIntervalMs, scheduler, { leading: true, trailing: true }),
-    takeUntil(timer(searchRounds * settings.roundIntervalMs, scheduler)),
-  )
-  return addresses$.pipe(
-    tap(moveTo),
-    switchMap(() => search$),
-    filterMap(() => pickOne(random, seeds.others)),
-    handle(({ address }, emit) => emit(seedRequest(state, address, takeLargestDigest(state)))),
-  )
 }

@@ -5,15 +5,8 @@ import { packDelta } from '../state/digests/scuttle-depth.js'
 import type { Delta, RumorMessage, Sender } from '../state/messages/message.js'
 import type { Replica } from '../state/peers/replica.js'
 import { type Outgoing, rumorWith, sendTo } from '../state/routing.js'
-import {
-  fitsInGoodbye,
-  goodbyeBytes,
-  isNearlyComplete,
-  lastPushesFor,
-  lastTargets,
-  reportUnconfirmed,
-  resentPushes,
-} from './last-writes.js'
+import { lastPushesFor, resentPushes } from './last-pushes.js'
+import { fitsInGoodbye, goodbyeBytes, isNearlyComplete, lastTargets, reportUnconfirmed } from './last-writes.js'
 import type { LeavePhases } from './leave-phases.js'
 
 /**

@@ -1,7 +1,7 @@
 import type { Room } from '../state/maps/copy.js'
 import type { Delta } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
-import { maxEntriesPerPeer } from '../state/own/own-peer.js'
+import { maxEntriesPerPeer } from '../state/own/tombstones.js'
 import type { Replica } from '../state/peers/replica.js'
 import { emitUpdates, evictGone } from '../state/peers/status-changes.js'
 

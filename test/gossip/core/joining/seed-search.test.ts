@@ -1,5 +1,6 @@
 import { map, merge, NEVER } from 'rxjs'
-import { handleAddressChanges, searchSeeds } from '../../../../src/gossip/core/joining/seed-search.js'
+import { handleAddressChanges } from '../../../../src/gossip/core/joining/address-changes.js'
+import { searchSeeds } from '../../../../src/gossip/core/joining/seed-search.js'
 import { addressOf } from '../support/make.js'
 import { inFramesOf, requestTo, type Scene } from '../support/scene.js'
 

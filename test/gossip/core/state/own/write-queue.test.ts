@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import { WriteQueue } from '../../../../../src/gossip/core/state/own/write-throttle.js'
+import { WriteQueue } from '../../../../../src/gossip/core/state/own/write-queue.js'
 
 const write = (key: string, value: number) => ({ key, value, deadlineMs: Infinity, bytes: 10 })
 
