@@ -3,8 +3,10 @@ import { stackOf } from '../../../lib/show.js'
 import type { Driver } from './driver.js'
 
 /**
- * Notifies an application's subscriber, and reports the errors of its teardown. RxJS throws those at whoever emitted
- * the notification that ended the subscription, which would stop the node and skip the remaining subscribers.
+ * Wraps an application's subscriber so that an error in its teardown is reported as `handler-failed`.
+ *
+ * When a notification ends a subscription, RxJS runs the teardown inside our call to `next` or `complete`, and rethrows
+ * any error from there. If we didn't catch it, the node would stop and the other subscribers would miss the notification.
  */
 export class GuardedSubscriber<T> {
   constructor(
