@@ -1,4 +1,3 @@
-import { of } from 'rxjs'
 import { formatAddress } from '../../../lib/pure/address.js'
 import { awaitedPeers, knowsMember, mayBootstrap } from '../state/join-progress.js'
 import type { State } from '../state/node-state.js'
