@@ -35,7 +35,7 @@ export const joinIfAlone = (state: BootstrapState): void => {
 }
 
 /**
- * Starts a new cluster, and decides whether to wait for running members (see `awaitRunningMembers`). They will only dial
+ * Starts a new cluster, and decides whether to wait for running members (see `awaitRunningMembers`). They only dial
  * us if we're a seed. There's no need to wait if our seeds come from a shared store or a port range, because we'd
  * already have found any members there. Setting `aloneAfterMs` also skips the wait. In any case, we finish copying the
  * peers that we've already met.

@@ -10,12 +10,12 @@ import type { Replica } from './peers/replica.js'
  * - `awaiting-members`: we've joined, but a seed has just started, so there may be running members that we don't know.
  * - `joined`: we know the running members and have their values.
  *
- * | from             | to                       | when                                               | method           |
- * | ---------------- | ------------------------ | -------------------------------------------------- | ---------------- |
- * | joining          | awaiting-members, joined | we've copied the cluster's state from a member     | `foundCluster`   |
- * | joining          | awaiting-members, joined | we've ruled out a running cluster                  | `bootstrapped`   |
- * | joining          | awaiting-members, joined | we're an observer, and have read our first view    | `readFirstView`  |
- * | awaiting-members | joined                   | the wait is over, and we've copied the new members | `learnedMembers` |
+ * | from             | to               | when                                               | method           |
+ * | ---------------- | ---------------- | -------------------------------------------------- | ---------------- |
+ * | joining          | either later one | we've copied the cluster's state from a member     | `foundCluster`   |
+ * | joining          | either later one | we've ruled out a running cluster                  | `bootstrapped`   |
+ * | joining          | either later one | we're an observer, and have read our first view    | `readFirstView`  |
+ * | awaiting-members | joined           | the wait is over, and we've copied the new members | `learnedMembers` |
  *
  * `member` is the last fully joined member that replied to us. `membersDueMs` is when the running members should have
  * contacted their seed, in awake time. While we're joining, it's only set if that member is itself waiting for them.

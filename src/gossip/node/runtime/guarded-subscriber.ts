@@ -6,7 +6,7 @@ import type { Driver } from './driver.js'
  * Wraps an application's subscriber so that an error in its teardown is reported as `handler-failed`.
  *
  * When a notification ends a subscription, RxJS runs the teardown inside our call to `next` or `complete`, and rethrows
- * any error from there. If we didn't catch it, the node would stop and the other subscribers would miss the notification.
+ * any error from there. Uncaught, it would stop the node and make the other subscribers miss the notification.
  */
 export class GuardedSubscriber<T> {
   constructor(

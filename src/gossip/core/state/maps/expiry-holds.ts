@@ -86,7 +86,7 @@ export class ExpiryHolds {
     this.#gaps = [{ fromMs: viewMs, toMs: Infinity, timeoutMs: Infinity }]
   }
 
-  /** Records that a writer has reached this version. Also call it after every delta, which may have cleared the backlog. */
+  /** Records that a writer has reached this version. Also call it after every delta, which may clear the backlog. */
   heardOf(writer: Writer, version: number): void {
     const reading = this.#readingOf(writer)
     reading.backlog = lagAfter(reading.backlog, version, writer.maxVersion, this.environment.now.monotonicMs)
