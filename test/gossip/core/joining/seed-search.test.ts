@@ -1,5 +1,6 @@
 import { map, merge, NEVER } from 'rxjs'
-import { handleAddressChanges, searchSeeds } from '../../../../src/gossip/core/joining/seed-search.js'
+import { handleAddressChanges } from '../../../../src/gossip/core/joining/address-changes.js'
+import { searchSeeds } from '../../../../src/gossip/core/joining/seed-search.js'
 import { addressOf } from '../support/make.js'
 import { inFramesOf, requestTo, type Scene } from '../support/scene.js'
 
@@ -27,7 +28,7 @@ test('a node retries a seed with a backoff of up to 4 s whenever it knows no liv
     act(events, {
       m: () => {
         peers('p')
-        state.joining.hasJoined = true
+        state.joining.foundCluster()
       },
       l: () => state.peers.setStatus(state.peers.get('p')!, 'failed'),
     })
