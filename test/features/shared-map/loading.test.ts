@@ -129,6 +129,50 @@ describe('a new map whose holder becomes unreachable before it responds', () => 
   })
 })
 
+describe('a new map whose only holder has already been declared failed', () => {
+  /** Returns a node that has joined during the partition, and has yet to create the map. */
+  const start = (seed = 1) => {
+    const deployment = new MapDeployment({ seed, link: { latencyMs: 5 } })
+    const { cluster } = deployment
+    cluster.startMany(['w1', 'w2', 'w3'])
+    deployment.join('a', {}, { seeds: ['w1'] }).set('beta', true)
+    cluster.advanceBy(4000)
+    cluster.network.partition(['a'])
+    cluster.advanceBy(15_000)
+    const gossip = cluster.start('b', { seeds: ['w1'] })
+    const reports: string[] = []
+    gossip.diagnostics$.subscribe(({ kind, message }) => kind === 'map-incomplete' && reports.push(message))
+    cluster.advanceBy(20_000)
+    return { deployment, gossip, reports }
+  }
+
+  it.each([1, 2, 3])('copies the map if the holder is reachable again (seed %i) [slow]', (seed) => {
+    const { deployment, gossip, reports } = start(seed)
+    deployment.cluster.network.heal()
+    const map = createSharedMap(gossip, 'flags')
+    deployment.untilSync(() => map.isReady)
+    expect([map.get('beta'), reports]).toEqual([true, []])
+  })
+
+  it('reports that it may lack entries if the holder stays silent, and gets them once it returns', () => {
+    const { deployment, gossip, reports } = start()
+    const map = createSharedMap(gossip, 'flags')
+    deployment.untilSync(() => map.isReady)
+    expect(reports).toEqual([expect.stringContaining('may lack entries, because a:7000')])
+    deployment.cluster.network.heal()
+    deployment.untilSync(() => map.get('beta') === true)
+  })
+
+  it('reports nothing if the holder has exited', () => {
+    const { deployment, gossip, reports } = start()
+    deployment.crash('a')
+    deployment.cluster.network.heal()
+    const map = createSharedMap(gossip, 'flags')
+    deployment.untilSync(() => map.isReady)
+    expect(reports).toEqual([])
+  })
+})
+
 describe('a new map beside a frozen peer', () => {
   const msUntilReady = (hasMap: boolean): number | undefined => {
     const cluster = new SimulatedCluster()

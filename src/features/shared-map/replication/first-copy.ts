@@ -41,7 +41,8 @@ export class FirstCopy {
 
   /**
    * The replicas that may still be running, and that we haven't finished pulling from or that failed before they
-   * responded. One that had already failed when we started doesn't count, so a restart gives up on a lost machine.
+   * responded. One that had already failed when we started is only asked once (see `unheardSources`), so a restart gives
+   * up on a lost machine.
    *
    * We tell joiners about these, but not about our copiers' sources, or two replicas could keep each other waiting after
    * the source has gone.
@@ -54,6 +55,12 @@ export class FirstCopy {
     return [...live.values(), ...unreachable].filter(
       (replica) => (this.#sources.has(replica.id) || isSilent(replica)) && this.#isNeeded(replica.id),
     )
+  }
+
+  /** The failed replicas that may still be running, and whose entries we need but haven't pulled. */
+  get unheardSources(): RemoteReplica[] {
+    if (this.#isComplete || !this.context.awaitsSilentReplicas) return []
+    return this.replicaSet.unreachable.filter(({ id }) => !this.#pulled.has(id) && this.#isNeeded(id))
   }
 
   /** Whether to wait for the rest of the map, which either we or a live peer may still receive. */
@@ -94,9 +101,15 @@ export class FirstCopy {
     const copiers = [...this.#copiers.values()].filter((copier) => this.#mayGetMore(copier))
     const sources = [...this.#sources].flatMap(([id, name]) => (this.#isNeeded(id) ? name : []))
     const [peer] = [...sources, ...copiers.map(({ name }) => name)]
+    const unheard = this.unheardSources[0]?.name
     this.complete()
     if (peer !== undefined)
       this.#report(`may lack entries, because ${peer} went away while this node was copying it`, peer)
+    else if (unheard !== undefined)
+      this.#report(
+        `may lack entries, because ${unheard} has the map but is unreachable; they will arrive if it returns`,
+        unheard,
+      )
   }
 
   complete(): void {
