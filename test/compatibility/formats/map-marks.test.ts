@@ -36,7 +36,7 @@ describe("a map file's line of marks", () => {
   const line = goldenExamples(fileFormat)['marks at byte 45']
 
   it('is read and written in the golden format', () => {
-    const { marks } = contentOf(line, 45)!
+    const marks = contentOf(line, 45)!
     expect([...linesOf([].values(), marks, 45)]).toEqual([`${JSON.stringify(line)}\n`])
   })
 

@@ -1,5 +1,4 @@
-import { deletionOf, type MapEntry } from '../../../src/features/shared-map/table/entries.js'
-import { MapReplica } from '../../../src/features/shared-map/replica.js'
+import { createSharedMap } from '../../../src/features/shared-map/index.js'
 import { bucketOf } from '../../../src/features/shared-map/table/entry-table.js'
 import { contentOf, MapDeployment } from './support.js'
 
@@ -18,7 +17,7 @@ it.each(['deleted', 'shortened', 'made permanent and deleted'])(
     const deployment = new MapDeployment()
     const { cluster } = deployment
     const [a, b] = deployment.joinAll('a', 'b')
-    const keys = crowded.slice(0, 40)
+    const keys = crowded
     for (const key of keys) a.set(key, true, { ttlMs: 24 * hourMs })
     cluster.advanceBy(1000)
     cluster.network.partition(['b'])
@@ -35,19 +34,25 @@ it.each(['deleted', 'shortened', 'made permanent and deleted'])(
   },
 )
 
-it('a bucket keeps a limited number of tombstones for values with a TTL, and only until those would have expired', () => {
-  const deployment = new MapDeployment()
-  const { table, namespace } = new MapReplica(deployment.cluster.start('a'), 'flags', {})
-  const nowMs = Math.floor(namespace.clock().wallMs)
-  table.marks.add([[7, 1000 * nowMs]])
-  for (const key of crowded) {
-    const value: MapEntry = { key, stamp: 1000 * nowMs, writerId: 7, value: true, expiresAt: nowMs + 24 * hourMs }
-    table.put(value)
-    table.put(deletionOf(key, value.stamp + 1, 7))
-  }
-  deployment.cluster.advanceBy(5000)
-  skip(deployment, 2 * hourMs)
-  expect(table.entriesIn(0)).toHaveLength(110)
-  skip(deployment, 24 * hourMs)
-  expect(table.entriesIn(0)).toHaveLength(10)
-})
+it.each(['before', 'after'])(
+  "a value with a long TTL that was written %s start() doesn't return once its deleter has been replaced",
+  (when) => {
+    const deployment = new MapDeployment()
+    const { cluster } = deployment
+    const a = createSharedMap(cluster.prepare('a'), 'flags')
+    if (when === 'after') cluster.run('a')
+    for (const key of [...crowded, 'stays']) a.set(key, true, { ttlMs: 24 * hourMs })
+    if (when === 'before') cluster.run('a')
+    const b = deployment.join('b', {}, { seeds: ['a'] })
+    cluster.advanceBy(2000)
+    cluster.network.partition(['b'])
+    cluster.advanceBy(20_000)
+    for (const key of crowded) a.delete(key)
+    const next = deployment.join('next', {}, { seeds: ['a', 'b'] })
+    cluster.crash('a')
+    skip(deployment, 2 * hourMs)
+    cluster.network.heal()
+    cluster.advanceBy(60_000)
+    expect([next, b].map(contentOf)).toEqual(Array(2).fill({ stays: true }))
+  },
+)

@@ -1,35 +1,32 @@
 // The lines that follow a map file's header.
 import { entriesOf, type MapEntry, storageEpochMs, stringifyEntries, takeSlice } from '../table/entries.js'
-import { type Mark, marksCodec } from '../table/writer-marks.js'
+import { type MarkList, markListCodec } from '../table/writer-marks.js'
 
-export interface LineContent {
+export interface LineContent extends MarkList {
   readonly entries: readonly MapEntry[]
-  readonly marks: readonly Mark[]
 }
+
+const noMarks: MarkList = { marks: [], exemptUntilMs: 0 }
 
 /**
  * Returns a line of marks. It also has to be a valid list of entries, for releases that don't know about marks.
  * They read it as a deletion from 1970 followed by an entry that loses to it, and ignore that entry's extra fields.
  */
-const marksLineOf = (position: number, marks: readonly Mark[]): string =>
+const marksLineOf = (position: number, { marks, exemptUntilMs }: MarkList): string =>
   JSON.stringify([
     ['', 1, 0],
-    ['', 0, 0, null, 0, 0, position, marks],
+    ['', 0, 0, null, 0, 0, position, marks, exemptUntilMs],
   ])
 
 /** Yields the lines for some entries, followed by a line for the marks, if any. They must be written at `position`. */
-export function* linesOf(
-  entries: Iterator<MapEntry, unknown>,
-  marks: readonly Mark[],
-  position: number,
-): Generator<string> {
+export function* linesOf(entries: Iterator<MapEntry, unknown>, list: MarkList, position: number): Generator<string> {
   let end = position
   for (let slice = takeSlice(entries); slice.length > 0; slice = takeSlice(entries)) {
     const line = `${stringifyEntries(slice, storageEpochMs)}\n`
     end += Buffer.byteLength(line)
     yield line
   }
-  if (marks.length > 0) yield `${marksLineOf(end, marks)}\n`
+  if (list.marks.length > 0) yield `${marksLineOf(end, list)}\n`
 }
 
 /**
@@ -38,9 +35,10 @@ export function* linesOf(
  */
 export const contentOf = (json: unknown, position: number): LineContent | undefined => {
   const second: unknown = Array.isArray(json) ? json[1] : undefined
-  const [key, stamp, , , , , writtenAt, marks] = Array.isArray(second) ? (second as unknown[]) : []
-  if (key === '' && stamp === 0 && marksCodec.is(marks))
-    return { entries: [], marks: writtenAt === position ? marks : [] }
+  const [key, stamp, , , , , writtenAt, marks, exemptUntilMs] = Array.isArray(second) ? (second as unknown[]) : []
+  const list = { marks, exemptUntilMs }
+  if (key === '' && stamp === 0 && markListCodec.is(list))
+    return { entries: [], ...(writtenAt === position ? list : noMarks) }
   const entries = entriesOf(json, storageEpochMs)
-  return entries && { entries, marks: [] }
+  return entries && { entries, ...noMarks }
 }

@@ -22,7 +22,7 @@ import { messageOf } from '../../../lib/show.js'
 import type { MapContext } from '../context.js'
 import { type DurableStorage, saveDelayMs } from './durable-storage.js'
 import { isSameWrite, type MapEntry, sliceBytes } from '../table/entries.js'
-import type { Mark } from '../table/writer-marks.js'
+import type { MarkList } from '../table/writer-marks.js'
 import { fileFormat } from '../format.js'
 import { contentOf, linesOf } from './file-lines.js'
 import { FileGuard } from './file-guard.js'
@@ -176,7 +176,7 @@ export class MapFile implements DurableStorage {
       if (content === undefined) throw invalid()
       for (const entry of content.entries) table.put(entry, { isFromFile: true })
       const hadSavedMarks = this.#savedMarksVersion === table.marks.version
-      table.marks.add(content.marks)
+      table.marks.adopt(content)
       if (hadSavedMarks) this.#savedMarksVersion = table.marks.version
     }
     this.#bytes += bytes
@@ -229,11 +229,11 @@ export class MapFile implements DurableStorage {
   }
 
   /** Returns the marks to save. Call this before collecting the entries, so the file has everything that they cover. */
-  #takeMarks(sinceVersion: number): Mark[] {
+  #takeMarks(sinceVersion: number): MarkList {
     const { stamps, table } = this.context
     stamps.publish()
     this.#savedMarksVersion = table.marks.version
-    return table.marks.since(sinceVersion)
+    return table.marks.listSince(sinceVersion)
   }
 
   /** Finishes loading, so a save that starts before `load$` completes can't overwrite entries we haven't read. */

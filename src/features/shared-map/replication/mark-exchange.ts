@@ -57,15 +57,17 @@ export class MarkExchange {
     if (marksSince === undefined) return {}
     const { stamps, table } = this.context
     stamps.publish()
-    const marks = table.marks.since(marksSince)
-    return marks.length === 0
+    const list = table.marks.listSince(marksSince)
+    return list.marks.length === 0
       ? {}
-      : { seen: { marks, version: table.marks.version, purgedUntilMs: table.purgedUntilMs } }
+      : { seen: { ...list, version: table.marks.version, purgedUntilMs: table.purgedUntilMs } }
   }
 
   /** Adopts the marks in a `compare` response. Call this once the pull that follows it has completed. */
   adopt(replica: RemoteReplica, response: CompareResponse): void {
     const { table, namespace } = this.context
+    // Do this even if we can't use the marks, because the responder's next push may carry one.
+    table.marks.exempt(response.seen?.exemptUntilMs ?? 0)
     const seen = this.#usableIn(response)
     if (seen === undefined) return
     table.marks.add(seen.marks)
@@ -86,8 +88,10 @@ export class MarkExchange {
     const stampsByWriter = new Map(seen.marks)
     return (page) => {
       const { wallMs } = namespace.clock()
-      const isOutdated = (entry: MapEntry): boolean =>
-        mayBeOutdated(entry, seen.purgedUntilMs) && entry.stamp <= (stampsByWriter.get(entry.writerId) ?? -1)
+      const exemptUntilMs = Math.max(seen.exemptUntilMs, table.marks.exemptUntilMs)
+      const isCovered = ({ writerId, stamp, expiresAt = Infinity }: MapEntry): boolean =>
+        stamp <= (stampsByWriter.get(writerId) ?? -1) && expiresAt > exemptUntilMs
+      const isOutdated = (entry: MapEntry): boolean => mayBeOutdated(entry, seen.purgedUntilMs) && isCovered(entry)
       for (const entry of this.#missingFrom(page, hashes).filter(isOutdated)) table.put(burialOf(entry, wallMs))
     }
   }

@@ -19,8 +19,6 @@ export const bucketOf = (key: string): number => mixed(fnv(key)) % bucketCount
  */
 const keptPerBucket = 10
 const maxKeptBytes = 4096
-/** How many more tombstones a bucket keeps, without values, until the values that they replaced would have expired. */
-const guardsPerBucket = 100
 
 /**
  * Whether an entry has expired on both its writer's clock and ours. If the writer's clock is hours behind, a value can
@@ -53,8 +51,6 @@ export class EntryTable {
   readonly #buckets = new Array<Map<string, MapEntry> | undefined>(bucketCount)
   /** For each entry, an earlier value of its key that no mark covered, such as one that we loaded from a store. */
   readonly #uncovered = new WeakMap<MapEntry, WriteId>()
-  /** For each entry, the latest expiry of its key's earlier values, if they could outlast it. Marks don't stop those. */
-  readonly #guardsUntilMs = new WeakMap<MapEntry, number>()
   /** Returns the cutoff for purging tombstones, in Unix ms. Not cached, because the clock can go backwards. */
   #purgeLimitMs = (): number => -Infinity
   readonly #arrivals = new Subject<MapEntryChange>()
@@ -160,8 +156,6 @@ export class EntryTable {
     const isUncovered = value !== undefined && !isSameWrite(entry, previous) && !this.marks.covers(previous)
     const write = this.#uncoveredBefore(previous) ?? (isUncovered ? { stamp, writerId } : undefined)
     if (write !== undefined) this.#uncovered.set(entry, write)
-    const untilMs = Math.max(this.#guardsUntilMs.get(previous) ?? 0, previous.expiresAt ?? 0)
-    if (untilMs > (entry.expiresAt ?? 0)) this.#guardsUntilMs.set(entry, untilMs)
   }
 
   #uncoveredBefore(entry: MapEntry): WriteId | undefined {
@@ -176,6 +170,7 @@ export class EntryTable {
     const returning = floorMs < beforeMs ? [...this.entries()].filter(isBetween) : []
     for (const entry of returning) this.sums.remove(bucketOf(entry.key), entry)
     this.sums.moveFloor(floorMs)
+    this.marks.exempt(floorMs)
     for (const entry of returning) this.sums.add(bucketOf(entry.key), entry)
   }
 
@@ -184,11 +179,10 @@ export class EntryTable {
     if (this.isEmpty(bucket)) return
     const limitMs = this.#purgeLimitMs()
     const tombstones = this.entriesIn(bucket).filter((entry) => hasEndedBy(entry, limitMs) && !this.isVisible(entry))
-    const room = { deleted: keptPerBucket, expired: keptPerBucket, uncovered: keptPerBucket, guard: guardsPerBucket }
+    const room = { deleted: keptPerBucket, expired: keptPerBucket, uncovered: keptPerBucket }
     for (const entry of tombstones.toSorted((a, b) => (b.expiresAt ?? 0) - (a.expiresAt ?? 0))) {
-      const kind = this.#kindsOf(entry, limitMs).find((candidate) => room[candidate] > 0)
-      const form = kind === 'guard' && entry.value !== undefined ? erased(entry) : entry
-      const kept = kind === undefined ? undefined : this.#smallFormOf(form)
+      const kind = this.#kindsOf(entry).find((candidate) => room[candidate] > 0)
+      const kept = kind === undefined ? undefined : this.#smallFormOf(entry)
       if (kind === undefined || kept === undefined) this.#purge(bucket, entry)
       else room[kind] -= 1
       if (kept !== undefined && kept !== entry) this.#swap(bucket, entry, kept)
@@ -196,10 +190,9 @@ export class EntryTable {
   }
 
   /** Returns the allowances that an old tombstone may use, in order. */
-  #kindsOf(entry: MapEntry, limitMs: number): ('deleted' | 'expired' | 'guard' | 'uncovered')[] {
+  #kindsOf(entry: MapEntry): ('deleted' | 'expired' | 'uncovered')[] {
     return [
       isDeletion(entry) ? 'deleted' : 'expired',
-      ...((this.#guardsUntilMs.get(entry) ?? -Infinity) > limitMs ? (['guard'] as const) : []),
       ...(this.#uncoveredBefore(entry) === undefined ? [] : (['uncovered'] as const)),
     ]
   }
@@ -221,5 +214,6 @@ export class EntryTable {
     this.#buckets[bucket]?.delete(entry.key)
     this.sums.remove(bucket, entry)
     this.purgedUntilMs = Math.max(this.purgedUntilMs, entry.expiresAt ?? 0)
+    this.marks.exempt(this.purgedUntilMs)
   }
 }

@@ -2,12 +2,9 @@
 import type { MapContext } from '../context.js'
 import { burialOf, type MapEntry } from './entries.js'
 
-/**
- * Whether the entry is a value that a purged tombstone may have replaced. Marks prove nothing about a value with a TTL:
- * a replica whose clock is hours ahead purges it or leaves it out of comparisons, yet passes on a mark that covers it.
- */
+/** Whether the entry is a value that a purged tombstone may have replaced. */
 export const mayBeOutdated = (entry: MapEntry, purgedUntilMs: number): boolean =>
-  Math.floor(entry.stamp / 1000) <= purgedUntilMs && entry.expiresAt === undefined
+  Math.floor(entry.stamp / 1000) <= purgedUntilMs && entry.value !== undefined
 
 /**
  * Returns what to put in the table for an entry from a peer or a store. That's the entry itself, unless we've seen it

@@ -52,11 +52,11 @@ export class OwnStamps {
 
   /**
    * Switches to a new ID when the node starts. The old one can't have a complete mark, because clones of this process
-   * may also have written under it. We therefore write our permanent values again, so that the new ID's mark covers them.
+   * may also have written under it. We therefore write our values again, so that the new ID's mark covers them.
    */
   writeAs(writerId: number): void {
     const { table } = this
-    const isMarkable = (entry: MapEntry): boolean => entry.writerId === this.#writerId && entry.expiresAt === undefined
+    const isMarkable = (entry: MapEntry): boolean => entry.writerId === this.#writerId && entry.value !== undefined
     const values = table.isLastWriterWins && this.#highest > 0 ? [...table.entries()].filter(isMarkable) : []
     this.#switchTo(writerId)
     for (const entry of values) {

@@ -10,6 +10,9 @@ const keys = crowded.slice(0, 12)
 const deletedFillers = crowded.slice(12, 24)
 const expiringFillers = crowded.slice(24)
 
+/** A TTL that outlasts every history. */
+const yearMs = 365 * 86_400_000
+
 const idAt = (map: SharedMap, key: string): number | undefined => (map.get(key) as { id: number } | undefined)?.id
 
 /**
@@ -39,7 +42,8 @@ export const deletedStaysDeleted: Property = async (seed) => {
     retired.add(idAt(map, key))
     lastLasting.set(key, kind === 'set' ? id : undefined)
     if (kind === 'delete') map.delete(key)
-    else map.set(key, value, kind === 'expire' ? { ttlMs: 100 } : undefined)
+    else if (kind === 'expire') map.set(key, value, { ttlMs: 100 })
+    else map.set(key, value, id % 2 === 0 ? { ttlMs: yearMs } : undefined)
   }
   const passHours = (): void => {
     cluster.advanceBy(200)

@@ -24,6 +24,13 @@ export const mapMutants: readonly MapMutant[] = [
     property: 'deletedStaysDeleted',
   },
   {
+    name: 'marks-ignore-values-with-a-ttl',
+    file: inMaps('table/outdated.ts'),
+    text: 'entry.value !== undefined',
+    replacement: 'entry.expiresAt === undefined',
+    property: 'deletedStaysDeleted',
+  },
+  {
     name: 'lock-ignores-rivals',
     file: inMaps('persistence/file-lock.ts'),
     text: 'const others = this.#otherClaims()',
