@@ -1,12 +1,14 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { map, type Observable } from 'rxjs'
 import { createMessages } from '../../../src/features/messages/index.js'
 import { createSharedMap, type SharedMap, type SharedMapOptions } from '../../../src/features/shared-map/index.js'
 import { MapReplica } from '../../../src/features/shared-map/replica.js'
 import { rowTypeOf } from '../../../src/features/shared-map/persistence/bucket-rows.js'
 import { bucketOf } from '../../../src/features/shared-map/table/entry-table.js'
 import { type Mark, maxMarks, WriterMarks } from '../../../src/features/shared-map/table/writer-marks.js'
+import type { Store } from '../../../src/features/storage/index.js'
 import type { SimulatedCluster } from '../../../src/tools/testing/index.js'
 import { SimulatedDatabase } from '../storage/simulated-database.js'
 import { contentOf, MapDeployment } from './support.js'
@@ -89,6 +91,81 @@ describe('a value whose tombstone has been purged', () => {
     database.edit(rowTypeOf('flags'), old.id, old)
     cluster.advanceBy(6000)
     expect([contentOf(a), row().meta.includes('secret')]).toEqual([{}, false])
+  })
+})
+
+describe('after a full restart from a store,', () => {
+  const type = rowTypeOf('flags')
+  let database: SimulatedDatabase
+  const storeOf = (host: string) => ({ store: database.storeFor(host, () => cluster.time(host)) })
+
+  /** Cuts `b` off from its peer and the database, and returns the map of that peer. */
+  const isolate = (): SharedMap => {
+    database = new SimulatedDatabase(cluster.scheduler)
+    const a = deployment.join('a', storeOf('a'))
+    deployment.join('b', storeOf('b'))
+    a.set('revoked', true)
+    a.set('stays', true)
+    cluster.advanceBy(2000)
+    cluster.network.partition(['b'])
+    database.fateOf = ({ host }) => (host === 'b' ? 'refused' : undefined)
+    return a
+  }
+
+  /** Replaces `a`, reconnects `b`, and returns what both have. */
+  const restartAndHeal = (options = storeOf('next')): object[] => {
+    cluster.crash('a')
+    const next = deployment.join('next', options, {
+      clockOffsetMs: twoHoursMs,
+      seeds: ['b'],
+      options: { bootstrap: { aloneAfterMs: 1000 } },
+    })
+    cluster.advanceBy(6000)
+    cluster.network.heal()
+    database.fateOf = () => undefined
+    cluster.advanceBy(60_000)
+    return [next, deployment.on('b')].map(contentOf)
+  }
+
+  it("a deleted value doesn't return with a process that was cut off, whose own write survives", () => {
+    const a = isolate()
+    deployment.on('b').set('unseen', true)
+    revokeAndPurge(a)
+    a.set(neighbours[0]!, true, { ttlMs: 1000 }) // rewrites the row without the tombstone
+    cluster.advanceBy(65_000)
+    expect(database.rowOf(type, String(bucketOf('revoked')))!.meta).not.toContain('revoked')
+    expect(restartAndHeal()).toEqual(Array(2).fill({ stays: true, unseen: true }))
+  })
+
+  it("a value that the store never committed isn't taken for deleted", () => {
+    const a = isolate()
+    cluster.network.heal()
+    const bucket = String(bucketOf('unsaved'))
+    database.fateOf = ({ host, method, ids }) =>
+      host === 'b' || (method === 'save' && ids.includes(bucket)) ? 'refused' : undefined
+    cluster.advanceBy(1000)
+    deployment.on('b').set('unsaved', true)
+    cluster.advanceBy(3000)
+    cluster.network.partition(['b'])
+    revokeAndPurge(a)
+    a.set(neighbours[0]!, true, { ttlMs: 1000 })
+    cluster.advanceBy(130_000)
+    expect(restartAndHeal()).toEqual(Array(2).fill(expect.objectContaining({ unsaved: true })))
+  })
+
+  it("a value whose row has gone missing isn't taken for deleted", () => {
+    const a = isolate()
+    revokeAndPurge(a)
+    a.set(neighbours[0]!, true, { ttlMs: 1000 })
+    cluster.advanceBy(65_000)
+    const { store } = storeOf('next')
+    const isKept = (id: string): boolean => id !== String(bucketOf('stays'))
+    const damaged: Store = {
+      ...store,
+      list: (type) => (store.list(type) as Observable<string[]>).pipe(map((ids) => ids.filter(isKept))),
+      load: (type, ids, versions) => store.load(type, ids.filter(isKept), versions),
+    }
+    expect(restartAndHeal({ store: damaged })).toEqual(Array(2).fill(expect.objectContaining({ stays: true })))
   })
 })
 

@@ -62,6 +62,10 @@ export class BucketRows {
   readonly dirty = new Set<number>()
   /** Buckets whose rows this release can't decode. They must not be saved. */
   readonly unreadable = new Set<number>()
+  /** The sequence number of the table's last change. */
+  lastChange = 0
+  /** For each bucket, the first and last changes that its row may lack. Unlike `dirty`, it includes saves in flight. */
+  readonly #unstored = new Map<number, { readonly first: number; readonly last: number }>()
   /** The last version of each row that we merged, by row ID. */
   readonly #versions = new Map<string, number>()
   /** When each bucket's row must be saved to erase its expired values, in Unix ms. */
@@ -79,8 +83,19 @@ export class BucketRows {
       // Nor is it dirty if a peer has only corrected the expiry.
       const addsValue = previous?.value === undefined && valueAt(entry, context.namespace.clock().wallMs) !== undefined
       if (isSameWrite(entry, previous) && !addsValue) return
-      this.dirty.add(bucketOf(entry.key))
+      this.lastChange += 1
+      this.#markDirty(bucketOf(entry.key), this.lastChange)
     })
+  }
+
+  /** How many rows we've loaded or saved. */
+  get count(): number {
+    return this.#versions.size
+  }
+
+  /** Whether the rows have every entry that the table had after the given change, or a newer one. */
+  holdChangesUpTo(change: number): boolean {
+    return this.unreadable.size === 0 && [...this.#unstored.values()].every(({ first }) => first > change)
   }
 
   /** Emits the buckets that have a row or used to have one, since a database failover or restore can remove rows. */
@@ -120,10 +135,15 @@ export class BucketRows {
       })
       // If a bucket changes during the save, it's marked dirty again.
       for (const bucket of batch) this.dirty.delete(bucket)
+      const { lastChange } = this
       const recordReply = (reply: StoreReply<ReadonlySet<string>>): void => {
         for (const { bucket, entries, write } of rows) {
-          if (reply.kind === 'value' && reply.value.has(write.id)) this.#remember(bucket, write.version, entries)
-          else this.dirty.add(bucket)
+          if (reply.kind === 'value' && reply.value.has(write.id)) {
+            this.#remember(bucket, write.version, entries)
+            this.#noteStored(bucket, lastChange)
+          } else {
+            this.dirty.add(bucket)
+          }
         }
       }
       const writes = rows.map(({ write }) => write)
@@ -144,6 +164,19 @@ export class BucketRows {
     return of(
       batch.map((bucket): SaveOutcome => ({ kind: saved.has(String(bucket)) ? 'committed' : 'conflict', bucket })),
     )
+  }
+
+  /** @param change The earliest change that the row may lack. */
+  #markDirty(bucket: number, change: number): void {
+    this.dirty.add(bucket)
+    const first = Math.min(change, this.#unstored.get(bucket)?.first ?? Infinity)
+    this.#unstored.set(bucket, { first, last: this.lastChange })
+  }
+
+  #noteStored(bucket: number, upToChange: number): void {
+    const last = this.#unstored.get(bucket)?.last ?? 0
+    if (last <= upToChange) this.#unstored.delete(bucket)
+    else this.#unstored.set(bucket, { first: upToChange + 1, last })
   }
 
   #entriesToStore(bucket: number): MapEntry[] {
@@ -190,6 +223,7 @@ export class BucketRows {
     this.unreadable.delete(bucket)
     if (row === undefined) this.#forget(bucket)
     else this.#remember(bucket, row.version, entries)
+    table.adoptPurge(purgedUntilMs, namespace.clock().wallMs)
     for (const entry of entries) table.put(buriedIfOutdated(this.context, entry))
 
     const storedByKey = new Map(entries.map((entry) => [entry.key, entry]))
@@ -200,8 +234,10 @@ export class BucketRows {
       const stored = storedByKey.get(entry.key)
       return stored === undefined ? (entry.expiresAt ?? Infinity) <= horizonMs : !table.wins(entry, stored)
     }
-    if (this.#entriesToStore(bucket).every(isStored)) this.dirty.delete(bucket)
-    else this.dirty.add(bucket)
+    if (!this.#entriesToStore(bucket).every(isStored))
+      return this.#markDirty(bucket, this.#unstored.get(bucket)?.first ?? 0)
+    this.dirty.delete(bucket)
+    this.#noteStored(bucket, this.lastChange)
   }
 
   /** Decodes a row. If it's unreadable, reports a diagnostic and returns `undefined`. */

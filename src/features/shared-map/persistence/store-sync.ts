@@ -30,6 +30,7 @@ import { BucketRows, type SaveOutcome } from './bucket-rows.js'
 import type { MapContext } from '../context.js'
 import { type DurableStorage, saveDelayMs } from './durable-storage.js'
 import { bucketOf, buckets as allBuckets } from '../table/entry-table.js'
+import { MarksRow } from './marks-row.js'
 import type { StoreGuard } from './store-guard.js'
 
 /** Context for the parts of a replica that depend on its store. */
@@ -79,6 +80,7 @@ interface Worker {
  */
 export class StoreSync implements DurableStorage {
   readonly #rows: BucketRows
+  readonly #marksRow: MarksRow
   readonly #uncommitted = new Map<number, UncommittedWrites>()
   readonly #writer = workerFor((bucket) => this.#uncommitted.has(bucket))
   readonly #poller = workerFor((bucket) => !this.#uncommitted.has(bucket))
@@ -91,6 +93,7 @@ export class StoreSync implements DurableStorage {
   readonly #refusals = new Subject<string>()
   /** Buckets that may have a row we haven't loaded yet. */
   readonly #unloaded = new Set(allBuckets)
+  readonly #hasAllRows = new BehaviorSubject(false)
   readonly #isLoaded = new BehaviorSubject(false)
   /** Emits when `isLoaded` becomes true. Replays to late subscribers. */
   readonly loaded$: Observable<unknown> = this.#isLoaded.pipe(filter(Boolean), take(1))
@@ -101,6 +104,7 @@ export class StoreSync implements DurableStorage {
   ) {
     const { stamps, namespace, table, storeGuard, closed$ } = context
     this.#rows = new BucketRows(context, client)
+    this.#marksRow = new MarksRow(context, client, this.#rows)
     const ownWrites$ = table.changes$.pipe(filter(({ entry }) => stamps.isOwn(entry)))
     ownWrites$.subscribe(({ entry }) => this.#requireCommit(bucketOf(entry.key)))
 
@@ -127,6 +131,19 @@ export class StoreSync implements DurableStorage {
 
   markLoaded(): void {
     if (!this.isLoaded) this.#isLoaded.next(true)
+  }
+
+  /**
+   * Starts saving our marks. Call this once, after the first catch-up.
+   *
+   * @param restores Whether to load the stored marks first, because no peer has given us a full copy with its own.
+   */
+  keepMarks({ restores }: { readonly restores: boolean }): void {
+    const { namespace, closed$ } = this.context
+    const retried$ = (work$: Observable<unknown>) => work$.pipe(retry(withBackoff(outageBackoff, namespace)))
+    const restored$ = restores ? retried$(this.#marksRow.restore$()) : EMPTY
+    const loaded$ = this.#hasAllRows.pipe(filter(Boolean), take(1))
+    concat(loaded$, restored$, retried$(this.#marksRow.keepSaving$())).pipe(takeUntil(closed$)).subscribe()
   }
 
   load$(): Observable<unknown> {
@@ -252,7 +269,9 @@ export class StoreSync implements DurableStorage {
 
   #recordLoad(buckets: readonly number[]): void {
     for (const bucket of buckets) this.#unloaded.delete(bucket)
-    if (this.#unloaded.size === 0) this.markLoaded()
+    if (this.#unloaded.size > 0) return
+    this.#hasAllRows.next(true)
+    this.markLoaded()
   }
 
   /** Records the outcome of a save that covered writes up to `lastWrite`. Later writes stay uncommitted. */

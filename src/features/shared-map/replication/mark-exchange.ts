@@ -71,8 +71,7 @@ export class MarkExchange {
     const seen = this.#usableIn(response)
     if (seen === undefined) return
     table.marks.add(seen.marks)
-    const purgedUntilMs = Math.min(seen.purgedUntilMs, horizonAt(namespace.clock().wallMs))
-    table.purgedUntilMs = Math.max(table.purgedUntilMs, purgedUntilMs)
+    table.adoptPurge(seen.purgedUntilMs, namespace.clock().wallMs)
     this.#adopted.set(replica, seen.version)
   }
 

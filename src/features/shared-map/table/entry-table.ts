@@ -125,6 +125,12 @@ export class EntryTable {
     return entries.get(entry.key) ?? entry
   }
 
+  /** Records how far a peer or a row's writer has purged. Its clock may be ahead, so we stop at our own horizon. */
+  adoptPurge(untilMs: number, wallMs: number): void {
+    this.purgedUntilMs = Math.max(this.purgedUntilMs, Math.min(untilMs, horizonAt(wallMs)))
+    this.marks.exempt(untilMs)
+  }
+
   /** Purges tombstones a minute after they pass our horizon, so comparisons in progress aren't affected. */
   garbageCollection$(ticks$: Observable<unknown>, node: Pick<Namespace, 'clock' | 'scheduler'>): Observable<never> {
     const sweep$ = (): Observable<never> =>

@@ -1,0 +1,92 @@
+import * as t from 'io-ts'
+import { defer, EMPTY, exhaustMap, filter, interval, map, type Observable, switchMap, take, tap } from 'rxjs'
+import { parseJson } from '../../../lib/pure/json.js'
+import { type StoreClient, type StoreRow, valueOf } from '../../storage/for-features.js'
+import type { MapContext } from '../context.js'
+import { rowFormat } from '../format.js'
+import { type MarkList, markListCodec } from '../table/writer-marks.js'
+import { type BucketRows, rowTypeOf } from './bucket-rows.js'
+
+/** Releases that don't use marks ignore this row, because its ID isn't a bucket's number. */
+const rowId = 'marks'
+/** How often to save marks that have risen. A full restart loses the rest, which only weakens later deletions. */
+const saveIntervalMs = 60_000
+/** How often to check whether the other rows have caught up with the marks. */
+const checkIntervalMs = 1000
+
+const metaCodec = t.intersection([
+  markListCodec,
+  /** `rows` is how many buckets had a row. */
+  t.type({ format: t.literal(rowFormat.version), rows: t.number }),
+])
+
+/**
+ * Keeps the table's marks in the store, so that they survive a full restart. The row is saved after the entries that it
+ * covers, and loaded before them. Both streams error if the store fails.
+ */
+export class MarksRow {
+  /** The version of the table's marks as of our last save. */
+  #savedVersion = 0
+  readonly #type: string
+
+  constructor(
+    private readonly context: MapContext,
+    private readonly client: StoreClient,
+    private readonly rows: BucketRows,
+  ) {
+    this.#type = rowTypeOf(context.name)
+  }
+
+  /** Adopts the stored marks, unless a row is missing or unreadable, since its values would then count as deleted. */
+  restore$(): Observable<unknown> {
+    const { rows, context } = this
+    return this.#load$().pipe(
+      map((row) => row && parseJson(row.meta)),
+      filter(metaCodec.is),
+      switchMap((meta) =>
+        rows.list$().pipe(
+          switchMap((buckets) => (buckets.length === 0 ? EMPTY : rows.load$(buckets))),
+          filter(() => rows.count >= meta.rows && rows.unreadable.size === 0),
+          tap(() => context.table.marks.adopt(meta)),
+        ),
+      ),
+    )
+  }
+
+  /** Saves the marks at regular intervals. Only subscribe once every row has been loaded. */
+  keepSaving$(): Observable<unknown> {
+    const { namespace, stamps, table } = this.context
+    const saveOnceCovered$ = (): Observable<unknown> => {
+      stamps.publish()
+      const { version } = table.marks
+      if (version === this.#savedVersion) return EMPTY
+      const list = table.marks.listSince(0)
+      const { lastChange } = this.rows
+      return interval(checkIntervalMs, namespace.scheduler).pipe(
+        filter(() => this.rows.holdChangesUpTo(lastChange)),
+        take(1),
+        switchMap(() => this.#save$(list)),
+        tap((isSaved) => {
+          if (isSaved) this.#savedVersion = version
+        }),
+      )
+    }
+    return interval(saveIntervalMs, namespace.scheduler).pipe(exhaustMap(saveOnceCovered$))
+  }
+
+  #save$(list: MarkList): Observable<boolean> {
+    return this.#load$().pipe(
+      switchMap((row) => {
+        const expectedVersion = row?.version ?? 0
+        const version = this.client.nextVersion(expectedVersion)
+        const meta = JSON.stringify({ format: rowFormat.version, ...list, rows: this.rows.count })
+        return this.client.save$(this.#type, [{ id: rowId, expectedVersion, version, state: '{}', meta }])
+      }),
+      map((reply) => valueOf(reply).has(rowId)),
+    )
+  }
+
+  #load$(): Observable<StoreRow | undefined> {
+    return defer(() => this.client.load$(this.#type, [rowId])).pipe(map((reply) => valueOf(reply).rows.get(rowId)))
+  }
+}
