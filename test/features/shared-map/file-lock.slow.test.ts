@@ -35,6 +35,7 @@ beforeEach(() => {
 
 afterEach(() => {
   jest.restoreAllMocks()
+  jest.useRealTimers()
   rmSync(folder, { recursive: true })
 })
 
@@ -65,6 +66,33 @@ describe("a map's file lock", () => {
     )
     await save(first, 'later')
     expect(savedKeys()).toEqual(['first', 'later'])
+  })
+
+  it("refuses a second process while the first hasn't started its node yet", async () => {
+    jest.useFakeTimers({ doNotFake: ['setImmediate', 'nextTick'] })
+    const first = createSharedMap(cluster.prepare('first', { seeds: [] }), 'flags', { file })
+    const pass = (seconds: number): void => {
+      for (let i = 0; i < seconds; i++) {
+        cluster.advanceBy(1000)
+        jest.advanceTimersByTime(1000)
+      }
+    }
+    pass(10)
+    const second = deployment.start('second', { file }, { seeds: [] })
+    const outcome = second.ready().catch((error: unknown) => error)
+    pass(7)
+    expect(await outcome).toEqual(expect.any(ConfigError))
+    cluster.run('first')
+    cluster.advanceBy(100)
+    expect(jest.getTimerCount()).toBe(0)
+    await save(first, 'first')
+    expect(savedKeys()).toEqual(['first'])
+  })
+
+  it("doesn't keep a process alive if its node never starts", async () => {
+    const { exited } = startNode([...sourceFlags, join(__dirname, 'fixtures/idle.ts'), file], { stdio: 'inherit' })
+    await exited
+    expect(readdirSync(`${file}.grapevine-lock`)).toHaveLength(1)
   })
 
   it.each(['exists', "doesn't exist yet"])('refuses a process that uses a symlink to a file that %s', async (state) => {

@@ -1,14 +1,14 @@
 import { join } from 'node:path'
 import {
   defer,
-  filter,
+  distinctUntilChanged,
+  interval,
   map,
   type Observable,
   repeat,
   ReplaySubject,
   shareReplay,
   switchMap,
-  take,
   takeLast,
   takeUntil,
   takeWhile,
@@ -16,6 +16,8 @@ import {
 } from 'rxjs'
 import { hostFor } from '../../../gossip/for-features.js'
 import { ConfigError, type Namespace } from '../../../gossip/index.js'
+import { tickMs } from '../../../lib/pure/clock.js'
+import { backgroundScheduler } from '../../../lib/schedulers.js'
 import { messageOf } from '../../../lib/show.js'
 import type { MapContext } from '../context.js'
 import { FileLock, type LockOutcome, pidOf, staleAfterMs } from './file-lock.js'
@@ -141,11 +143,11 @@ const waitForLock$ = (
     )
   })
 
-/** Emits when the lock should be renewed. Waits for the node to start, since a timer would keep the process alive. */
+/** Emits when the lock should be renewed. The node's ticks would keep the process alive, so they wait for its start. */
 const renewalTimes$ = ({ gossip, closed$ }: MapContext): Observable<unknown> =>
   gossip.status$.pipe(
-    filter((status) => status !== 'idle'),
-    take(1),
-    switchMap(() => hostFor(gossip).ticks$),
+    map((status) => status === 'idle'),
+    distinctUntilChanged(),
+    switchMap((isIdle) => (isIdle ? interval(tickMs, backgroundScheduler) : hostFor(gossip).ticks$)),
     takeUntil(closed$),
   )
