@@ -8,8 +8,8 @@ import { fnv, mixed } from '../../lib/pure/hash.js'
 import { randomId } from '../../lib/random.js'
 import { show } from '../../lib/show.js'
 import { startTimeout$ } from '../../features/common/introduction.js'
-import type { InternalReplicatedOptions } from '../../features/shared-map/for-features.js'
-import { createSharedMap, type SharedMap } from '../../features/shared-map/index.js'
+import { createFeatureMap, type InternalReplicatedOptions } from '../../features/shared-map/for-features.js'
+import type { SharedMap } from '../../features/shared-map/index.js'
 
 /** Lets Next.js serve a stale entry for up to `expire` seconds while regenerating it. */
 export interface Durations {
@@ -76,7 +76,7 @@ const noChecksum = -1
  * stay stale.
  */
 export class SharedTags {
-  readonly #map: SharedMap<Record<string, unknown>>
+  readonly #map: SharedMap
   readonly #namespace: Namespace
   readonly #writerId = randomId()
   readonly #received = new Subject<TagUpdate>()
@@ -94,7 +94,8 @@ export class SharedTags {
     private readonly maxTags = 10_000,
   ) {
     this.#namespace = gossip.namespace('next')
-    this.#map = createSharedMap(gossip, 'grapevine-rx.next', { schema: t.unknown, delaysReady: false })
+    // A map emits no changes until it's ready, so don't wait for a lost source. `#readMap` makes up for what's missing.
+    this.#map = createFeatureMap(gossip, 'grapevine-rx.next', { delaysReady: false, acceptsPartialCopy: true })
     this.#map.changes$.subscribe(({ key, value, previous }) => {
       if (value !== undefined) this.#receive(key, value)
       // A concurrent write can replace an entry with an older one, or delete an entry that's newer than the watermark.

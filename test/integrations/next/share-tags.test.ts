@@ -79,6 +79,28 @@ describe('a new SharedTags instance', () => {
     expect((await start('new', builtAt)).atStart).toEqual([everything])
   })
 
+  it('shares revalidations with a later instance after losing its only source partway through the copy [slow]', async () => {
+    const long = products(8).map((tag) => tag.repeat(5000))
+    await revalidate(a, long, undefined)
+    cluster.network.setLinks({ latencyMs: 5, bytesPerSecond: 100_000 })
+    cluster.scheduler.schedule(() => cluster.network.partition(['a']), 1000)
+    const copier = await start('copier', builtAt)
+    expect(copier.atStart).toEqual([everything])
+    cluster.advanceBy(15_000)
+    const later = await start('later', builtAt, { seeds: ['copier'] })
+    await revalidate(later, ['price'], undefined)
+    await revalidate(copier, ['stock'], undefined)
+    expect(copier.calls).toContainEqual([['price']])
+    expect(later.calls).toContainEqual([['stock']])
+    expect([later.atStart, warnings]).toEqual([[everything], []])
+
+    copier.calls.length = 0
+    await revalidate(a, ['during the partition'], undefined)
+    cluster.network.heal()
+    await cluster.advanceByAsync(30_000)
+    expect(copier.calls).toContainEqual([['during the partition']])
+  })
+
   it("expires everything if it can't reach the cluster, and receives later revalidations once it can", async () => {
     cluster.network.partition(['a'])
     const lonely = await start('lonely', builtAt)

@@ -8,6 +8,7 @@ export interface FirstCopyContext extends MapStoreContext {
   readonly storage: DurableStorage | undefined
   /** Whether to wait for a replica that becomes unreachable before it has responded at all. */
   readonly awaitsSilentReplicas: boolean
+  readonly acceptsPartialCopy: boolean
 }
 
 /** A replica that is itself still pulling entries. */
@@ -48,7 +49,7 @@ export class FirstCopy {
    * the source has gone.
    */
   get awaitedSources(): RemoteReplica[] {
-    if (this.#isComplete) return []
+    if (this.#isComplete || this.context.acceptsPartialCopy) return []
     const { live, unreachable } = this.replicaSet
     const isSilent = (replica: RemoteReplica): boolean =>
       this.#seen.has(replica.id) && !this.#pulled.has(replica.id) && unreachable.includes(replica)
