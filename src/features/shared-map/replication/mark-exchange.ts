@@ -8,7 +8,17 @@ import { completeBuckets } from './pages.js'
 import type { RemoteReplica } from './replica-set.js'
 import type { seenCodec } from './requests.js'
 
+/**
+ * How often a routine comparison asks for marks while the hashes match. Pushes deliver almost all marks, and under
+ * steady writes, listing them would more than double the size of every response.
+ */
+const askIntervalMs = 60_000
+
 type Seen = t.TypeOf<typeof seenCodec>
+
+interface CompareRequest {
+  readonly marksSince?: number
+}
 
 interface CompareResponse {
   readonly wallMs: number
@@ -29,6 +39,9 @@ export class MarkExchange {
   /** The version of each replica's marks that we last adopted. */
   readonly #adopted = new WeakMap<RemoteReplica, number>()
 
+  /** When we last got each replica's marks, on the monotonic clock. Removed if we've pulled from it without them. */
+  readonly #askedMs = new WeakMap<RemoteReplica, number>()
+
   constructor(private readonly context: MapContext) {}
 
   /**
@@ -47,9 +60,11 @@ export class MarkExchange {
     if (newest !== undefined) this.context.table.marks.add([[newest.writerId, newest.stamp]])
   }
 
-  /** Returns the field to add to a `compare` request. */
-  forRequest(replica: RemoteReplica): { readonly marksSince?: number } {
-    return this.context.table.isLastWriterWins ? { marksSince: this.#adopted.get(replica) ?? 0 } : {}
+  /** Returns the field to add to a `compare` request. `isRoutine` means that nothing is waiting for the comparison. */
+  forRequest(replica: RemoteReplica, isRoutine: boolean): CompareRequest {
+    const { table, namespace } = this.context
+    const isDue = namespace.clock().monotonicMs >= (this.#askedMs.get(replica) ?? -Infinity) + askIntervalMs
+    return table.isLastWriterWins && (isDue || !isRoutine) ? { marksSince: this.#adopted.get(replica) ?? 0 } : {}
   }
 
   /** Returns the field to add to a `compare` response. */
@@ -64,8 +79,10 @@ export class MarkExchange {
   }
 
   /** Adopts the marks in a `compare` response. Call this once the pull that follows it has completed. */
-  adopt(replica: RemoteReplica, response: CompareResponse): void {
+  adopt(replica: RemoteReplica, { marksSince }: CompareRequest, response: CompareResponse): void {
     const { table, namespace } = this.context
+    if (marksSince !== undefined) this.#askedMs.set(replica, namespace.clock().monotonicMs)
+    else if (response.hashes !== undefined) this.#askedMs.delete(replica)
     // Do this even if we can't use the marks, because the responder's next push may carry one.
     table.marks.exempt(response.seen?.exemptUntilMs ?? 0)
     const seen = this.#usableIn(response)
