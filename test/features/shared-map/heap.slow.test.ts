@@ -17,3 +17,29 @@ it.each(['memory', 'store'])(
   },
   60_000,
 )
+
+describe('maxMapBytes', () => {
+  interface Filled {
+    readonly count: number
+    readonly refusal: string
+    readonly bytes: number
+  }
+
+  it.each(['numbers', 'objects', 'ttls', 'pairs', 'records', 'emoji', 'deletions'])(
+    'is close to the heap that a map full of %s takes',
+    async (kind) => {
+      const maxMapBytes = 16_000_000
+      const { refusal, bytes } = await run<Filled>('filler.ts', kind, String(maxMapBytes))
+      expect(refusal).toBe('maxMapBytes')
+      expect(bytes / maxMapBytes).toBeLessThan(1.2)
+      expect(bytes / maxMapBytes).toBeGreaterThan(0.5)
+    },
+    60_000,
+  )
+
+  it('refuses small entries before they exhaust a 256 MB heap, by default', async () => {
+    const { refusal, count } = await run<Filled>('filler.ts', 'numbers')
+    expect(refusal).toBe('maxMapBytes')
+    expect(count).toBeGreaterThan(700_000)
+  }, 120_000)
+})
