@@ -19,6 +19,12 @@ interface Copier {
 
 /** Tracks whether a new replica has only part of the map, and whether it can still get the rest. */
 export class FirstCopy {
+  /**
+   * Whether we have a full copy of the map, meaning that we've pulled every bucket from a replica that had one, or we
+   * were the map's first replica. Pulling only the buckets that differ isn't enough, because the hashes don't cover old
+   * tombstones.
+   */
+  isComplete = false
   /** The replicas whose entries we've begun to pull but haven't finished, by ID. */
   readonly #sources = new Map<number, PeerName>()
   /** The IDs of the replicas that we've seen alive, whether or not they've responded. */
@@ -27,7 +33,6 @@ export class FirstCopy {
   readonly #pulled = new Set<number>()
   /** What each replica last said about its own pulls, by ID. */
   readonly #copiers = new Map<number, Copier>()
-  #isComplete = false
   #hasReportedWait = false
 
   constructor(
@@ -35,7 +40,7 @@ export class FirstCopy {
     private readonly replicaSet: MapReplicaSet,
   ) {
     if (!context.awaitsSilentReplicas) return
-    replicaSet.changed$.pipe(filter(() => !this.#isComplete)).subscribe(() => {
+    replicaSet.changed$.pipe(filter(() => !this.isComplete)).subscribe(() => {
       for (const { id } of replicaSet.live.values()) this.#seen.add(id)
     })
   }
@@ -49,7 +54,7 @@ export class FirstCopy {
    * the source has gone.
    */
   get awaitedSources(): RemoteReplica[] {
-    if (this.#isComplete || this.context.acceptsPartialCopy) return []
+    if (this.isComplete || this.context.acceptsPartialCopy) return []
     const { live, unreachable } = this.replicaSet
     const isSilent = (replica: RemoteReplica): boolean =>
       this.#seen.has(replica.id) && !this.#pulled.has(replica.id) && unreachable.includes(replica)
@@ -60,7 +65,7 @@ export class FirstCopy {
 
   /** The failed replicas that may still be running, and whose entries we need but haven't pulled. */
   get unheardSources(): RemoteReplica[] {
-    if (this.#isComplete || !this.context.awaitsSilentReplicas) return []
+    if (this.isComplete || !this.context.awaitsSilentReplicas) return []
     return this.replicaSet.unreachable.filter(({ id }) => !this.#pulled.has(id) && this.#isNeeded(id))
   }
 
@@ -70,16 +75,16 @@ export class FirstCopy {
   }
 
   beginPull({ id, name }: RemoteReplica): void {
-    if (!this.#isComplete && !this.#pulled.has(id)) this.#sources.set(id, name)
+    if (!this.isComplete && !this.#pulled.has(id)) this.#sources.set(id, name)
   }
 
   endPull({ id }: RemoteReplica): void {
     this.#sources.delete(id)
-    if (!this.#isComplete) this.#pulled.add(id)
+    if (!this.isComplete) this.#pulled.add(id)
   }
 
   noteCopier({ id, name }: RemoteReplica, sourceIds: readonly number[]): void {
-    if (!this.#isComplete) this.#copiers.set(id, { name, sourceIds })
+    if (!this.isComplete) this.#copiers.set(id, { name, sourceIds })
   }
 
   /** Explains the wait, once, and remembers whom it's for in case we have to give up. */
@@ -114,7 +119,7 @@ export class FirstCopy {
   }
 
   complete(): void {
-    this.#isComplete = true
+    this.isComplete = true
     this.#sources.clear()
     this.#seen.clear()
     this.#pulled.clear()
