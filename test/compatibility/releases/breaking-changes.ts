@@ -45,17 +45,17 @@ export const breakingChanges: readonly BreakingChange[] = [
       { file: 'features/shared-map/format.ts', before: "'map-file', 1", after: "'map-file', 2" },
       // Let the modified build read version 1 as well, so that only the rollback encounters an unreadable file.
       {
-        file: 'features/shared-map/persistence/map-file.ts',
+        file: 'features/shared-map/persistence/file-header.ts',
         before: 't.literal(fileFormat.version)',
         after: 't.number',
       },
       {
-        file: 'features/shared-map/persistence/map-file.ts',
+        file: 'features/shared-map/persistence/file-header.ts',
         before: 'version !== fileFormat.version',
         after: 'version > fileFormat.version',
       },
       {
-        file: 'features/shared-map/persistence/map-file.ts',
+        file: 'features/shared-map/persistence/file-log.ts',
         before: 'const appends = ',
         after: 'const appends = false && ',
       },

@@ -7,7 +7,7 @@ import { mutatedSources } from '../../../system/fault-simulation/mutants/mutants
 const mutants = [
   {
     name: 'seal-does-not-wait',
-    file: 'shared-map/replica.ts',
+    file: 'shared-map/replication/handover.ts',
     text: 'count > this.#lastHandedOver',
     replacement: 'false',
     property: 'a leaving node',
@@ -16,7 +16,7 @@ const mutants = [
   {
     name: 'sealed-map-accepts-writes',
     file: 'shared-map/replica.ts',
-    text: 'if (!this.#isSealed) return',
+    text: 'if (!this.#handover.isSealed) return',
     replacement: 'if (true) return',
     property: 'a leaving node',
     violation: 'accepted writes were lost',

@@ -40,7 +40,7 @@ export const mapMutants: readonly MapMutant[] = [
   {
     name: 'woken-process-keeps-saving',
     file: inMaps('persistence/map-file.ts'),
-    text: 'if (hasRelocked) this.#restartLoading()',
+    text: 'if (hasRelocked) this.#log.restartLoading()',
     replacement: '',
     property: 'confirmedStaysInFile',
   },

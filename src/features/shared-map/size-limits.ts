@@ -1,0 +1,35 @@
+import { ValueError } from '../../gossip/index.js'
+import { show } from '../../lib/show.js'
+import { maxEntryBytes } from './codecs.js'
+import type { MapContext } from './context.js'
+import { bytesOf, type MapEntry } from './table/entries.js'
+import { horizonAt } from './table/entry-sums.js'
+
+const defaultMaxMapBytes = 2 ** 27
+
+/**
+ * Throws if a write would exceed a size limit. Expired entries stop counting after about an hour (see
+ * `horizonAt`). A full map still accepts writes that don't make it larger, such as deleting a key that it has.
+ */
+export const checkLimits = (
+  { name, namespace, table }: MapContext,
+  entry: MapEntry,
+  maxMapBytes = defaultMaxMapBytes,
+): void => {
+  const replaced = table.get(entry.key)
+  const refuse = (limit: NonNullable<ValueError['limit']>, reason: string): never => {
+    const message = `cannot ${entry.value === undefined ? 'delete' : 'set'} ${show(entry.key)} in shared map "${name}" (${limit.name} = ${limit.max}): ${reason}`
+    throw new ValueError(message, { limit })
+  }
+  const bytes = bytesOf(entry)
+  if (bytes > maxEntryBytes)
+    refuse({ name: 'maxValueBytes', max: maxEntryBytes }, `the entry is too large (${bytes} bytes including the key)`)
+  const { sums } = table
+  const footprint = sums.footprintOf(entry, bytes)
+  if (sums.allFootprint + footprint <= maxMapBytes || (entry.value === undefined && replaced !== undefined)) return
+  const horizonMs = horizonAt(namespace.clock().wallMs)
+  const isCounted = replaced !== undefined && (replaced.expiresAt ?? Infinity) > horizonMs
+  const growth = footprint - (isCounted ? sums.footprintOf(replaced) : 0)
+  if (growth > 0 && sums.footprintAfter(horizonMs) + growth > maxMapBytes)
+    refuse({ name: 'maxMapBytes', max: maxMapBytes }, 'the map is full; delete keys or raise maxMapBytes')
+}
