@@ -67,7 +67,7 @@ describe('the shared map format', () => {
     const map = createSharedMap(start('a'), 'flags')
     const peer = createMessages(start('b'), { namespace: 'map:flags' })
     await cluster.settle(map.ready())
-    await cluster.settle(peer.request('a:7000', 'compare', { root: 0 }))
+    await cluster.settle(peer.request('a:7000', 'compare', { root: 0, horizonMs: 0 }))
     cluster.pause('a')
     const answer = firstValueFrom(peer.request('a:7000', 'compare', request))
     cluster.advanceBy(3000)

@@ -20,7 +20,7 @@ test("a new replica doesn't tell its peers about a replica that it only knows se
   messages.answer('compare', () => ({ id: 1, wallMs: simulationEpochMs, replicas: [{ name: 'gone:7000', id: 2 }] }))
   const map = deployment.start('new')
   await cluster.advanceByAsync(2000)
-  const response = await cluster.settle(messages.request('new:7000', 'compare', { root: 0, id: 1 }))
+  const response = await cluster.settle(messages.request('new:7000', 'compare', { root: 0, horizonMs: 0, id: 1 }))
   expect(map.isReady).toBe(false) // still waiting for the departed replica
   expect(response).toMatchObject({ replicas: [{ name: 'seed:7000', id: 1 }] })
 })
@@ -35,7 +35,7 @@ test('new replicas become ready even if one of them has heard from a replica tha
   cluster.pause('old')
   const maps = [open('new-1')]
   cluster.advanceBy(300)
-  await cluster.settle(ghost.request('new-1:7000', 'compare', { root: 0, id: 123 }))
+  await cluster.settle(ghost.request('new-1:7000', 'compare', { root: 0, horizonMs: 0, id: 123 }))
   await cluster.settle(ghost.close())
   for (const name of ['new-2', 'new-3']) {
     cluster.advanceBy(700)

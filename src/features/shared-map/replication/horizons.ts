@@ -18,7 +18,5 @@ export const chooseHorizon = (
   return horizonMs
 }
 
-export const hashesAfter = ({ namespace, table }: MapContext, horizonMs: number | undefined): Hashes => {
-  const { wallMs } = namespace.clock()
-  return table.sums.hashesAfter(limitedHorizon(horizonMs ?? horizonAt(wallMs), wallMs))
-}
+export const hashesAfter = ({ namespace, table }: MapContext, horizonMs: number): Hashes =>
+  table.sums.hashesAfter(limitedHorizon(horizonMs, namespace.clock().wallMs))
