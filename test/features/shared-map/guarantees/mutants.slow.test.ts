@@ -1,8 +1,5 @@
-import { rm } from 'node:fs/promises'
 import { resolve } from 'node:path'
-import { build, type Plugin } from 'esbuild'
-import { execa } from 'execa'
-import { mutatedSources } from '../../../system/fault-simulation/mutants/mutants.js'
+import { runMutant } from '../../../system/fault-simulation/mutants/run.js'
 
 const mutants = [
   {
@@ -74,28 +71,9 @@ const mutants = [
 test.each(mutants)(
   'the properties catch the mutant $name',
   async (mutant) => {
-    const sources = mutatedSources({ ...mutant, file: resolve('src/features', mutant.file) })
-    const mutate: Plugin = {
-      name: 'mutate',
-      setup: (bundler) =>
-        bundler.onLoad({ filter: /\.ts$/ }, ({ path }) => {
-          const contents = sources.get(path)
-          return contents === undefined ? undefined : { contents, loader: 'ts' }
-        }),
-    }
-    const outfile = resolve(`node_modules/.cache/mutants/${mutant.name}.mjs`)
+    const file = resolve('src/features', mutant.file)
     const entryPoints = ['test/features/shared-map/guarantees/find-violation.ts']
-    await build({
-      entryPoints,
-      outfile,
-      bundle: true,
-      platform: 'node',
-      format: 'esm',
-      packages: 'external',
-      plugins: [mutate],
-    })
-    const { stdout } = await execa(process.execPath, [outfile, mutant.property]).finally(() => rm(outfile))
-    expect(stdout).toContain(mutant.violation)
+    expect(await runMutant({ ...mutant, file }, { entryPoints }, [mutant.property])).toContain(mutant.violation)
   },
   120_000,
 )

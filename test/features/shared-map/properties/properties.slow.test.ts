@@ -1,28 +1,15 @@
 import { createRequire } from 'node:module'
-import { join, resolve } from 'node:path'
-import { build, type Plugin } from 'esbuild'
-import { mutatedSources } from '../../../system/fault-simulation/mutants/mutants.js'
+import { join } from 'node:path'
+import { bundleMutant } from '../../../system/fault-simulation/mutants/bundle.js'
 import type { Property } from './history.js'
 import * as properties from './index.js'
 import { type MapMutant, mapMutants } from './mutants.js'
 
 const seeds = Array.from({ length: 5 }, (_, i) => i + 1)
 
-/** Returns the mutant's property from a bundle, so the source files aren't touched. */
 const mutatedProperty = async (mutant: MapMutant): Promise<Property> => {
-  const sources = mutatedSources(mutant)
-  const mutate: Plugin = {
-    name: 'mutate',
-    setup: (bundler) =>
-      bundler.onLoad({ filter: /\.ts$/ }, ({ path }) => {
-        const contents = sources.get(path)
-        return contents === undefined ? undefined : { contents, loader: 'ts' }
-      }),
-  }
-  const outfile = resolve(`node_modules/.cache/mutants/${mutant.name}.cjs`)
-  const entryPoints = [join(__dirname, 'index.ts')]
-  await build({ entryPoints, bundle: true, platform: 'node', packages: 'external', plugins: [mutate], outfile })
-  return (createRequire(__filename)(outfile) as typeof properties)[mutant.property]
+  const bundle = await bundleMutant(mutant, { entryPoints: [join(__dirname, 'index.ts')], format: 'cjs' })
+  return (createRequire(__filename)(bundle) as typeof properties)[mutant.property]
 }
 
 describe('in generated histories of a shared map,', () => {

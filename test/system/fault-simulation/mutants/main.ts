@@ -1,10 +1,9 @@
-import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { Argument, Command } from 'commander'
-import { build, type Plugin } from 'esbuild'
 import { positive } from '../../../support/flags.js'
 import { fuzz } from '../fuzz/fuzz-run.js'
-import { type Mutant, mutants, mutatedSources } from './mutants.js'
+import { bundleMutant } from './bundle.js'
+import { type Mutant, mutants } from './mutants.js'
 
 const program = new Command('npm run fuzz:mutants --')
   .description('Disables one core rule at a time, and reports how quickly the fault simulations detect it.')
@@ -16,33 +15,13 @@ const program = new Command('npm run fuzz:mutants --')
   .parse()
 const { from, seconds } = program.opts<{ from?: number; seconds: number }>()
 
-/**
- * Returns a `fuzz` function that runs with the mutant applied. It's built as a bundle, so the source files aren't
- * touched.
- */
+/** Returns a `fuzz` function that runs with the mutant applied. */
 const fuzzWith = async (mutant: Mutant): Promise<typeof fuzz> => {
-  const outfile = resolve(`node_modules/.cache/mutants/${mutant.name}.mjs`)
-  const sources = mutatedSources(mutant)
-  const mutate: Plugin = {
-    name: 'mutate',
-    setup: (bundler) =>
-      bundler.onLoad({ filter: /\.ts$/ }, ({ path }) => {
-        const contents = sources.get(path)
-        return contents === undefined ? undefined : { contents, loader: 'ts' }
-      }),
-  }
-  await build({
+  const bundle = await bundleMutant(mutant, {
     entryPoints: ['test/system/fault-simulation/fuzz/fuzz-run.ts'],
-    bundle: true,
-    platform: 'node',
-    format: 'esm',
-    packages: 'external',
     alias: { rxjs: './node_modules/rxjs/dist/esm/index.js' }, // as in `npm run fuzz`
-    logLevel: 'error',
-    plugins: [mutate],
-    outfile,
   })
-  return ((await import(pathToFileURL(outfile).href)) as { fuzz: typeof fuzz }).fuzz
+  return ((await import(pathToFileURL(bundle).href)) as { fuzz: typeof fuzz }).fuzz
 }
 
 const cpuSeconds = (): number => {
