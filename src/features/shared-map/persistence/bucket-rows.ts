@@ -88,9 +88,9 @@ export class BucketRows {
     })
   }
 
-  /** How many rows we've loaded or saved. */
-  get count(): number {
-    return this.#versions.size
+  /** Whether we've loaded or saved a row for this bucket. */
+  has(bucket: number): boolean {
+    return this.#versions.has(String(bucket))
   }
 
   /** Whether the rows have every entry that the table had after the given change, or a newer one. */

@@ -1,9 +1,11 @@
 import * as t from 'io-ts'
 import { defer, EMPTY, exhaustMap, filter, interval, map, type Observable, switchMap, take, tap } from 'rxjs'
 import { parseJson } from '../../../lib/pure/json.js'
+import { listOf } from '../../common/guards.js'
 import { type StoreClient, type StoreRow, valueOf } from '../../storage/for-features.js'
 import type { MapContext } from '../context.js'
 import { rowFormat } from '../format.js'
+import { buckets } from '../table/entry-table.js'
 import { type MarkList, markListCodec } from '../table/writer-marks.js'
 import { type BucketRows, rowTypeOf } from './bucket-rows.js'
 
@@ -16,8 +18,8 @@ const checkIntervalMs = 1000
 
 const metaCodec = t.intersection([
   markListCodec,
-  /** `rows` is how many buckets had a row. */
-  t.type({ format: t.literal(rowFormat.version), rows: t.number }),
+  /** `buckets` lists those that had a row. */
+  t.type({ format: t.literal(rowFormat.version), buckets: listOf(t.number) }),
 ])
 
 /**
@@ -45,16 +47,20 @@ export class MarksRow {
       filter(metaCodec.is),
       switchMap((meta) =>
         rows.list$().pipe(
-          switchMap((buckets) => (buckets.length === 0 ? EMPTY : rows.load$(buckets))),
-          filter(() => rows.count >= meta.rows && rows.unreadable.size === 0),
+          switchMap((stored) => (stored.length === 0 ? EMPTY : rows.load$(stored))),
+          filter(() => meta.buckets.every((bucket) => rows.has(bucket)) && rows.unreadable.size === 0),
           tap(() => context.table.marks.adopt(meta)),
         ),
       ),
     )
   }
 
-  /** Saves the marks at regular intervals. Only subscribe once every row has been loaded. */
-  keepSaving$(): Observable<unknown> {
+  /**
+   * Saves the marks at regular intervals. Only subscribe once every row has been loaded.
+   *
+   * @param isSaver Whether it's our job. All replicas have about the same marks, and the row can reach 300 kB.
+   */
+  keepSaving$(isSaver: () => boolean): Observable<unknown> {
     const { namespace, stamps, table } = this.context
     const saveOnceCovered$ = (): Observable<unknown> => {
       stamps.publish()
@@ -71,7 +77,7 @@ export class MarksRow {
         }),
       )
     }
-    return interval(saveIntervalMs, namespace.scheduler).pipe(exhaustMap(saveOnceCovered$))
+    return interval(saveIntervalMs, namespace.scheduler).pipe(filter(isSaver), exhaustMap(saveOnceCovered$))
   }
 
   #save$(list: MarkList): Observable<boolean> {
@@ -79,7 +85,11 @@ export class MarksRow {
       switchMap((row) => {
         const expectedVersion = row?.version ?? 0
         const version = this.client.nextVersion(expectedVersion)
-        const meta = JSON.stringify({ format: rowFormat.version, ...list, rows: this.rows.count })
+        const meta = JSON.stringify({
+          format: rowFormat.version,
+          ...list,
+          buckets: buckets.filter((bucket) => this.rows.has(bucket)),
+        })
         return this.client.save$(this.#type, [{ id: rowId, expectedVersion, version, state: '{}', meta }])
       }),
       map((reply) => valueOf(reply).has(rowId)),

@@ -136,14 +136,17 @@ export class StoreSync implements DurableStorage {
   /**
    * Starts saving our marks. Call this once, after the first catch-up.
    *
+   * @param isSaver See `MarksRow.keepSaving$`.
    * @param restores Whether to load the stored marks first, because no peer has given us a full copy with its own.
    */
-  keepMarks({ restores }: { readonly restores: boolean }): void {
+  keepMarks(isSaver: () => boolean, { restores }: { readonly restores: boolean }): void {
     const { namespace, closed$ } = this.context
     const retried$ = (work$: Observable<unknown>) => work$.pipe(retry(withBackoff(outageBackoff, namespace)))
     const restored$ = restores ? retried$(this.#marksRow.restore$()) : EMPTY
     const loaded$ = this.#hasAllRows.pipe(filter(Boolean), take(1))
-    concat(loaded$, restored$, retried$(this.#marksRow.keepSaving$())).pipe(takeUntil(closed$)).subscribe()
+    concat(loaded$, restored$, retried$(this.#marksRow.keepSaving$(isSaver)))
+      .pipe(takeUntil(closed$))
+      .subscribe()
   }
 
   load$(): Observable<unknown> {
