@@ -8,6 +8,7 @@ export interface FirstCopyContext extends MapStoreContext {
   readonly storage: DurableStorage | undefined
   /** Whether to wait for a replica that becomes unreachable before it has responded at all. */
   readonly awaitsSilentReplicas: boolean
+  readonly acceptsPartialCopy: boolean
 }
 
 /** A replica that is itself still pulling entries. */
@@ -18,6 +19,12 @@ interface Copier {
 
 /** Tracks whether a new replica has only part of the map, and whether it can still get the rest. */
 export class FirstCopy {
+  /**
+   * Whether we have a full copy of the map, meaning that we've pulled every bucket from a replica that had one, or we
+   * were the map's first replica. Pulling only the buckets that differ isn't enough, because the hashes don't cover old
+   * tombstones.
+   */
+  isComplete = false
   /** The replicas whose entries we've begun to pull but haven't finished, by ID. */
   readonly #sources = new Map<number, PeerName>()
   /** The IDs of the replicas that we've seen alive, whether or not they've responded. */
@@ -26,7 +33,6 @@ export class FirstCopy {
   readonly #pulled = new Set<number>()
   /** What each replica last said about its own pulls, by ID. */
   readonly #copiers = new Map<number, Copier>()
-  #isComplete = false
   #hasReportedWait = false
 
   constructor(
@@ -34,20 +40,21 @@ export class FirstCopy {
     private readonly replicaSet: MapReplicaSet,
   ) {
     if (!context.awaitsSilentReplicas) return
-    replicaSet.changed$.pipe(filter(() => !this.#isComplete)).subscribe(() => {
+    replicaSet.changed$.pipe(filter(() => !this.isComplete)).subscribe(() => {
       for (const { id } of replicaSet.live.values()) this.#seen.add(id)
     })
   }
 
   /**
    * The replicas that may still be running, and that we haven't finished pulling from or that failed before they
-   * responded. One that had already failed when we started doesn't count, so a restart gives up on a lost machine.
+   * responded. One that had already failed when we started is only asked once (see `unheardSources`), so a restart gives
+   * up on a lost machine.
    *
    * We tell joiners about these, but not about our copiers' sources, or two replicas could keep each other waiting after
    * the source has gone.
    */
   get awaitedSources(): RemoteReplica[] {
-    if (this.#isComplete) return []
+    if (this.isComplete || this.context.acceptsPartialCopy) return []
     const { live, unreachable } = this.replicaSet
     const isSilent = (replica: RemoteReplica): boolean =>
       this.#seen.has(replica.id) && !this.#pulled.has(replica.id) && unreachable.includes(replica)
@@ -56,22 +63,28 @@ export class FirstCopy {
     )
   }
 
+  /** The failed replicas that may still be running, and whose entries we need but haven't pulled. */
+  get unheardSources(): RemoteReplica[] {
+    if (this.isComplete || !this.context.awaitsSilentReplicas) return []
+    return this.replicaSet.unreachable.filter(({ id }) => !this.#pulled.has(id) && this.#isNeeded(id))
+  }
+
   /** Whether to wait for the rest of the map, which either we or a live peer may still receive. */
   get awaitsEntries(): boolean {
     return this.awaitedSources.length > 0 || this.#awaitedCopiers.length > 0
   }
 
   beginPull({ id, name }: RemoteReplica): void {
-    if (!this.#isComplete && !this.#pulled.has(id)) this.#sources.set(id, name)
+    if (!this.isComplete && !this.#pulled.has(id)) this.#sources.set(id, name)
   }
 
   endPull({ id }: RemoteReplica): void {
     this.#sources.delete(id)
-    if (!this.#isComplete) this.#pulled.add(id)
+    if (!this.isComplete) this.#pulled.add(id)
   }
 
   noteCopier({ id, name }: RemoteReplica, sourceIds: readonly number[]): void {
-    if (!this.#isComplete) this.#copiers.set(id, { name, sourceIds })
+    if (!this.isComplete) this.#copiers.set(id, { name, sourceIds })
   }
 
   /** Explains the wait, once, and remembers whom it's for in case we have to give up. */
@@ -94,13 +107,19 @@ export class FirstCopy {
     const copiers = [...this.#copiers.values()].filter((copier) => this.#mayGetMore(copier))
     const sources = [...this.#sources].flatMap(([id, name]) => (this.#isNeeded(id) ? name : []))
     const [peer] = [...sources, ...copiers.map(({ name }) => name)]
+    const unheard = this.unheardSources[0]?.name
     this.complete()
     if (peer !== undefined)
       this.#report(`may lack entries, because ${peer} went away while this node was copying it`, peer)
+    else if (unheard !== undefined)
+      this.#report(
+        `may lack entries, because ${unheard} has the map but is unreachable; they will arrive if it returns`,
+        unheard,
+      )
   }
 
   complete(): void {
-    this.#isComplete = true
+    this.isComplete = true
     this.#sources.clear()
     this.#seen.clear()
     this.#pulled.clear()

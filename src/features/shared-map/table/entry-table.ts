@@ -19,8 +19,6 @@ export const bucketOf = (key: string): number => mixed(fnv(key)) % bucketCount
  */
 const keptPerBucket = 10
 const maxKeptBytes = 4096
-/** How many more tombstones a bucket keeps, without values, until the values that they replaced would have expired. */
-const guardsPerBucket = 100
 
 /**
  * Whether an entry has expired on both its writer's clock and ours. If the writer's clock is hours behind, a value can
@@ -45,7 +43,7 @@ export interface MapEntryChange {
 
 /** The in-memory hash table of a map's entries, including tombstones. */
 export class EntryTable {
-  readonly sums = new EntrySums()
+  readonly sums: EntrySums
   readonly marks = new WriterMarks()
   /** The expiry (in Unix ms) of the newest tombstone purged by us or by a replica whose entries we've pulled. */
   purgedUntilMs = 0
@@ -53,8 +51,6 @@ export class EntryTable {
   readonly #buckets = new Array<Map<string, MapEntry> | undefined>(bucketCount)
   /** For each entry, an earlier value of its key that no mark covered, such as one that we loaded from a store. */
   readonly #uncovered = new WeakMap<MapEntry, WriteId>()
-  /** For each entry, the latest expiry of its key's earlier values, if they could outlast it. Marks don't stop those. */
-  readonly #guardsUntilMs = new WeakMap<MapEntry, number>()
   /** Returns the cutoff for purging tombstones, in Unix ms. Not cached, because the clock can go backwards. */
   #purgeLimitMs = (): number => -Infinity
   readonly #arrivals = new Subject<MapEntryChange>()
@@ -68,7 +64,10 @@ export class EntryTable {
   constructor(
     private readonly order?: EntryOrder,
     private readonly isVisible: (entry: MapEntry) => boolean = () => false,
-  ) {}
+  ) {
+    // Job records have a fixed limit, which is defined in bytes of JSON.
+    this.sums = new EntrySums(this.isLastWriterWins)
+  }
 
   /** Marks are only kept for the default order, since no tombstone is sure to win under a custom one. */
   get isLastWriterWins(): boolean {
@@ -129,6 +128,12 @@ export class EntryTable {
     return entries.get(entry.key) ?? entry
   }
 
+  /** Records how far a peer or a row's writer has purged. Its clock may be ahead, so we stop at our own horizon. */
+  adoptPurge(untilMs: number, wallMs: number): void {
+    this.purgedUntilMs = Math.max(this.purgedUntilMs, Math.min(untilMs, horizonAt(wallMs)))
+    this.marks.exempt(untilMs)
+  }
+
   /** Purges tombstones a minute after they pass our horizon, so comparisons in progress aren't affected. */
   garbageCollection$(ticks$: Observable<unknown>, node: Pick<Namespace, 'clock' | 'scheduler'>): Observable<never> {
     const sweep$ = (): Observable<never> =>
@@ -160,8 +165,6 @@ export class EntryTable {
     const isUncovered = value !== undefined && !isSameWrite(entry, previous) && !this.marks.covers(previous)
     const write = this.#uncoveredBefore(previous) ?? (isUncovered ? { stamp, writerId } : undefined)
     if (write !== undefined) this.#uncovered.set(entry, write)
-    const untilMs = Math.max(this.#guardsUntilMs.get(previous) ?? 0, previous.expiresAt ?? 0)
-    if (untilMs > (entry.expiresAt ?? 0)) this.#guardsUntilMs.set(entry, untilMs)
   }
 
   #uncoveredBefore(entry: MapEntry): WriteId | undefined {
@@ -176,6 +179,7 @@ export class EntryTable {
     const returning = floorMs < beforeMs ? [...this.entries()].filter(isBetween) : []
     for (const entry of returning) this.sums.remove(bucketOf(entry.key), entry)
     this.sums.moveFloor(floorMs)
+    this.marks.exempt(floorMs)
     for (const entry of returning) this.sums.add(bucketOf(entry.key), entry)
   }
 
@@ -184,11 +188,10 @@ export class EntryTable {
     if (this.isEmpty(bucket)) return
     const limitMs = this.#purgeLimitMs()
     const tombstones = this.entriesIn(bucket).filter((entry) => hasEndedBy(entry, limitMs) && !this.isVisible(entry))
-    const room = { deleted: keptPerBucket, expired: keptPerBucket, uncovered: keptPerBucket, guard: guardsPerBucket }
+    const room = { deleted: keptPerBucket, expired: keptPerBucket, uncovered: keptPerBucket }
     for (const entry of tombstones.toSorted((a, b) => (b.expiresAt ?? 0) - (a.expiresAt ?? 0))) {
-      const kind = this.#kindsOf(entry, limitMs).find((candidate) => room[candidate] > 0)
-      const form = kind === 'guard' && entry.value !== undefined ? erased(entry) : entry
-      const kept = kind === undefined ? undefined : this.#smallFormOf(form)
+      const kind = this.#kindsOf(entry).find((candidate) => room[candidate] > 0)
+      const kept = kind === undefined ? undefined : this.#smallFormOf(entry)
       if (kind === undefined || kept === undefined) this.#purge(bucket, entry)
       else room[kind] -= 1
       if (kept !== undefined && kept !== entry) this.#swap(bucket, entry, kept)
@@ -196,10 +199,9 @@ export class EntryTable {
   }
 
   /** Returns the allowances that an old tombstone may use, in order. */
-  #kindsOf(entry: MapEntry, limitMs: number): ('deleted' | 'expired' | 'guard' | 'uncovered')[] {
+  #kindsOf(entry: MapEntry): ('deleted' | 'expired' | 'uncovered')[] {
     return [
       isDeletion(entry) ? 'deleted' : 'expired',
-      ...((this.#guardsUntilMs.get(entry) ?? -Infinity) > limitMs ? (['guard'] as const) : []),
       ...(this.#uncoveredBefore(entry) === undefined ? [] : (['uncovered'] as const)),
     ]
   }
@@ -221,5 +223,6 @@ export class EntryTable {
     this.#buckets[bucket]?.delete(entry.key)
     this.sums.remove(bucket, entry)
     this.purgedUntilMs = Math.max(this.purgedUntilMs, entry.expiresAt ?? 0)
+    this.marks.exempt(this.purgedUntilMs)
   }
 }
