@@ -10,6 +10,7 @@ import type { Requests } from './calls/requests.js'
 import { maxEnvelopeBytes } from './delivery/envelope.js'
 import { allPeers } from './delivery/send-queues.js'
 import { MessageNode } from './node.js'
+import { defaultMaxPayloadBytes } from './payload-limit.js'
 import { isMessageSchema, type MessageSchema, Topics, type TopicsOf, type TypedMessages } from './topics.js'
 import type { Messages } from './types.js'
 
@@ -91,9 +92,9 @@ const openMessages = (gossip: Gossip, given: MessagesOptions, variant?: Partial<
     maxPayloadBytes: wholeNumberIn(minBytes, maxEnvelopeBytes),
     maxUnackedBytes: wholeNumberIn(minBytes),
   })
-  const { namespace, schema, maxPayloadBytes = 8 * MiB, maxUnackedBytes = 64 * MiB } = options
+  const { namespace, schema, maxPayloadBytes = defaultMaxPayloadBytes, maxUnackedBytes = 64 * MiB } = options
   const service = namespace === undefined ? 'messages' : `messages:${namespace}`
-  const topics = new Topics(schema)
+  const topics = new Topics(schema, maxPayloadBytes)
   const isMultiplexed = namespace !== undefined
   const settings = { service, topics, maxPayloadBytes, maxUnackedBytes, isMultiplexed, ...featureVariant, ...variant }
   return messagesOf(new MessageNode(gossip, settings))

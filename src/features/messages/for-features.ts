@@ -1,4 +1,5 @@
 // The only messaging exports that other features may import. Not part of the public API.
 export { createAdapterMessages, createFeatureMessages } from './create-messages.js'
 export { endpointKey } from './delivery/registration.js'
+export { defaultMaxPayloadBytes, isPayloadRefusal, payloadRefusal, stringifyPayload } from './payload-limit.js'
 export { RequestError, type RequestOptions, type TopicsOf, type TypedMessages } from './index.js'

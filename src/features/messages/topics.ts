@@ -1,8 +1,10 @@
 import type { Observable, Subscription } from 'rxjs'
 import { anyValue, isCodec, type ValueCodec, valueCodecOf } from '../../gossip/for-features.js'
 import { type Json, type PeerName, type Schema, type TypeOf, UnknownKeyError, ValueError } from '../../gossip/index.js'
+import { TooLargeError } from '../../lib/pure/byte-budget.js'
 import { reasonOf, show, showRedacted } from '../../lib/show.js'
 import { type Payload, payloadOf } from './delivery/frame.js'
+import { payloadRefusal } from './payload-limit.js'
 import type * as Plain from './types.js'
 
 export type Validator = Schema[string]
@@ -81,7 +83,7 @@ const anyCall = { request: anyValue, response: anyValue }
 export class Topics {
   readonly #codecs: ReadonlyMap<string, CallTypes<ValueCodec, ValueCodec>> | undefined
 
-  constructor(schema: MessageSchema | undefined) {
+  constructor(schema: MessageSchema | undefined, private readonly maxPayloadBytes: number) {
     const codecsOf = (entry: TopicSchema): CallTypes<ValueCodec, ValueCodec> =>
       'request' in entry
         ? { request: valueCodecOf(entry.request), response: valueCodecOf(entry.response) }
@@ -93,8 +95,9 @@ export class Topics {
   encode(topic: string, direction: Direction, value: unknown, headers?: Plain.MessageHeaders): Payload {
     const codec = this.#codecsOf(topic)[direction]
     try {
-      return payloadOf(codec.encode(value), headers)
+      return payloadOf(codec.encode(value, this.maxPayloadBytes), headers, this.maxPayloadBytes)
     } catch (cause) {
+      if (cause instanceof TooLargeError) throw payloadRefusal(cause)
       throw new ValueError(`cannot send on topic ${show(topic)}: ${reasonOf(cause)}`, { cause })
     }
   }

@@ -1,4 +1,5 @@
 import { types } from 'node:util'
+import { defaultMaxPayloadBytes, stringifyPayload } from '../../features/messages/for-features.js'
 
 /** Transforms a value during parsing, like the second argument to `JSON.parse`. */
 type Reviver = (this: unknown, key: string, value: unknown) => unknown
@@ -8,9 +9,9 @@ const mark = '\0'
 
 /**
  * Serializes a payload with its dates marked. Like `JSON.stringify`, it can return `undefined`, and throws on bigints
- * and cycles.
+ * and cycles. Throws a `ValueError` if the payload is too large.
  */
-export const encodePayload = (payload: unknown): string | undefined => JSON.stringify(payload, markDates)
+export const encodePayload = (payload: unknown): string | undefined => stringifyPayload(payload, defaultMaxPayloadBytes, markDates)
 
 /**
  * A `JSON.stringify` replacer that marks dates. `toJSON` has already turned `value` into a string, so we look for the

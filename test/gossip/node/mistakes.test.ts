@@ -41,7 +41,7 @@ describe('set', () => {
     [
       'an oversized value',
       'x'.repeat(9000),
-      /the entry is \d+ bytes, more than maxEntryBytes = 8192; store the value elsewhere and publish a reference/,
+      /the entry is at least \d+ bytes, more than maxEntryBytes = 8192; store the value elsewhere and publish a reference/,
     ],
   ])('throws a ValueError and keeps the old value when given %s', async (_, value, message) => {
     const a = (await cluster.start('a')) as unknown as Untyped

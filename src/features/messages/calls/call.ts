@@ -11,12 +11,11 @@ import { type RemoteError, RequestError } from './request-error.js'
 /** The target of a call that any node may answer. */
 export const anyNode = Symbol('any node')
 
-/** The arguments of a request or stream, shared by all its subscriptions. */
+/** The arguments of a request or stream other than its value, shared by all its subscriptions. */
 export interface CallSpec {
   readonly kind: CallKind
   readonly target: PeerName | undefined | typeof anyNode
   readonly topic: string
-  readonly payload: Payload
   /** For streams, this only limits how long we look for an available node. */
   readonly timeoutMs: number
 }
@@ -54,9 +53,13 @@ export class Call {
    */
   waiting: Subscription | undefined
 
-  /** @param routing Only for `anyNode`. */
+  /**
+   * @param payload Released once the last possible attempt is queued.
+   * @param routing Only for `anyNode`.
+   */
   constructor(
     readonly spec: CallSpec,
+    public payload: Payload,
     private readonly subscriber: Observer<unknown>,
     readonly routing: Routing | undefined,
   ) {

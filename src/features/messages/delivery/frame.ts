@@ -3,6 +3,7 @@
  * takes just one write, one encryption and one `JSON.parse`.
  */
 import { types } from 'node:util'
+import { ByteBudget } from '../../../lib/pure/byte-budget.js'
 import { copyJson } from '../../../lib/pure/json.js'
 import { showUnquoted } from '../../../lib/show.js'
 import { isCount } from '../../common/guards.js'
@@ -52,19 +53,25 @@ export const maxFrameBytes = maxEnvelopeBytes + 2 * fullFrameBytes
 /** The nesting limit for values, well below the depth that would overflow a receiver's stack. */
 const maxDepth = 1000
 
-/** Copies a value for sending. Throws if the value or headers wouldn't survive serialization. */
-export const payloadOf = (original: unknown, headers?: MessageHeaders): Payload => {
+/**
+ * Copies a value for sending. Throws if the value or headers wouldn't survive serialization, and throws a
+ * `TooLargeError` as soon as they exceed `maxBytes`.
+ */
+export const payloadOf = (original: unknown, headers?: MessageHeaders, maxBytes = Infinity): Payload => {
   if (headers !== undefined && !isHeaders(headers))
     throw new Error(`headers must be an object with string values, not ${showUnquoted(headers)}`)
+  const budget = new ByteBudget(maxBytes)
+  if (headers !== undefined) for (const text of Object.values(headers)) budget.spend(text.length)
   let binaries: Binaries | undefined
   const detach = (instance: object): string | undefined => {
     const view = types.isArrayBuffer(instance) ? new Uint8Array(instance) : instance
     if (!ArrayBuffer.isView(view)) return undefined
     binaries ??= { placeholder: crypto.randomUUID(), parts: [] }
+    budget.spend(view.byteLength + binaries.placeholder.length)
     binaries.parts.push(Buffer.from(new Uint8Array(view.buffer, view.byteOffset, view.byteLength)))
     return binaries.placeholder
   }
-  const value = original === undefined ? undefined : copyJson(original, maxDepth, detach)
+  const value = original === undefined ? undefined : copyJson(original, maxDepth, budget, detach)
   return { body: headers === undefined ? { value } : { value, headers: { ...headers } }, binaries }
 }
 
