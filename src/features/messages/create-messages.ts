@@ -8,7 +8,7 @@ import type { Handler } from './calls/answers.js'
 import { anyNode } from './calls/call.js'
 import type { Requests } from './calls/requests.js'
 import { maxEnvelopeBytes } from './delivery/envelope.js'
-import { allPeers } from './delivery/send-queues.js'
+import { allPeers } from './delivery/route.js'
 import { MessageNode } from './node.js'
 import { defaultMaxPayloadBytes } from './payload-limit.js'
 import { isMessageSchema, type MessageSchema, Topics, type TopicsOf, type TypedMessages } from './topics.js'
@@ -26,10 +26,10 @@ export interface MessagesOptions {
   /** The maximum encoded size of a value sent by this node, from 4 KiB to 32 MiB. Default 8 MiB. */
   readonly maxPayloadBytes?: number | undefined
   /**
-   * The memory limit for messages that peers haven't acknowledged yet, at least 4 KiB. A broadcast counts only once,
-   * and a peer that stops acknowledging is limited to an eighth of the total. Once the limit is reached, only queues
-   * using less than an equal share accept new messages. It also limits the incoming messages that wait for shared maps
-   * and presence to load. Default 64 MiB.
+   * The memory limit for messages that peers haven't acknowledged yet, at least 4 KiB. A message counts as its encoded
+   * size plus 100 bytes, and 8 more per extra recipient. A peer that stops acknowledging is limited to an eighth of the
+   * total. Once the limit is reached, only queues using less than an equal share accept new messages. The same limit
+   * applies to the incoming messages that wait while this node starts, and to the incoming calls. Default 64 MiB.
    */
   readonly maxUnackedBytes?: number | undefined
 }

@@ -1,5 +1,11 @@
 // The only messaging exports that other features may import. Not part of the public API.
 export { createAdapterMessages, createFeatureMessages } from './create-messages.js'
 export { endpointKey } from './delivery/registration.js'
-export { defaultMaxPayloadBytes, isPayloadRefusal, payloadRefusal, stringifyPayload } from './payload-limit.js'
+export {
+  convertForCall,
+  defaultMaxPayloadBytes,
+  isPayloadRefusal,
+  payloadRefusal,
+  stringifyPayload,
+} from './payload-limit.js'
 export { RequestError, type RequestOptions, type TopicsOf, type TypedMessages } from './index.js'

@@ -1,5 +1,7 @@
-import { ValueError } from '../../gossip/index.js'
+import { type PeerName, ValueError } from '../../gossip/index.js'
 import { type Replacer, stringifyWithin, TooLargeError } from '../../lib/pure/byte-budget.js'
+import { show } from '../../lib/show.js'
+import { RequestError } from './calls/request-error.js'
 
 export const defaultMaxPayloadBytes = 8 * 1024 * 1024
 
@@ -19,5 +21,16 @@ export const stringifyPayload = (value: unknown, maxBytes = defaultMaxPayloadByt
     return stringifyWithin(value, maxBytes, replacer)
   } catch (cause) {
     throw cause instanceof TooLargeError ? payloadRefusal(cause) : cause
+  }
+}
+
+/** Converts a value for a call. If `convert` finds it too large, throws the error that the call would fail with. */
+export const convertForCall = <T>(peer: PeerName | undefined, topic: string, convert: () => T): T => {
+  try {
+    return convert()
+  } catch (cause) {
+    if (!isPayloadRefusal(cause)) throw cause
+    const facts = { code: 'INVALID_INPUT', peer, topic, isRetrySafe: true } as const
+    throw new RequestError(`the call ${show(topic)} failed: ${cause.message}`, facts)
   }
 }

@@ -83,7 +83,10 @@ const anyCall = { request: anyValue, response: anyValue }
 export class Topics {
   readonly #codecs: ReadonlyMap<string, CallTypes<ValueCodec, ValueCodec>> | undefined
 
-  constructor(schema: MessageSchema | undefined, private readonly maxPayloadBytes: number) {
+  constructor(
+    schema: MessageSchema | undefined,
+    private readonly maxPayloadBytes: number,
+  ) {
     const codecsOf = (entry: TopicSchema): CallTypes<ValueCodec, ValueCodec> =>
       'request' in entry
         ? { request: valueCodecOf(entry.request), response: valueCodecOf(entry.response) }

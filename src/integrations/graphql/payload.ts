@@ -11,7 +11,8 @@ const mark = '\0'
  * Serializes a payload with its dates marked. Like `JSON.stringify`, it can return `undefined`, and throws on bigints
  * and cycles. Throws a `ValueError` if the payload is too large.
  */
-export const encodePayload = (payload: unknown): string | undefined => stringifyPayload(payload, defaultMaxPayloadBytes, markDates)
+export const encodePayload = (payload: unknown): string | undefined =>
+  stringifyPayload(payload, defaultMaxPayloadBytes, markDates)
 
 /**
  * A `JSON.stringify` replacer that marks dates. `toJSON` has already turned `value` into a string, so we look for the

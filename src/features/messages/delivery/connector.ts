@@ -16,6 +16,9 @@ interface Listener {
   readonly accept: ChannelOptions['accept']
 }
 
+/** How much a loopback channel buffers. Without a limit, it would hold a second copy of the whole queue. */
+const maxLoopbackBytes = 1024 * 1024
+
 /** Opens and accepts message channels: network channels to peers, and an in-memory one to ourselves. */
 export class Connector {
   #listener: Listener | undefined
@@ -62,10 +65,17 @@ export class Connector {
         if (isOpen) event()
       })
     }
-    const channelTo = (other: () => ChannelEvents): Channel => {
+    const channelTo = (other: () => ChannelEvents, drained?: () => void): Channel => {
+      let bufferedBytes = 0
       const write = (frame: Buffer): boolean => {
-        later(() => other().received(frame))
-        return true
+        bufferedBytes += frame.length
+        const hasRoom = bufferedBytes < maxLoopbackBytes
+        later(() => {
+          bufferedBytes -= frame.length
+          other().received(frame)
+        })
+        if (!hasRoom && drained !== undefined) later(drained)
+        return hasRoom
       }
       const close = (): void => {
         if (isOpen) scheduler.schedule(() => other().closed('the connection was closed'))
@@ -75,6 +85,6 @@ export class Connector {
     }
     const acceptor = accept(channelTo(() => dialler))
     later(dialler.opened)
-    return channelTo(() => acceptor)
+    return channelTo(() => acceptor, dialler.drained)
   }
 }

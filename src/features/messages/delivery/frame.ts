@@ -33,11 +33,16 @@ export interface Payload {
 
 /** An envelope serialized as JSON, plus any binary parts, which are sent alongside it. */
 export interface EncodedEnvelope {
+  /** UTF-8, with one character per byte. In an ordinary string, a single emoji doubles the size of every character. */
   readonly json: string
-  readonly parts: readonly Buffer[] | undefined
-  /** The combined size of the JSON and binary parts. */
-  readonly bytes: number
+  /**
+   * The binary parts, joined. Small ones are a string with one character per byte, because a small `Buffer` takes over
+   * 100 bytes, and keeps the whole pool that it came from alive.
+   */
+  readonly binary: Buffer | string | undefined
 }
+
+export const bytesOf = ({ json, binary }: EncodedEnvelope): number => json.length + (binary?.length ?? 0)
 
 /** How an envelope with binary parts is represented in a frame. */
 interface WithBinaries {
@@ -77,24 +82,25 @@ export const payloadOf = (original: unknown, headers?: MessageHeaders, maxBytes 
 
 export const encode = (envelope: Envelope, binaries?: Binaries): EncodedEnvelope => {
   const fields = toFields(envelope)
-  if (binaries === undefined) {
-    const json = JSON.stringify(fields)
-    return { json, parts: undefined, bytes: Buffer.byteLength(json) }
-  }
+  if (binaries === undefined) return { json: asBytes(JSON.stringify(fields)), binary: undefined }
   const { placeholder, parts } = binaries
   const sizes = parts.map(({ length }) => length)
-  const json = JSON.stringify({ fields, placeholder, sizes } satisfies WithBinaries)
-  return { json, parts, bytes: sizes.reduce((sum, size) => sum + size, Buffer.byteLength(json)) }
+  const json = asBytes(JSON.stringify({ fields, placeholder, sizes } satisfies WithBinaries))
+  const joined = parts.length === 1 ? (parts[0] as Buffer) : Buffer.concat(parts)
+  return { json, binary: joined.length < Buffer.poolSize / 2 ? joined.toString('latin1') : joined }
 }
+
+const asBytes = (text: string): string =>
+  Buffer.byteLength(text) === text.length ? text : Buffer.from(text).toString('latin1')
 
 export const frameOf = (envelopes: readonly EncodedEnvelope[]): Buffer => {
-  const json = `[${envelopes.map(({ json }) => json).join()}]\0`
-  // Fast path: ASCII is valid Latin-1, which Node can copy without encoding.
-  if (envelopes.every(isAscii)) return Buffer.from(json, 'latin1')
-  return Buffer.concat([Buffer.from(json), ...envelopes.flatMap(({ parts }) => parts ?? [])])
+  const json = Buffer.from(`[${envelopes.map(({ json }) => json).join()}]\0`, 'latin1')
+  if (envelopes.every(({ binary }) => binary === undefined)) return json
+  const binaries = envelopes.flatMap(({ binary = [] }) =>
+    typeof binary === 'string' ? Buffer.from(binary, 'latin1') : binary,
+  )
+  return Buffer.concat([json, ...binaries])
 }
-
-const isAscii = ({ json, parts, bytes }: EncodedEnvelope): boolean => parts === undefined && json.length === bytes
 
 /** Throws if the frame is invalid. */
 export const envelopesIn = (frame: Buffer): ReceivedEnvelope[] => {

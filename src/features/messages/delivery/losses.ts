@@ -5,8 +5,9 @@ import { inEmptyContext } from '../../../lib/async-context.js'
 import { show } from '../../../lib/show.js'
 import type { OutgoingEnvelope } from './queue.js'
 import type { Gap, LostMessage } from '../types.js'
+import { type LossCause, UnreportedLosses } from './unreported-losses.js'
 
-export type LossCause = Pick<LostMessage, 'reason' | 'detail'>
+export type { LossCause }
 
 export const causes = {
   closed: { reason: 'gone', detail: 'this Messages instance is closed' },
@@ -18,7 +19,8 @@ export const causes = {
 
 interface LossCount {
   readonly kind: 'messages-lost' | 'messages-missed'
-  readonly peer: PeerName
+  /** `undefined` for broadcasts that we dropped before we knew their recipients. */
+  readonly peer: PeerName | undefined
   readonly explanation: string
   count: number
 }
@@ -33,7 +35,10 @@ const advice: Readonly<Record<LossCause['reason'], string>> = {
     'the peer may be down, paused or short of CPU; if it is healthy, check that this node can open TCP connections to it and that the path MTU allows large packets',
   invalid: 'use compatible schemas and releases on all nodes',
 }
-const gapAdvice = 'the peer could not reach this node in time; subscribe to gaps$ to recover from missed messages'
+/** A receiver isn't told why a sender dropped messages. */
+const droppedBySender =
+  'the peer dropped them, for example because its queue was full (its own warnings give the cause)'
+const gapAdvice = 'subscribe to gaps$ to recover from missed messages'
 
 /**
  * Reports lost messages. `lost$` emits once per message, `gaps$` emits once per gap, and the node's `diagnostics$`
@@ -42,7 +47,7 @@ const gapAdvice = 'the peer could not reach this node in time; subscribe to gaps
 export class Losses {
   readonly #lost = new Subject<LostMessage>()
   readonly #gaps = new Subject<Gap>()
-  readonly #unreported: LostMessage[] = []
+  #unreported = new UnreportedLosses()
   readonly #lossCounts = new Map<string, LossCount>()
   readonly #counted = new Subject<void>()
   readonly #reports: Subscription
@@ -59,20 +64,30 @@ export class Losses {
   }
 
   /** Reports an envelope that we dropped. Calls are ignored, because they fail with their own error. */
-  lost(peer: PeerName, { topic, isMulticast }: OutgoingEnvelope, cause: LossCause): void {
+  lost(peer: PeerName, { topic, kind }: OutgoingEnvelope, cause: LossCause): void {
     if (topic === undefined) return
-    // Notify subscribers in a later turn. We may be in the middle of a `send`, and a subscriber that sends again would
-    // re-enter the queues.
-    if (this.#unreported.length === 0) this.scheduler.schedule(() => this.#emitLost())
-    this.#unreported.push({ peer, topic, ...cause })
+    this.notify(peer, topic, cause, 1)
     // Skip the diagnostic, since every deploy has broadcasts in flight to processes that are exiting.
-    if (isMulticast && cause.reason === 'gone') return
+    if (kind !== 'message' && cause.reason === 'gone') return
     this.#count('messages-lost', peer, 1, `${cause.detail}; ${advice[cause.reason]}`)
   }
 
+  /** Counts a broadcast that didn't fit before we knew its recipients. Call `notify` for each of them later. */
+  lostBeforeJoining(): void {
+    this.#count('messages-lost', undefined, 1, `${causes.full.detail}; ${advice.full}`)
+  }
+
+  /** Emits on `lost$`, without a diagnostic. */
+  notify(peer: PeerName, topic: string, cause: LossCause, count: number): void {
+    // Notify subscribers in a later turn. We may be in the middle of a `send`, and a subscriber that sends again would
+    // re-enter the queues.
+    if (this.#unreported.isEmpty) this.scheduler.schedule(() => this.#emitLost())
+    this.#unreported.add(peer, topic, cause, count)
+  }
+
   /** Reports a gap in a peer's messages. Gaps of unknown size don't get a diagnostic, since every crash causes one. */
-  missed({ peer, count }: Gap): void {
-    if (peer !== undefined && count !== undefined) this.#count('messages-missed', peer, count, gapAdvice)
+  missed({ peer, count }: Gap, cause = droppedBySender): void {
+    if (peer !== undefined && count !== undefined) this.#count('messages-missed', peer, count, `${cause}; ${gapAdvice}`)
     inEmptyContext(() => this.#gaps.next({ peer, count }))
   }
 
@@ -100,11 +115,13 @@ export class Losses {
   }
 
   #emitLost(): void {
-    for (const message of this.#unreported.splice(0)) inEmptyContext(() => this.#lost.next(message))
+    const unreported = this.#unreported
+    this.#unreported = new UnreportedLosses()
+    if (this.#lost.observed) unreported.forEach((message) => inEmptyContext(() => this.#lost.next(message)))
   }
 
-  #count(kind: LossCount['kind'], peer: PeerName, count: number, explanation: string): void {
-    const key = `${kind} ${peer}`
+  #count(kind: LossCount['kind'], peer: PeerName | undefined, count: number, explanation: string): void {
+    const key = `${kind} ${peer ?? ''}`
     const lossCount = this.#lossCounts.get(key)
     if (lossCount === undefined) this.#lossCounts.set(key, { kind, peer, explanation, count })
     else lossCount.count += count
@@ -117,7 +134,14 @@ export class Losses {
     for (const { kind, peer, count, explanation } of lossCounts) {
       const messages = count === 1 ? '1 message' : `${count} messages`
       const what = kind === 'messages-lost' ? `lost ${messages} for` : `missed ${messages} from`
-      this.namespace.report({ kind, peer, count, message: `this node ${what} ${peer}: ${explanation}` })
+      if (peer !== undefined)
+        this.namespace.report({ kind, peer, count, message: `this node ${what} ${peer}: ${explanation}` })
+      else
+        this.namespace.report({
+          kind,
+          count,
+          message: `this node ${what} all peers before it had joined: ${explanation}`,
+        })
     }
   }
 }

@@ -1,30 +1,42 @@
-import type { Envelope, Skip } from './envelope.js'
-import { encode, type EncodedEnvelope, fullFrameBytes } from './frame.js'
+import type { Skip } from './envelope.js'
+import { bytesOf, encode, type EncodedEnvelope, fullFrameBytes } from './frame.js'
 
-/** An encoded envelope. For a broadcast, all peers' queues share the same object. */
-export interface OutgoingEnvelope {
-  readonly encoded: EncodedEnvelope
-  readonly kind: Envelope['kind']
+/**
+ * An encoded envelope. For a broadcast, all peers' queues share the same object. `overheadBytes` has to cover every
+ * field.
+ */
+export interface OutgoingEnvelope extends EncodedEnvelope {
+  /** A `multicast` is a message for a list of peers. */
+  readonly kind: 'message' | 'multicast' | 'broadcast' | 'call'
   /** The message's topic, or `undefined` for call envelopes. */
   readonly topic: string | undefined
-  /** True for broadcasts and for messages sent to a list of peers. */
-  readonly isMulticast: boolean
   /** How many queues hold this envelope. */
   refCount: number
+  /** Only present if the envelope starts a call. */
+  entry?: QueueEntry
 }
 
-type Position = Omit<Skip, 'kind'>
-
-export interface QueueEntry extends Position {
+/** Lets a caller withdraw the envelope that starts its call. */
+export interface QueueEntry {
   readonly queue: SendQueue
-  /** The envelope, or `undefined` once it has been acknowledged or dropped. */
-  outgoing: OutgoingEnvelope | undefined
+  readonly index: number
   /** If false, the peer definitely hasn't seen the envelope. */
   wasWritten: boolean
 }
 
-/** The estimated memory overhead per queued envelope, on top of its encoded size. */
-const overheadBytes = 100
+type Position = { -readonly [K in Exclude<keyof Skip, 'kind'>]: number }
+
+/** A slot's position. `index` counts all the slots that the queue has ever had. */
+interface Cursor extends Position {
+  index: number
+}
+
+/** An envelope, a jump over envelopes that were never queued, or `undefined` for a withdrawn call. */
+type Slot = OutgoingEnvelope | Skip | undefined
+
+/** The memory that a queued envelope takes on top of its encoded size, including its slot in one queue. */
+export const overheadBytes = 100
+const slotBytes = 8
 
 /**
  * Holds the envelopes that an endpoint hasn't acknowledged yet.
@@ -33,72 +45,77 @@ const overheadBytes = 100
  * says how many messages and broadcasts came before. The receiver compares those counts with its own to work out how
  * many it missed. The broadcast count covers the sender's whole lifetime, not just this queue, so it also reveals
  * broadcasts that were never queued for this receiver.
+ *
+ * Slots don't store their positions, so a broadcast costs each queue only one pointer. Cursors count their way through
+ * the slots instead.
  */
 export class SendQueue {
   bytes = 0
-  nextNumber = 0
   ackedNumber = 0
-  readonly #entries: QueueEntry[] = []
-  #messages = 0
-  #broadcasts = 0
-  /** The number that the receiver expects next on the current connection, and the index of the next entry to write. */
+  #slots: Slot[] = []
+  /** The index of `#slots[0]`. */
+  #firstIndex = 0
+  /** The position that the next envelope will get. */
+  readonly #next: Position = { number: 0, messagesBefore: 0, broadcastsBefore: 0 }
+  /** The sequence number after the last slot. */
+  #endNumber = 0
+  #unacked: Cursor = { ...this.#next, index: 0 }
+  #unwritten: Cursor = { ...this.#unacked }
+  /** The number that the receiver expects next on the current connection. */
   #writtenNumber = 0
-  #writtenEntries = 0
 
   /** @param total The combined size of all our queues, counting shared envelopes once. */
   constructor(private readonly total: { bytes: number }) {}
+
+  get nextNumber(): number {
+    return this.#next.number
+  }
 
   get isFullyAcked(): boolean {
     return this.ackedNumber === this.nextNumber
   }
 
-  add(outgoing: OutgoingEnvelope): QueueEntry {
-    const entry = {
-      queue: this,
-      number: this.nextNumber,
-      messagesBefore: this.#messages,
-      broadcastsBefore: this.#broadcasts,
-      outgoing,
-      wasWritten: false,
-    }
-    this.count(outgoing)
-    const bytes = outgoing.encoded.bytes + overheadBytes
-    this.#entries.push(entry)
+  add(outgoing: OutgoingEnvelope): void {
+    if (this.#endNumber < this.nextNumber) this.#slots.push({ kind: 'skip', ...this.#next })
+    this.#slots.push(outgoing)
+    this.count(outgoing.kind)
+    this.#endNumber = this.nextNumber
+    const bytes = bytesOf(outgoing) + overheadBytes
     this.bytes += bytes
-    if (outgoing.refCount === 0) this.total.bytes += bytes
+    this.total.bytes += outgoing.refCount === 0 ? bytes : slotBytes
     outgoing.refCount += 1
-    return entry
   }
 
-  /** Assigns the next sequence number to an envelope. If the envelope is not also queued, the receiver sees a gap. */
-  count({ kind }: OutgoingEnvelope): void {
-    this.nextNumber += 1
-    if (kind === 'message') this.#messages += 1
-    if (kind === 'broadcast') this.#broadcasts += 1
+  /** Adds the envelope that starts a call. */
+  addCall(outgoing: OutgoingEnvelope): QueueEntry {
+    this.add(outgoing)
+    outgoing.entry = { queue: this, index: this.#endIndex - 1, wasWritten: false }
+    return outgoing.entry
+  }
+
+  /** Assigns the next sequence numbers to envelopes. If they are not also queued, the receiver sees a gap. */
+  count(kind: OutgoingEnvelope['kind'], envelopes = 1): void {
+    countIn(this.#next, kind, envelopes)
   }
 
   /** Records a gap if the sender has made more broadcasts than this queue has counted. */
   catchUp(broadcasts: number): void {
-    if (broadcasts <= this.#broadcasts) return
-    this.nextNumber += 1
-    this.#broadcasts = broadcasts
+    if (broadcasts <= this.#next.broadcastsBefore) return
+    this.#next.number += 1
+    this.#next.broadcastsBefore = broadcasts
   }
 
-  /** Frees an entry, so that it is never written again. */
-  drop(entry: QueueEntry): void {
-    const { outgoing } = entry
-    if (outgoing === undefined) return
-    const bytes = outgoing.encoded.bytes + overheadBytes
-    entry.outgoing = undefined
-    this.bytes -= bytes
-    outgoing.refCount -= 1
-    if (outgoing.refCount === 0) this.total.bytes -= bytes
+  /** Frees a call's envelope, so that it is never written again. Its slot counts until it's acknowledged. */
+  drop({ index }: QueueEntry): void {
+    if (index < this.#unacked.index) return
+    this.#free(index)
+    this.bytes += slotBytes
+    this.total.bytes += slotBytes
   }
 
   dropAll(): OutgoingEnvelope[] {
-    const envelopes = this.#entries.flatMap(({ outgoing }) => outgoing ?? [])
-    for (const entry of this.#entries.splice(0)) this.drop(entry)
-    this.#writtenEntries = 0
+    const envelopes = this.#slots.filter((slot) => slot !== undefined && slot.kind !== 'skip')
+    this.#freeBefore(Infinity)
     return envelopes
   }
 
@@ -109,10 +126,7 @@ export class SendQueue {
   ack(number: number): boolean {
     if (number > this.nextNumber) throw new Error('the peer acknowledged more messages than it was sent')
     if (number <= this.ackedNumber) return false
-    const firstKept = this.#entries.findIndex((entry) => entry.number >= number)
-    const acked = this.#entries.splice(0, firstKept === -1 ? Infinity : firstKept)
-    for (const entry of acked) this.drop(entry)
-    this.#writtenEntries = Math.max(0, this.#writtenEntries - acked.length)
+    this.#freeBefore(number)
     this.ackedNumber = number
     return true
   }
@@ -120,38 +134,77 @@ export class SendQueue {
   /** Rewinds for a new connection, resuming from the number that the receiver just acknowledged. */
   rewind(number: number): void {
     this.#writtenNumber = number
-    this.#writtenEntries = 0
+    this.#unwritten = { ...this.#unacked }
   }
 
   /** Returns the envelopes for the next frame, if any, and marks them as written. */
   nextFrame(): EncodedEnvelope[] {
     const frame: EncodedEnvelope[] = []
+    const cursor = this.#unwritten
     let bytes = 0
     const push = (encoded: EncodedEnvelope, nextNumber: number): void => {
       frame.push(encoded)
-      bytes += encoded.bytes + ','.length
+      bytes += bytesOf(encoded) + ','.length
       this.#writtenNumber = nextNumber
     }
     while (this.#writtenNumber < this.nextNumber && bytes < fullFrameBytes) {
-      const entry = this.#entries[this.#writtenEntries]
-      if (entry === undefined) {
+      if (cursor.index === this.#endIndex) {
         // The newest envelopes were dropped, and more may follow. The receiver reports each skip as a separate gap, so
         // wait until it has acknowledged everything we've written, then cover them all with one skip.
-        if (this.#writtenNumber <= this.ackedNumber) push(skipTo(this.#nextPosition), this.nextNumber)
+        if (this.#writtenNumber <= this.ackedNumber) push(skipTo(this.#next), this.nextNumber)
         break
       }
-      this.#writtenEntries += 1
-      if (entry.outgoing === undefined) continue
-      if (entry.number > this.#writtenNumber) push(skipTo(entry), entry.number)
-      push(entry.outgoing.encoded, entry.number + 1)
-      entry.wasWritten = true
+      const slot = this.#slots[cursor.index - this.#firstIndex]
+      if (slot !== undefined && slot.kind !== 'skip') {
+        if (cursor.number > this.#writtenNumber) push(skipTo(cursor), cursor.number)
+        push(slot, cursor.number + 1)
+        if (slot.entry !== undefined) slot.entry.wasWritten = true
+      }
+      advance(cursor, slot)
     }
     return frame
   }
 
-  get #nextPosition(): Position {
-    return { number: this.nextNumber, messagesBefore: this.#messages, broadcastsBefore: this.#broadcasts }
+  get #endIndex(): number {
+    return this.#firstIndex + this.#slots.length
   }
+
+  #freeBefore(number: number): void {
+    const cursor = this.#unacked
+    while (cursor.index < this.#endIndex && cursor.number < number) advance(cursor, this.#free(cursor.index))
+    if (this.#unwritten.index < cursor.index) this.#unwritten = { ...cursor }
+    // Moving the remaining slots after every ack would take quadratic time.
+    const freed = cursor.index - this.#firstIndex
+    if (2 * freed < this.#slots.length) return
+    this.#slots = this.#slots.slice(freed)
+    this.#firstIndex = cursor.index
+  }
+
+  /** Empties a slot, and returns what it held. */
+  #free(index: number): Slot {
+    const slot = this.#slots[index - this.#firstIndex]
+    this.#slots[index - this.#firstIndex] = undefined
+    if (slot?.kind === 'skip') return slot
+    const bytes = slot === undefined ? slotBytes : bytesOf(slot) + overheadBytes
+    if (slot !== undefined) slot.refCount -= 1
+    this.bytes -= bytes
+    this.total.bytes -= slot?.refCount === 0 ? bytes : slotBytes
+    return slot
+  }
+}
+
+const countIn = (position: Position, kind: OutgoingEnvelope['kind'], envelopes: number): void => {
+  position.number += envelopes
+  if (kind === 'broadcast') position.broadcastsBefore += envelopes
+  else if (kind !== 'call') position.messagesBefore += envelopes
+}
+
+const advance = (cursor: Cursor, slot: Slot): void => {
+  cursor.index += 1
+  if (slot?.kind !== 'skip') return countIn(cursor, slot?.kind ?? 'call', 1)
+  cursor.number = slot.number
+  cursor.messagesBefore = slot.messagesBefore
+  cursor.broadcastsBefore = slot.broadcastsBefore
 }
 
 const skipTo = ({ number, messagesBefore, broadcastsBefore }: Position): EncodedEnvelope =>
