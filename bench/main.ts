@@ -75,6 +75,12 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
     needsBuild: true,
     load: () => import('./members/main.js'),
   },
+  calls: {
+    description: 'CPU per set and send, and for concurrent paced sends and streams compared with sequential ones',
+    page: 'docs/reference/benchmarks.md',
+    needsBuild: true,
+    load: () => import('./calls/main.js'),
+  },
   import: {
     description: "CPU time to import the package, compared with RxJS's",
     page: 'docs/reference/benchmarks.md',
@@ -190,7 +196,7 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
 }
 
 /** The benchmarks that can compare this checkout with a `--baseline`. */
-const comparable = ['scale', 'host', 'shared-map', 'subscribers', 'members', 'import', 'jest', 'pages']
+const comparable = ['scale', 'host', 'shared-map', 'subscribers', 'members', 'calls', 'import', 'jest', 'pages']
 
 interface Flags extends RunOptions {
   readonly build: boolean
