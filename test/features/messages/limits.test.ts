@@ -166,7 +166,7 @@ describe('the checks for room grow linearly with the number of concurrent', () =
     const checks = isBusy.mock.calls.length
     isBusy.mockRestore()
     expect(nodes.b.received).toHaveLength(calls)
-    // Rechecking every waiting call after each of the 100 acks would take about 50 checks per call.
+    // Rechecking every waiting call after each ack would take 80 or more checks per call.
     expect(checks).toBeLessThan(5 * calls)
   })
 })
