@@ -96,7 +96,8 @@ export class Schedule {
 
   /**
    * Finds the next fixed time by matching local times as if they were UTC. Starts a little early, to include any times
-   * skipped by a daylight saving change that just happened.
+   * skipped by a daylight saving change that just happened. Croner's own time zone support won't do, because it loses a
+   * run when daylight saving removes the day's last hour, as in America/Nuuk.
    */
   #nextFixed(afterMs: number): number {
     let localMs = afterMs - 5000 + this.#offsetAt(afterMs - 5000)
