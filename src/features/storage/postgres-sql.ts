@@ -15,7 +15,7 @@ export const statementsFor = (schemaName: string) => {
   const table = `${schema}.rows`
   return {
     setUp: setUp(schema),
-    readEncoding: `SELECT current_setting('server_encoding') AS encoding`,
+    readSettings: `SELECT current_setting('server_version') AS version, current_setting('server_encoding') AS encoding`,
     findTables: `SELECT 1 WHERE to_regclass('${table}') IS NOT NULL AND ${onPrimary}`,
     readVersion: `SELECT version::text FROM ${schema}.schema_version WHERE ${onPrimary}`,
     load: load(table),

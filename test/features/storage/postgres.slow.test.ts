@@ -4,6 +4,7 @@ import { checkStore } from 'grapevine-rx/testing'
 import pg from 'pg'
 import postgres from 'postgres'
 import { blockWith } from '../../docs/support.js'
+import { usesOldestVersions } from '../../support/ci.js'
 import { reservePorts } from '../../support/ports.js'
 import { drivers, endPools, poolOfGuide } from '../../support/postgres-pools.js'
 import { PostgresServer, startPgBouncer } from '../../support/postgres-server.js'
@@ -202,6 +203,26 @@ test('postgresStore rejects a single connection, because it may be in a transact
 
 test('postgresStore rejects a postgres.js client with query_timeout, which would cancel the wait for a standby', () => {
   expect(() => postgresStore(postgres(server.connectionString, { query_timeout: 5 }))).toThrow('"query_timeout"')
+})
+
+test('postgresStore works with postgres.js if it has not fetched the array types', async () => {
+  const connect = usesOldestVersions ? jest.requireActual<typeof postgres>('postgres-3') : postgres
+  const sql = connect(urlOf('PostgreSQL'), { fetch_types: false })
+  const store = postgresStore(sql)
+  const ids = ['NULL', 'a,b', '{"}', '\\', ' ']
+  try {
+    await checkStore(store)
+    const writes = ids.map((id) => ({ ...write(id), state: id === 'NULL' ? null : JSON.stringify(id) }))
+    await store.save('any', writes)
+    expect(await store.load('any', ids)).toMatchObject(writes.map(({ id, state }) => ({ id, state })))
+  } finally {
+    await sql.end()
+  }
+})
+
+test('setUp rejects PostgreSQL 11', async () => {
+  const query = async () => ({ rows: [{ version: '11.22 (Debian 11.22-1)', encoding: 'UTF8' }] })
+  await expect(postgresStore({ query }).setUp()).rejects.toThrow(/needs PostgreSQL 12 or later, not 11.22/)
 })
 
 test("setUp rejects a database whose encoding can't represent all strings", async () => {
