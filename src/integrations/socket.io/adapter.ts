@@ -144,6 +144,12 @@ export class GossipAdapter extends Adapter implements LocalSockets {
     return this.parts.operations.fetchSockets(this.#selectionOf(options), options.flags ?? {})
   }
 
+  /** Implements `allSockets`. Socket.IO doesn't pass on its flags, so we can't honor `local`. */
+  override async sockets(rooms: Set<Room>): Promise<Set<string>> {
+    const sockets = (await this.fetchSockets({ rooms })) as Pick<IoSocket, 'id'>[]
+    return new Set(sockets.map(({ id }) => id))
+  }
+
   override addSockets(options: BroadcastOptions, rooms: Room[]): void {
     this.#command(options, { kind: 'join', rooms })
   }

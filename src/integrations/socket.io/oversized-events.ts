@@ -43,7 +43,10 @@ export class OversizedEvents {
   }
 }
 
-/** Returns a value's approximate size in bytes. It doesn't recurse, because a client may nest values very deeply. */
+/**
+ * Returns a value's approximate size in bytes. It doesn't recurse, because a client may nest values very deeply. Each
+ * buffer counts once, because a client's message can refer to one attachment any number of times.
+ */
 const sizeOf = (value: unknown): number => {
   let size = 0
   const parts = [value]
@@ -51,11 +54,12 @@ const sizeOf = (value: unknown): number => {
   while (parts.length > 0) {
     const part = parts.pop()
     if (typeof part !== 'object' || part === null) size += Buffer.byteLength(String(part)) + 1
-    else if (ArrayBuffer.isView(part) || part instanceof ArrayBuffer) size += part.byteLength
     else if (!visited.has(part)) {
       visited.add(part)
       size += 2
-      for (const child of Array.isArray(part) ? (part as unknown[]) : Object.entries(part).flat()) parts.push(child)
+      if (ArrayBuffer.isView(part) || part instanceof ArrayBuffer) size += part.byteLength
+      else
+        for (const child of Array.isArray(part) ? (part as unknown[]) : Object.entries(part).flat()) parts.push(child)
     }
   }
   return size

@@ -28,8 +28,8 @@ test.each([
   expect(messages).toEqual(expected.map((type) => expect.stringContaining(type) as string))
 })
 
-test('the adapter throws a ConfigError for a Socket.IO server older than 4.6', () => {
+test('the adapter throws a ConfigError for a Socket.IO server older than 4.8', () => {
   const adapter = createAdapter(new SimulatedCluster().start('a'))
-  const namespace = { name: '/', server: {} }
+  const namespace = { name: '/', server: { _opts: {} } }
   expect(() => adapter(namespace)).toThrow(ConfigError)
 })

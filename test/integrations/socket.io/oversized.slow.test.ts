@@ -4,13 +4,26 @@ import { type Node, Site, type SiteOptions } from './simulated.js'
 let site: Site
 afterEach(() => site.close())
 
+const maxPayloadBytes = 8 * 1024 * 1024
 const start = (options: SiteOptions = {}) => {
-  site = new Site(options)
+  site = new Site({ maxPayloadBytes, ...options })
   return site.startThree()
 }
 const reported = (): string[] => site.diagnostics.map(({ kind }) => kind)
 
 const text = 'x'.repeat(9_000_000)
+
+test('the default limit fits the largest event that a client can send', async () => {
+  const [a, b] = await start({ maxPayloadBytes: undefined })
+  const clients = [await site.connect(a), await site.connect(b)]
+  const files = Array.from({ length: 10 }, () => Buffer.alloc(1_000_000))
+  a.emit('x', [text.slice(0, 1_000_000), ...files])
+  await site.until(() => clients.every(({ heard }) => heard.length > 0))
+  expect(clients.map(({ heard }) => (heard[0] as unknown as Buffer[]).map(({ length }) => length))).toEqual(
+    Array(2).fill(Array(11).fill(1_000_000)),
+  )
+  expect(reported()).toEqual([])
+})
 
 describe('for an event over maxPayloadBytes,', () => {
   test.each([
@@ -39,7 +52,7 @@ describe('for an event over maxPayloadBytes,', () => {
   })
 
   test('emit throws before the servers have found each other', async () => {
-    site = new Site()
+    site = new Site({ maxPayloadBytes })
     const a = site.start('a')
     expect(() => a.emit('x', text)).toThrow(ValueError)
     await site.advance(6000)
@@ -47,7 +60,7 @@ describe('for an event over maxPayloadBytes,', () => {
   })
 
   test("a queued event that grows after emit has returned is reported, because there's no caller to throw to", async () => {
-    site = new Site()
+    site = new Site({ maxPayloadBytes })
     const value = { text: '' }
     site.start('a').emit('x', value)
     value.text = text
@@ -68,6 +81,17 @@ describe('for an event over maxPayloadBytes,', () => {
     a.emit('x', received[0])
     await site.advance(20)
     expect([client.heard, reported()]).toEqual([[], ['messages-lost']])
+  })
+
+  test("emit doesn't throw if a client's event refers to one attachment many times", async () => {
+    const [a] = await start()
+    const client = await site.connect(a)
+    const received: unknown[] = []
+    client.onServer().on('file', (file: unknown) => received.push(file))
+    client.socket.emit('file', Buffer.alloc(10_000))
+    await site.until(() => received.length > 0)
+    a.emit('x', Array(1100).fill(received[0]))
+    expect(reported()).toEqual(['messages-lost'])
   })
 
   test.each([
@@ -114,6 +138,16 @@ describe('fetchSockets', () => {
     await site.connect(b, rooms)
     await expect(site.settle(a.fetchSockets())).rejects.toThrow(/maxPayloadBytes/)
   })
+})
+
+test("allSockets lists every server's sockets", async () => {
+  const [a, b] = await start()
+  const clients = [await site.connect(a), await site.connect(b, ['room'])]
+  const ids = clients.map(({ socket }) => socket.id)
+  /* eslint-disable @typescript-eslint/no-deprecated -- Socket.IO 4 still offers it */
+  expect(await site.settle(a.allSockets())).toEqual(new Set(ids))
+  expect(await site.settle(a.in('room').allSockets())).toEqual(new Set([ids[1]]))
+  /* eslint-enable @typescript-eslint/no-deprecated */
 })
 
 test("a value's toJSON is called once, even if its result has one too", async () => {
