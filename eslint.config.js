@@ -1,8 +1,10 @@
+import { createRequire } from 'node:module'
 import js from '@eslint/js'
 import { defineConfig } from 'eslint/config'
 import rxjsX from 'eslint-plugin-rxjs-x'
 import tseslint from 'typescript-eslint'
 import { legibility } from './scripts/legibility-rules.js'
+import { exemptFiles } from './scripts/lint-exemptions.js'
 
 // Import paths that work in bundlers and tests but fail, or are private, in Node ESM.
 const brittleImports = [
@@ -35,15 +37,22 @@ const subscription = {
   message: 'Subscribing here bypasses the error handler in node.ts. Return the stream instead.',
 }
 
+// Load this parser on first use, because it's in scripts/extras/site, which `.ci/run quick` doesn't install.
+const vueParser = {
+  meta: { name: 'vue-eslint-parser' },
+  parseForESLint: (code, options) => createRequire(import.meta.url)('vue-eslint-parser').parseForESLint(code, options),
+}
+
 export default defineConfig(
   {
     ignores: [
       '**/dist/',
       'coverage/',
-      'examples/nest-and-angular/',
+      '**/.angular/',
       'docs/site/.vitepress/{cache,.temp}/',
       'docs/site/.vitepress/*.timestamp-*',
       'docs/api/',
+      ...exemptFiles,
     ],
   },
   { linterOptions: { reportUnusedDisableDirectives: 'error' } },
@@ -100,6 +109,14 @@ export default defineConfig(
   },
 
   {
+    name: 'Vue components',
+    files: ['**/*.vue'],
+    extends: [tseslint.configs.strict],
+    languageOptions: { parser: vueParser, parserOptions: { parser: tseslint.parser } },
+    rules: { 'no-undef': 'off' }, // vue-tsc checks names and types
+  },
+
+  {
     name: 'sources',
     files: ['src/**/*.ts'],
     rules: {
@@ -145,6 +162,7 @@ export default defineConfig(
       'test/integrations/nestjs/**/*.ts',
       'test/integrations/opentelemetry/traced-process.ts',
       'examples/fleet/server/src/main.ts',
+      'examples/nest-and-angular/server/**/*.ts',
       'bench/messages/nestjs-peer.ts',
       'bench/restart/programs/nest-*.ts',
     ],
