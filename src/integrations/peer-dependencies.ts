@@ -5,20 +5,22 @@
  * this module.
  */
 import { ConfigError } from '../lib/errors.js'
+import { type Dependency, oldestVersions, supported } from '../lib/oldest-versions.js'
 import { messageOf } from '../lib/show.js'
 
 interface PeerDependency {
   readonly entryPoint: string
-  readonly version: string
   /**
    * An export, or the path to a member of one, that older versions lack. We check for it instead of reading the version
    * number, because a bundle has no `package.json`.
    */
   readonly marker?: string
   readonly install: string
+  /** Set for a package that has to match the application's NestJS. */
+  readonly followsNest?: true
 }
 
-const nestjs = { entryPoint: 'nestjs', version: '11 or later', install: '@nestjs/common@latest @nestjs/core@latest' }
+const nestjs = { entryPoint: 'nestjs', install: '@nestjs/common@latest @nestjs/core@latest' }
 
 const peerDependencies = {
   // Only this NestJS package needs a marker, because the others require it to have the same major version as they do.
@@ -26,40 +28,36 @@ const peerDependencies = {
   '@nestjs/core': nestjs,
   '@nestjs/microservices': {
     entryPoint: 'nestjs/microservices',
-    version: 'with the same major version as @nestjs/core',
     install: '@nestjs/microservices',
+    followsNest: true,
   },
   '@nestjs/platform-socket.io': {
     entryPoint: 'nestjs/socket.io',
-    version: 'with the same major version as @nestjs/core',
     install: '@nestjs/platform-socket.io @nestjs/websockets',
+    followsNest: true,
   },
   '@opentelemetry/api': {
     entryPoint: 'opentelemetry',
-    version: '1.3 or later',
     marker: 'metrics',
     install: '@opentelemetry/api@latest',
   },
-  graphql: { entryPoint: 'graphql', version: '16.3 or later', marker: 'getVariableValues', install: 'graphql@latest' },
+  graphql: { entryPoint: 'graphql', marker: 'getVariableValues', install: 'graphql@latest' },
   'graphql-subscriptions': {
     entryPoint: 'graphql',
-    version: '3 or later',
     marker: 'PubSubEngine.prototype.asyncIterableIterator',
     install: 'graphql-subscriptions@latest',
   },
   'prom-client': {
     entryPoint: 'inspector',
-    version: '15 or later',
     marker: 'openMetricsContentType',
     install: 'prom-client@latest',
   },
   'socket.io-adapter': {
     entryPoint: 'socket.io',
-    version: '2.5.3 or later',
     marker: 'ClusterAdapter',
     install: 'socket.io@latest socket.io-adapter@latest',
   },
-} satisfies Record<string, PeerDependency>
+} satisfies Partial<Record<Dependency, PeerDependency>>
 
 type Name = keyof typeof peerDependencies
 
@@ -74,16 +72,22 @@ export const checkVersion = (name: Name, exports: object): object => {
 /** Returns the error for a package that fails to load, with advice on fixing it. */
 export const loadError = (name: Name, cause: unknown): ConfigError => {
   const reason = messageOf(cause).replace(/\n.*/s, '')
+  const { entryPoint } = peerDependencies[name]
+  if (/^require\(\) of ES Module/.test(reason)) {
+    const problem = `grapevine-rx/${entryPoint} can't load ${name}, because this Node can't require an ES module`
+    return new ConfigError(`${problem}. Upgrade to Node ${oldestVersions['Node 22']} or later`, { cause })
+  }
   if (!/Cannot require\(\) ES Module .* in a cycle/.test(reason))
     return unusable(name, `it could not be loaded (${reason})`, { cause })
 
   // This happens in Jest's ESM mode. The package is installed, so reinstalling it wouldn't help.
-  const problem = `grapevine-rx/${peerDependencies[name].entryPoint} can't load ${name} while it's still being imported`
+  const problem = `grapevine-rx/${entryPoint} can't load ${name} while it's still being imported`
   return new ConfigError(`${problem}. Preload it, for example by running Jest with --setupFiles=${name}`, { cause })
 }
 
 const unusable = (name: Name, problem: string, options?: ErrorOptions): ConfigError => {
-  const { entryPoint, version, install } = peerDependencies[name]
-  const message = `grapevine-rx/${entryPoint} needs ${name} ${version}, but ${problem}. Run: npm install ${install}`
+  const { entryPoint, install, followsNest }: PeerDependency = peerDependencies[name]
+  const needed = `${supported(name)}${followsNest ? ' with the same major version as @nestjs/core' : ''}`
+  const message = `grapevine-rx/${entryPoint} needs ${needed}, but ${problem}. Run: npm install ${install}`
   return new ConfigError(message, options)
 }

@@ -7,8 +7,10 @@ import { RunningProcess } from './processes.js'
 /** The user to run the servers as when we're root, since PostgreSQL and PgBouncer refuse to run as root. */
 const user = process.getuid?.() === 0 ? { uid: 65534, gid: 65534 } : undefined
 
-const program = (name: string): string =>
-  `/usr/lib/postgresql/${Math.max(...readdirSync('/usr/lib/postgresql').map(Number))}/bin/${name}`
+const debianFolder = (): string =>
+  `/usr/lib/postgresql/${Math.max(...readdirSync('/usr/lib/postgresql').map(Number))}/bin`
+
+const program = (name: string): string => join(process.env['POSTGRES_BIN'] ?? debianFolder(), name)
 
 const newFolder = (): string => {
   const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-postgres-'))

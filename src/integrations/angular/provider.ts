@@ -1,5 +1,6 @@
 import { type EnvironmentProviders, makeEnvironmentProviders, VERSION } from '@angular/core'
 import { synchronous } from '../../lib/awaited.js'
+import { isTooOld, oldestVersions } from '../../lib/oldest-versions.js'
 import { CONNECTION, Connection } from './connection.js'
 import { checked, type GossipFeedOptions, type GossipFeedStream } from './feed-options.js'
 
@@ -19,9 +20,9 @@ import { checked, type GossipFeedOptions, type GossipFeedStream } from './feed-o
 export const provideGossip = (
   options: GossipFeedOptions | GossipFeedStream | (() => GossipFeedOptions | GossipFeedStream),
 ): EnvironmentProviders => {
-  if (Number(VERSION.major) < 20) {
+  if (isTooOld('@angular/core', VERSION.full)) {
     throw new Error(
-      `grapevine-rx/angular needs Angular 20 or later, not ${VERSION.full}. Run: ng update @angular/core @angular/cli`,
+      `grapevine-rx/angular needs Angular ${oldestVersions['@angular/core']} or later, not ${VERSION.full}. Run: ng update @angular/core @angular/cli`,
     )
   }
   if (typeof options !== 'function') checked(options)

@@ -6,18 +6,20 @@ import { setTimeout } from 'node:timers/promises'
 import { execa } from 'execa'
 import { createGossip } from '../../../src/gossip/index.js'
 import { SharedTags } from '../../../src/integrations/next/shared-tags.js'
-import { isPackageBuilt } from '../../support/ci.js'
+import { isPackageBuilt, usesOldestVersions } from '../../support/ci.js'
+import { oldestRelease } from '../../support/oldest-versions.js'
 import { until } from '../../support/polling.js'
 import { reservePorts } from '../../support/ports.js'
 import { type RunningProcess, startNode } from '../../support/processes.js'
 
 const root = join(__dirname, '../../..')
+const version = usesOldestVersions ? oldestRelease('next') : '16.5.2'
 /**
  * The directory where we install Next.js and build the app. Next.js isn't a dev dependency because it would slow down
  * `npm ci`, and it can't build an app inside `node_modules`.
  */
-const folder = join(tmpdir(), 'grapevine-rx-next')
-const packages = ['next@16.5.2', 'react@19.3.1', 'react-dom@19.3.1', 'rxjs@7.8.2']
+const folder = join(tmpdir(), `grapevine-rx-next-${version}`)
+const packages = [`next@${version}`, 'react@19.3.1', 'react-dom@19.3.1', 'rxjs@7.8.2']
 
 const variants = ['classic', 'components'] as const
 type Variant = (typeof variants)[number]
