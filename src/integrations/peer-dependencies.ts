@@ -73,7 +73,7 @@ export const checkVersion = (name: Name, exports: object): object => {
 export const loadError = (name: Name, cause: unknown): ConfigError => {
   const reason = messageOf(cause).replace(/\n.*/s, '')
   const { entryPoint } = peerDependencies[name]
-  if (/^require\(\) of ES Module/.test(reason)) {
+  if (reason.includes('require() of ES Module')) {
     const problem = `grapevine-rx/${entryPoint} can't load ${name}, because this Node can't require an ES module`
     return new ConfigError(`${problem}. Upgrade to Node ${oldestVersions['Node 22']} or later`, { cause })
   }
