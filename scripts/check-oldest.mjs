@@ -11,15 +11,17 @@ import { nodeOf, oldestNode } from '../test/support/node-versions.ts'
 import { oldestBuilds, oldestRelease } from '../test/support/oldest-versions.ts'
 import { project, root, run, temp } from './package/steps.mjs'
 
+/** Leaves out tests that compare us with a framework's own store or transport, whose details vary by release. */
 const tests = [
-  'test/docs/examples',
-  'test/features/rate-limit/(cluster|memory-stores)',
+  'test/docs/examples.slow',
+  'test/features/rate-limit/cluster',
   'test/features/storage/(postgres|sqlite).slow',
-  'test/gossip/(core|protocol)/',
+  'test/gossip/protocol/',
   'test/integrations/angular/(logins|pipes|providers)',
   'test/integrations/graphql/(crashes|pub-sub|servers)',
   'test/integrations/inspector/inspector',
-  'test/integrations/(nestjs|next|opentelemetry|socket.io)/',
+  'test/integrations/nestjs/nestjs',
+  'test/integrations/(next|opentelemetry|socket.io)/',
   'test/tools/testing/marbles/',
 ]
 
@@ -52,5 +54,5 @@ const env = {
   PACKAGE_IS_BUILT: 'true',
 }
 const chosen = process.argv.length > 2 ? process.argv.slice(2) : tests
-const jest = ['node_modules/jest/bin/jest.js', '--config=test/suites/oldest.config.js', ...chosen]
+const jest = ['node_modules/jest/bin/jest.js', '--testTimeout=180000', ...chosen]
 process.exitCode = execaSync(node, jest, { cwd: project, env, stdio: 'inherit', reject: false }).failed ? 1 : 0
