@@ -7,6 +7,7 @@ import { Backlog } from './backlog.js'
 import { FeedQueue, type LaneName } from './feed-queue.js'
 import { type ClusterFeedMessage, feedVersion } from './message.js'
 import type { MessageParts } from './message-parts.js'
+import { type PartReader, readerOf } from './part-readers.js'
 
 /**
  * The keep-alive to send, depending on what was sent last. `hasMore` stops the client from rendering half a message, or
@@ -17,6 +18,12 @@ const keepAliveAfter = {
   part: { kind: 'changes', hasMore: true },
   message: { kind: 'changes' },
 } satisfies Record<string, ClusterFeedMessage>
+
+/**
+ * How many changes may pile up while we wait for a client to read a multi-part message. Beyond that, we send the rest
+ * anyway, and leave it to `sendEvents` to disconnect a client that's too far behind.
+ */
+const maxWaitingChanges = 10_000
 
 /** Whether a message has nothing but its `kind`. */
 const isEmptyMessage = (message: ClusterFeedMessage): boolean => Object.keys(message).length === 1
@@ -39,6 +46,10 @@ export class Feed {
   readonly #context = captureContext()
   readonly #catchUps: (() => void)[] = []
   #unfinished: MessageParts | undefined
+  /** The reader of the last part, while its message is unfinished. */
+  #reader: PartReader | undefined
+  /** Waits for a congested reader to catch up. */
+  #waiting: Subscription | undefined
   #lastSent: keyof typeof keepAliveAfter = 'nothing'
   #hasReportedFilter = false
 
@@ -109,7 +120,18 @@ export class Feed {
     if (this.#unfinished === undefined) this.#continue()
   }
 
-  readonly #continue = (): void => this.#run(this.#sendPart, 'changes')
+  /** Sends the next part once the client has room for it, so a slow client doesn't hold a copy of the whole state. */
+  readonly #continue = (): void => {
+    this.#waiting?.unsubscribe()
+    if (this.#reader?.isCongested() !== true || this.backlog.size >= maxWaitingChanges)
+      return this.#run(this.#sendPart, 'changes')
+    // Come back to check the backlog's size, unless the client catches up first.
+    this.#schedule('changes', this.#continue)
+    this.#waiting = this.watchWithoutContext(this.#reader.drained$, () => {
+      this.#services.queue.delete(this.#continue)
+      this.#scheduleRest()
+    })
+  }
 
   readonly #keepAlive = (): void => {
     this.#schedule('keepAlive', this.#keepAlive)
@@ -129,11 +151,16 @@ export class Feed {
       this.#unfinished = undefined
       if (!this.backlog.isEmpty) this.#schedule('changes', this.#sendChanges)
     } else {
-      this.#schedule(this.#unfinished.kind === 'all' ? 'restOfSnapshot' : 'restOfChanges', this.#continue)
+      this.#scheduleRest()
     }
     if (part === undefined || isEmptyMessage(part)) return
     this.#lastSent = part.hasMore === true ? 'part' : 'message'
     this.subscriber.next(part)
+    this.#reader = readerOf(part)
+  }
+
+  #scheduleRest(): void {
+    this.#schedule(this.#unfinished?.kind === 'all' ? 'restOfSnapshot' : 'restOfChanges', this.#continue)
   }
 
   #takeBacklog(kind: ClusterFeedMessage['kind']): MessageParts {

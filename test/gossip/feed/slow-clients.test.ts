@@ -1,0 +1,131 @@
+import { EventEmitter } from 'node:events'
+import v8 from 'node:v8'
+import { clusterFeed, type HttpResponse, sendEvents } from 'grapevine-rx'
+import { SimulatedCluster } from 'grapevine-rx/testing'
+import { NEVER, merge, share, Subject } from 'rxjs'
+
+/** A response whose client reads only when told to. */
+class Client {
+  readonly req = { method: 'GET' }
+  readonly writableEnded = false
+  destroyed = false
+  writableLength = 0
+  text = ''
+  readonly #events = new EventEmitter()
+
+  constructor(readonly isReading: boolean) {
+    clients.push(this)
+  }
+
+  get response(): HttpResponse {
+    return this
+  }
+
+  writeHead(): void {}
+  end(): void {}
+
+  write(text: string): void {
+    this.text += text
+    if (!this.isReading) this.writableLength += text.length
+  }
+
+  on(event: string, listener: () => void): void {
+    this.#events.on(event, listener)
+  }
+
+  readAll(): void {
+    this.writableLength = 0
+    this.#events.emit('drain')
+  }
+
+  destroy(): void {
+    this.destroyed = true
+    this.#events.emit('close')
+  }
+}
+
+const clients: Client[] = []
+afterEach(() => {
+  for (const client of clients.splice(0)) client.destroy()
+  jest.restoreAllMocks()
+})
+
+const MiB = 2 ** 20
+
+describe('with a heap limit of 30 MiB, sendEvents', () => {
+  beforeEach(() => {
+    const statistics = { ...v8.getHeapStatistics(), heap_size_limit: 30 * MiB }
+    jest.spyOn(v8, 'getHeapStatistics').mockReturnValue(statistics)
+  })
+
+  test('bounds stalled clients together, and keeps those that read or are only a little behind', () => {
+    const messages = new Subject<string>()
+    const stalled = Array.from({ length: 20 }, () => new Client(false))
+    const [reading, lagging] = [new Client(true), new Client(false)]
+    for (const { response } of [reading, lagging, ...stalled]) sendEvents(response, messages)
+    for (let i = 0; i < 200; i++) {
+      messages.next('x'.repeat(20_000))
+      lagging.writableLength = Math.min(lagging.writableLength, 50_000)
+      const queued = stalled.reduce((sum, client) => sum + (client.destroyed ? 0 : client.writableLength), 0)
+      expect(queued).toBeLessThan(7 * MiB)
+    }
+    expect([reading.destroyed, lagging.destroyed]).toEqual([false, false])
+    expect(stalled.filter(({ destroyed }) => !destroyed)).toHaveLength(1)
+  })
+
+  test('counts what each small message costs, not only its text', () => {
+    const messages = new Subject<number>()
+    const client = new Client(false)
+    sendEvents(client.response, messages)
+    for (let i = 0; i < 20_000; i++) messages.next(1)
+    expect(client.destroyed).toBe(false)
+    for (let i = 0; i < 20_000; i++) messages.next(1)
+    expect(client.destroyed).toBe(true)
+  })
+})
+
+describe('a feed with a 2 MB snapshot', () => {
+  const start = () => {
+    const cluster = new SimulatedCluster()
+    const ada = cluster.start('ada')
+    for (let i = 0; i < 500; i++) ada.set(`key-${i}`, 'x'.repeat(4000))
+    cluster.advanceBy(5000)
+    return { cluster, ada, feed$: clusterFeed(ada, { keys: 'all' }) }
+  }
+  const keyCountOf = ({ text }: Client): number => new Set(text.match(/"key-\d+"/g)).size
+
+  test('sends it only as fast as the client reads, even through operators', () => {
+    const { cluster, ada, feed$ } = start()
+    const client = new Client(false)
+    sendEvents(client.response, merge(feed$, NEVER))
+    cluster.advanceBy(5000)
+    expect(client.writableLength).toBeLessThan(0.6 * MiB)
+    ada.set('a-change', 'meanwhile')
+    for (let i = 0; i < 10; i++) {
+      client.readAll()
+      cluster.advanceBy(5)
+    }
+    expect(keyCountOf(client)).toBe(500)
+    cluster.advanceBy(100)
+    expect(client.text).toContain('meanwhile')
+  })
+
+  test('stops waiting for a stalled client once 10,000 changes have piled up [slow]', () => {
+    const { cluster, ada, feed$ } = start()
+    const client = new Client(false)
+    sendEvents(client.response, feed$)
+    cluster.advanceBy(1000)
+    for (let i = 0; i < 10_000; i++) ada.set(`new-${i}`, i)
+    cluster.advanceBy(1000)
+    expect(keyCountOf(client)).toBe(500)
+  })
+
+  test("doesn't wait for a stalled client if another client shares it", () => {
+    const { cluster, feed$ } = start()
+    const shared$ = feed$.pipe(share())
+    const [reading, stalled] = [new Client(true), new Client(false)]
+    for (const { response } of [reading, stalled]) sendEvents(response, shared$)
+    cluster.advanceBy(1000)
+    expect(keyCountOf(reading)).toBe(500)
+  })
+})
