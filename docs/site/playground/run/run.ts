@@ -56,7 +56,7 @@ export interface Run {
   /** Sorted by time. */
   readonly actions: readonly Action[]
   readonly endMs: number
-  /** The selected node. The page shows its streams, and the buttons act on it. */
+  /** The node whose streams the page shows. */
   readonly watched: string
 }
 

@@ -1,7 +1,8 @@
 <script setup lang="ts">
 import { computed, onMounted, onUnmounted } from 'vue'
 import workerUrl from '../../.vitepress/cache/worker.js?url'
-import { inSeconds } from '../run/run.js'
+import { formatRun } from '../run/link.js'
+import { inSeconds, limits } from '../run/run.js'
 import Controls from './Controls.vue'
 import Diagrams from './Diagrams.vue'
 import { data } from './opening.data.js'
@@ -17,10 +18,17 @@ const scene = computed(() => data.scenes.find(({ id }) => id === state.sceneId))
 
 const openFragment = () => player.open(location.hash.slice(1))
 
-/** Opens a scene and records it in the URL so that it survives a reload. A plain link would scroll the page. */
+/** Records what's playing in the URL so that it survives a reload. A plain link would scroll the page. */
+const setFragment = (fragment: string) => history.replaceState(history.state, '', `#${fragment}`)
+
 const openScene = (id: string) => {
-  history.replaceState(history.state, '', `#${id}`)
+  setFragment(id)
   openFragment()
+}
+
+const startOver = (nodeCount: number) => {
+  player.startOver(nodeCount, Math.floor(Math.random() * limits.maxSeed))
+  setFragment(formatRun(state.run))
 }
 
 onMounted(() => {
@@ -49,14 +57,19 @@ onUnmounted(() => {
         {{ title }}
       </button>
     </div>
-    <p v-if="state.problem" class="problem" role="alert">{{ state.problem }}</p>
-    <p v-else-if="scene" class="caption" v-html="scene.html" />
-    <p v-else class="caption">You're in control. Write values, break nodes and links, and watch the streams react.</p>
+    <div class="captions">
+      <!-- These reserve room for the longest caption, so the buttons don't move between the clicks of a double-click. -->
+      <p v-for="{ id, html } in data.scenes" :key="id" class="caption spacer" v-html="html" />
+      <p v-if="state.problem" class="problem" role="alert">{{ state.problem }}</p>
+      <p v-else-if="scene" class="caption" v-html="scene.html" />
+      <p v-else-if="!state.isPlaying" class="caption">Time is stopped. Press Play to see how the nodes react.</p>
+      <p v-else class="caption">You're in control. Write values, break nodes and links, and watch the streams react.</p>
+    </div>
 
     <div class="stage">
-      <Ring :frame="state.frame" @choose="player.watch($event)" />
+      <Ring :frame="state.frame" :selected="state.selected" @choose="player.select($event)" />
       <Diagrams :frame="state.frame" :piped="state.output.marbles" />
-      <Controls :situation="player.situation" :node="state.run.watched" @command="player.perform($event)" />
+      <Controls :situation="player.situation" :node="state.selected" @command="player.perform($event)" />
       <PipeEditor :code="state.code" :problem="state.output.problem" @change="player.setCode($event)" />
     </div>
 
@@ -78,7 +91,7 @@ onUnmounted(() => {
         />
         <span aria-hidden="true">{{ state.speed }}×</span>
       </label>
-      <Share :player />
+      <Share :player @start-over="startOver" />
     </div>
   </section>
 </template>

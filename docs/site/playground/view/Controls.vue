@@ -22,7 +22,11 @@ const nodeCommands = computed(() => {
 /** Returns a command button's attributes. Uses `aria-disabled` because a `disabled` button loses keyboard focus. */
 const buttonFor = (command: Command) => ({
   'aria-disabled': !isPossible(situation, command),
-  onClick: () => emit('command', command),
+  onClick: ({ detail }: MouseEvent) => {
+    // Pause and resume share a button, so the second click of a double-click would undo the first.
+    const isToggle = command.kind === 'pause' || command.kind === 'resume'
+    if (!isToggle || detail <= 1) emit('command', command)
+  },
 })
 
 const textOf = (event: Event) => (event.target as HTMLInputElement).value

@@ -3,7 +3,7 @@ import { computed } from 'vue'
 import type { Frame, NodePicture, Packet } from '../run/frame.js'
 import { isCut } from '../run/situation.js'
 
-const { frame } = defineProps<{ frame: Frame }>()
+const { frame } = defineProps<{ frame: Frame; selected: string }>()
 defineEmits<{ choose: [name: string] }>()
 
 const names = computed(() => frame.nodes.map(({ name }) => name))
@@ -60,7 +60,7 @@ const styleOf = ({ name }: NodePicture) => ({ left: `${placeOf(name).x}%`, top: 
       class="node"
       :class="stateOf(node)"
       :style="styleOf(node)"
-      :aria-pressed="node.name === frame.watched"
+      :aria-pressed="node.name === selected"
       @click="$emit('choose', node.name)"
     >
       <b>{{ node.name }}</b>
@@ -71,6 +71,7 @@ const styleOf = ({ name }: NodePicture) => ({ left: `${placeOf(name).x}%`, top: 
       <span v-if="node.seenAs" class="seen-as" :class="node.seenAs">
         <span class="visually-hidden">{{ frame.watched }} sees it as</span> {{ node.seenAs }}
       </span>
+      <span v-else-if="node.name === frame.watched && node.name !== selected" class="seen-as watching">watching</span>
     </button>
   </div>
 </template>
@@ -170,6 +171,10 @@ small {
   color: var(--vp-c-text-2);
   font-size: 11px;
   translate: -50%;
+}
+.seen-as.watching {
+  color: var(--value);
+  font-weight: 700;
 }
 .seen-as.failed {
   color: var(--bad);

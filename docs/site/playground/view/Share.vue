@@ -6,6 +6,7 @@ import { limits } from '../run/run.js'
 import type { Player } from './player.js'
 
 const { player } = defineProps<{ player: Player }>()
+defineEmits<{ startOver: [nodeCount: number] }>()
 const { state } = player
 
 const dialog = useTemplateRef('dialog')
@@ -52,12 +53,11 @@ watch(
     nodeCount.value = count
   },
 )
-const startOver = () => player.startOver(nodeCount.value, Math.floor(Math.random() * limits.maxSeed))
 </script>
 
 <template>
   <div class="row share">
-    <button @click="startOver">New cluster</button>
+    <button @click="$emit('startOver', nodeCount)">New cluster</button>
     <select v-model="nodeCount" aria-label="Size of the new cluster">
       <option v-for="count in nodeCounts" :key="count" :value="count">{{ count }} nodes</option>
     </select>

@@ -4,7 +4,7 @@ import { DamagedLinkError, parseRun } from '../run/link.js'
 import type { Answer } from '../run/requests.js'
 import { type Command, limits, namesOf, type Run, until } from '../run/run.js'
 import { isSceneId, opening, type SceneId, scenes } from '../run/scenes.js'
-import { after, firstSituation, isPossible, type Situation } from '../run/situation.js'
+import { after, firstSituation, isCut, isPossible, type Situation } from '../run/situation.js'
 import { WorkerClient } from './worker-client.js'
 
 /**
@@ -18,6 +18,8 @@ export interface PlayerState {
   run: Run
   /** The preset scene being played, or undefined for a custom run. */
   sceneId: SceneId | undefined
+  /** The node that the buttons act on. The diagrams show `run.watched`, which is a peer once the visitor has acted. */
+  selected: string
   nowMs: number
   isPlaying: boolean
   speed: number
@@ -34,6 +36,8 @@ export class Player {
   readonly state: PlayerState
   readonly #worker: WorkerClient
   #isStale = true
+  /** Whether the visitor has stopped time. Time also stops at the end of a scene, but then acting restarts it. */
+  #isHeld = false
   #wantsTest = false
   #isPipeStopped = false
   #animation = 0
@@ -42,6 +46,7 @@ export class Player {
     this.state = shallowReactive({
       run: scenes[opening.sceneId],
       sceneId: opening.sceneId,
+      selected: scenes[opening.sceneId].watched,
       nowMs: opening.atMs,
       isPlaying: false,
       speed: 1,
@@ -103,7 +108,9 @@ export class Player {
 
   startOver(nodeCount: number, seed: number): void {
     const [watched = ''] = namesOf({ nodeCount })
+    const isHeld = this.#isHeld
     this.#load({ seed, nodeCount, hasJob: false, actions: [], endMs: limits.maxEndMs, watched }, undefined)
+    this.setPlaying(!isHeld)
   }
 
   /**
@@ -119,6 +126,7 @@ export class Player {
   /** Plays or pauses the run. Playing past the end of a scene or linked run keeps the cluster running. */
   setPlaying(isPlaying: boolean): void {
     const { run, nowMs } = this.state
+    this.#isHeld = !isPlaying
     this.#change({ isPlaying, problem: undefined, run: nowMs < run.endMs ? run : { ...run, endMs: limits.maxEndMs } })
   }
 
@@ -131,16 +139,16 @@ export class Player {
     }
     const actions = [...played.actions, { ...command, atMs: played.endMs }]
     const run = { ...played, actions, endMs: limits.maxEndMs, watched: this.#watchedAfter(command) }
-    this.#change({ run, sceneId: undefined, isPlaying: true, problem: undefined })
+    this.#change({ run, sceneId: undefined, isPlaying: !this.#isHeld, problem: undefined })
   }
 
   /**
-   * Selects a node. Ignores nodes that aren't in the current run, because the previous cluster stays on screen until
-   * the worker answers.
+   * Selects a node and shows its streams. Ignores nodes that aren't in the current run, because the previous cluster
+   * stays on screen until the worker answers.
    */
-  watch(watched: string): void {
+  select(name: string): void {
     const { run } = this.state
-    if (namesOf(run).includes(watched)) this.#change({ run: { ...run, watched } })
+    if (namesOf(run).includes(name)) this.#change({ run: { ...run, watched: name }, selected: name })
   }
 
   setSpeed(speed: number): void {
@@ -154,22 +162,36 @@ export class Player {
 
   writeTest(): void {
     this.#wantsTest = true
+    this.#isHeld = true
     this.#change({ isPlaying: false, test: undefined })
   }
 
   /**
-   * Returns the node to select after a command. A node's streams end when it crashes or leaves, so in those cases we
-   * select a running node, whose streams show the effect.
+   * Returns the node to watch after a command. A node's streams are about its peers, so they don't show what happens to
+   * the node itself. We switch to a running peer, preferably one with a working link to it.
    */
   #watchedAfter(command: Command): string {
     const { run } = this.state
-    if (command.kind !== 'crash' && command.kind !== 'leave') return run.watched
-    const { states } = after(this.situation, command)
-    return namesOf(run).find((name) => states[name] === 'running') ?? run.watched
+    if (!('node' in command) || command.kind === 'cut' || command.node !== run.watched) return run.watched
+    const { situation } = this
+    const names = namesOf(run)
+    const sideOf = (name: string): boolean => names.indexOf(name) < situation.splitSize
+    const peers = names.filter((name) => name !== command.node && situation.states[name] === 'running')
+    const linked = peers.find((name) => sideOf(name) === sideOf(command.node) && !isCut(situation, name, command.node))
+    return linked ?? peers[0] ?? run.watched
   }
 
   #load(run: Run, sceneId: SceneId | undefined): void {
-    this.#change({ run, sceneId, nowMs: 0, isPlaying: true, test: undefined, problem: undefined })
+    this.#isHeld = false
+    this.#change({
+      run,
+      sceneId,
+      selected: run.watched,
+      nowMs: 0,
+      isPlaying: true,
+      test: undefined,
+      problem: undefined,
+    })
   }
 
   #advanceBy(ms: number): void {
