@@ -77,9 +77,10 @@ const isLoopbackHeader = (host: string | undefined): boolean => {
   return URL.canParse(url) && isLoopback(new URL(url).hostname.replace(/[[\]]/g, ''))
 }
 
+/** Trims the password, because a pasted token often comes with a space or a newline. Tokens contain neither. */
 const passwordOf = (credentials: string): string => {
   const login = Buffer.from(credentials, 'base64').toString()
-  return login.slice(login.indexOf(':') + 1)
+  return login.slice(login.indexOf(':') + 1).trim()
 }
 
 /** Compares in constant time. `timingSafeEqual` needs inputs of equal length, so we compare hashes. */
