@@ -1,6 +1,4 @@
-import { DestroyRef, inject, Injectable, signal } from '@angular/core'
-import { IS_PAGE_ACTIVE } from '../../angular/page-activity.js'
-import { type ConnectionState, serverSentEvents$ } from '../../angular/server-sent-events.js'
+import { Injectable, signal } from '@angular/core'
 import {
   addSample,
   type Changes,
@@ -11,26 +9,14 @@ import {
   type NodeView,
 } from '../message.js'
 
-/** The connection is considered dead after this long. The inspector normally sends a message every second. */
-const silenceMs = 10_000
-
 /** The browser's copy of the inspector's history. Kept if the connection is lost. */
 @Injectable({ providedIn: 'root' })
 export class History {
-  readonly connection = signal<ConnectionState>('connecting')
   /** `undefined` until the first message. */
   readonly latest = signal<NodeView | undefined>(undefined)
   readonly series = signal(emptySeries)
   readonly events = signal<readonly LoggedEvent[]>([])
   readonly jobs = signal<readonly LoggedJob[]>([])
-
-  constructor() {
-    const onEnd = (state: ConnectionState): void => this.connection.set(state)
-    const isActive$ = inject(IS_PAGE_ACTIVE)
-    const messages$ = serverSentEvents$<HistoryMessage>('history', { isActive$, silenceMs, onEnd })
-    const subscription = messages$.subscribe((message) => this.#receive(message))
-    inject(DestroyRef).onDestroy(() => subscription.unsubscribe())
-  }
 
   /**
    * Returns the inspected node. Safe to call from child components, because they aren't created until the first message
@@ -42,8 +28,7 @@ export class History {
     return node
   }
 
-  #receive({ node, series, sample, events, jobs }: HistoryMessage): void {
-    this.connection.set('open')
+  receive({ node, series, sample, events, jobs }: HistoryMessage): void {
     // A stopped node no longer reports owners, so keep the previous view.
     this.latest.update((known) => (known && node.status === 'stopped' ? { ...known, status: node.status } : node))
     if (series !== undefined) {

@@ -36,7 +36,9 @@ import { View } from './view.js'
                     <span class="quiet">none yet</span>
                   }
                   @if (job.lastFailure; as run) {
-                    <p class="quiet">Failed {{ timeOf(run.scheduledAt) }}: {{ run.error }}</p>
+                    <p class="quiet">
+                      Failed {{ timeOf(run.scheduledAt) }}: <bdi>{{ run.error }}</bdi>
+                    </p>
                   }
                 </td>
                 <td class="runs">

@@ -2,11 +2,13 @@ import { Component, computed, inject, signal, untracked } from '@angular/core'
 import { injectCluster } from '../../angular/index.js'
 import { byUrgency, type Node, NodeLink, Nodes } from './nodes.js'
 import { TimeLeft } from './time-left.js'
-import { type Entry, firstEntries } from './values.js'
+import { type Entry, firstEntries, shortened } from './value-text.js'
 import { View } from './view.js'
 
 /** Maximum values per row. The rest are available through search or on the member's page. */
 const maxValues = 8
+/** Longer keys and values are shortened. The member's page shows them whole. */
+const maxTextLength = 200
 export const rowsPerPage = 12
 
 /** A searchable table of members and their first few values, most urgent first. */
@@ -49,10 +51,15 @@ export const rowsPerPage = 12
             <td class="values">
               @let values = row.values();
               @for (value of values.first; track value.key) {
-                <code>{{ value.key }}: {{ value.text }} <time-left [member]="node.name" [key]="value.key" /></code>
+                <code
+                  ><bdi>{{ shorten(value.key) }}</bdi
+                  >: <bdi>{{ shorten(value.text) }}</bdi>&ngsp; <time-left [member]="node.name" [key]="value.key"
+                /></code>
               }
               @if (values.first.length < values.count) {
                 <a [href]="view.linkTo('node', node.name)">{{ values.first.length }} of {{ values.count }} values</a>
+              } @else if (values.first.some(isLong)) {
+                <a [href]="view.linkTo('node', node.name)">Show whole values</a>
               }
             </td>
           </tr>
@@ -97,6 +104,14 @@ export class Members {
         return found.first.length > 0 ? [{ node, values: () => found }] : []
       })
   })
+
+  shorten(text: string): string {
+    return shortened(text, maxTextLength)
+  }
+
+  isLong({ key, text }: Entry): boolean {
+    return Math.max(key.length, text.length) > maxTextLength
+  }
 
   /** Formats a member's roles, zone and address. Omits the default zone, since it's just the host from the address. */
   placeOf({ roles, zone, address }: Node): string {

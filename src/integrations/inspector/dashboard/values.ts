@@ -2,29 +2,12 @@ import { Component, computed, inject, Injector, input, runInInjectionContext, si
 import { injectSharedMap } from '../../angular/index.js'
 import { History } from './history.js'
 import { TimeLeft } from './time-left.js'
+import { firstEntries, shortened } from './value-text.js'
 
 /** Maximum values per list. The rest are available through search. */
 const maxValues = 100
-/** Longer values are truncated. */
-const maxTextLength = 500
-
-/** A value as text. */
-export interface Entry {
-  readonly key: string
-  readonly text: string
-}
-
-/** Returns the first `count` entries containing `wanted`, which must be lowercase. Stops reading once it has enough. */
-export const firstEntries = (entries: ReadonlyMap<string, unknown>, wanted: string, count: number): Entry[] => {
-  const found: Entry[] = []
-  for (const [key, value] of entries) {
-    const text = typeof value === 'string' ? value : JSON.stringify(value)
-    if (wanted !== '' && !`${key}: ${text}`.toLowerCase().includes(wanted)) continue
-    if (found.push({ key, text: text.length > maxTextLength ? `${text.slice(0, maxTextLength)}…` : text }) === count)
-      break
-  }
-  return found
-}
+/** Longer values are shortened until the user expands them, since a hundred of them would be slow to lay out. */
+const maxTextLength = 10_000
 
 /** A searchable list of a map's values. */
 @Component({
@@ -43,11 +26,22 @@ export const firstEntries = (entries: ReadonlyMap<string, unknown>, wanted: stri
         />
       }
     </div>
+    @if (isLoading()) {
+      <p class="note warning">This node is still loading the map, so its entries may be missing or out of date.</p>
+    }
     <dl class="scroll" tabindex="0">
       @for (entry of shown(); track entry.key) {
-        <dt>{{ entry.key }}</dt>
+        <dt>
+          <bdi>{{ entry.key }}</bdi>
+        </dt>
         <dd>
-          {{ entry.text }}
+          @if (entry.text.length <= ${maxTextLength} || expanded().includes(entry.key)) {
+            <bdi>{{ entry.text }}</bdi>
+          } @else {
+            <bdi>{{ shortened(entry.text, 500) }}</bdi>&ngsp;
+            <button type="button" (click)="expand(entry.key)">Show the whole value</button>
+          }
+          &ngsp;
           @if (member(); as member) {
             <time-left [member]="member" [key]="entry.key" />
           }
@@ -69,6 +63,9 @@ export class ValueList {
   /** Whether the entries may be incomplete or out of date, because the node is still loading them. */
   readonly isLoading = input(false)
   readonly search = signal('')
+  /** The keys whose long values the user has expanded. */
+  readonly expanded = signal<readonly string[]>([])
+  readonly shortened = shortened
   readonly #history = inject(History)
 
   readonly summary = computed(() => {
@@ -82,6 +79,10 @@ export class ValueList {
     this.#history.latest()
     return firstEntries(untracked(this.entries), this.search(), maxValues)
   })
+
+  expand(key: string): void {
+    this.expanded.update((keys) => [...keys, key])
+  }
 }
 
 /** The shared maps that the inspector may show. */
