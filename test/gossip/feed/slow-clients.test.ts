@@ -61,7 +61,8 @@ describe('with a heap limit of 30 MiB, sendEvents', () => {
   test('bounds stalled clients together, and keeps those that read or are only a little behind', () => {
     const messages = new Subject<string>()
     const stalled = Array.from({ length: 20 }, () => new Client(false))
-    const [reading, lagging] = [new Client(true), new Client(false)]
+    const reading = new Client(true)
+    const lagging = new Client(false)
     for (const { response } of [reading, lagging, ...stalled]) sendEvents(response, messages)
     for (let i = 0; i < 200; i++) {
       messages.next('x'.repeat(20_000))
@@ -123,7 +124,8 @@ describe('a feed with a 2 MB snapshot', () => {
   test("doesn't wait for a stalled client if another client shares it", () => {
     const { cluster, feed$ } = start()
     const shared$ = feed$.pipe(share())
-    const [reading, stalled] = [new Client(true), new Client(false)]
+    const reading = new Client(true)
+    const stalled = new Client(false)
     for (const { response } of [reading, stalled]) sendEvents(response, shared$)
     cluster.advanceBy(1000)
     expect(keyCountOf(reading)).toBe(500)
