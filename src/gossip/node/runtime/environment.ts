@@ -11,9 +11,11 @@ import {
   checkValue,
   copyOptions,
   hasMethod,
+  optionFaultOf,
   type Overrides,
   type Rule,
   where,
+  withoutUndefined,
 } from '../../../lib/arguments.js'
 import { synchronous } from '../../../lib/awaited.js'
 import { ConfigError } from '../../../lib/errors.js'
@@ -50,7 +52,9 @@ export interface GossipEnvironment {
 export const completeEnvironment = (overrides: Overrides<GossipEnvironment>): GossipEnvironment => {
   checkValue('an environment', overrides, anObject)
   const given = copyOptions(overrides, rules)
-  for (const [part, replacement] of Object.entries(given)) if (replacement !== undefined) checkPart(part, replacement)
+  const subjectOf = (part: string): string => `"${part}" in the environment`
+  const fault = optionFaultOf(withoutUndefined(given), rules, { unknown: explainUnknown, subjectOf })
+  if (fault !== undefined) throw new ConfigError(fault)
   return {
     transport: given.transport ?? nssocketTransport(),
     scheduler: given.scheduler ?? processScheduler,
@@ -85,15 +89,12 @@ export const misplacedPart = (options: unknown): string | undefined => {
 }
 
 /**
- * Validates one override. This catches `createGossip(options, transport)`, which would otherwise silently use the
- * default transport.
+ * Returns the error message for an unknown override. This catches `createGossip(options, transport)`, which would
+ * otherwise silently use the default transport.
  */
-const checkPart = (part: string, replacement: unknown): void => {
-  if (isPart(part)) return checkValue(`"${part}" in the environment`, replacement, rules[part])
+const explainUnknown = (part: string): string => {
   const path = optionPaths.get(part)
-  throw new ConfigError(
-    path === undefined
-      ? `the environment has no "${part}" property (it has ${Object.keys(rules).join(', ')})`
-      : `"${part}" belongs in the options, not in the environment: createGossip(${usageOf(path)}, environment)`,
-  )
+  return path === undefined
+    ? `the environment has no "${part}" property (it has ${Object.keys(rules).join(', ')})`
+    : `"${part}" belongs in the options, not in the environment: createGossip(${usageOf(path)}, environment)`
 }
