@@ -82,6 +82,8 @@ export const readKeys = (input: unknown): Either<string, KeyList> => {
 const faultOf = (entry: unknown): string => {
   if (entry === undefined) return 'a key must be a string, not undefined; is the environment variable set?'
   if (typeof entry !== 'string') return `a key must be a string, not ${entry === null ? 'null' : typeof entry}`
+  const parts = entry.split(/[\s,;"']+/).filter((part) => part !== '')
+  if (parts.some(readKey)) return 'it contains a key and other text; give each key its own entry, without quotes'
   const { length } = entry.trim()
   const fault = length === 44 ? 'but this is other text of that length' : `not ${length} characters`
   return `a key must be ${keyBytes} random bytes in base64 (44 characters), ${fault}; ${howToMakeOne}`

@@ -116,7 +116,13 @@ export const splitSeeds = (list: string): string[] => list.match(/[^\s,;]+/g) ??
 
 const textsOf = (list: unknown): readonly unknown[] | undefined => {
   if (typeof list === 'string') return splitSeeds(list)
-  return Array.isArray(list) ? list.map((text: unknown) => (typeof text === 'string' ? text.trim() : text)) : undefined
+  return Array.isArray(list) ? (list as unknown[]).flatMap(splitEntry) : undefined
+}
+
+/** Keeps an empty entry, so that an unset variable is refused instead of leaving the node without seeds. */
+const splitEntry = (entry: unknown): readonly unknown[] => {
+  const texts = typeof entry === 'string' ? splitSeeds(entry) : []
+  return texts.length === 0 ? [entry] : texts
 }
 
 /** Parses a `SeedList` into addresses, or returns an error message. */
