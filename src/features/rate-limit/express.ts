@@ -11,7 +11,7 @@ import {
   write,
 } from './counter.js'
 import type { Present } from './limiter.js'
-import { finite } from './protocol.js'
+import { finite, windowMsOf } from './protocol.js'
 import { type Closable, openRateLimit, type RateLimitOptions } from './rate-limit.js'
 
 /** A client's request count in the current window, and when that window resets. */
@@ -103,7 +103,7 @@ export const createRateLimitStore = (gossip: Gossip, name: string, options: Rate
     ...closable,
     prefix: name,
     init: (settings) => {
-      windowMs = Math.ceil(finite(settings.windowMs))
+      windowMs = windowMsOf('windowMs', settings.windowMs)
       limit = typeof settings.limit === 'number' ? finite(settings.limit) : 0
     },
     get: async (key) => count(key, 'read'),

@@ -5,6 +5,7 @@ import { fnv, mixed } from '../../lib/pure/hash.js'
 import { Format } from '../../gossip/for-features.js'
 import { listOf } from '../common/guards.js'
 import type { Counter, HitGroup } from './counter.js'
+import { checkValue, where } from '../../lib/arguments.js'
 
 export const rateLimitFormat = new Format('rate-limit', 1)
 
@@ -23,6 +24,15 @@ export const infinite = 2 ** 52
 
 /** Clamps a setting to between 0 and `infinite`. */
 export const finite = (value: number): number => (value > 0 ? Math.min(value, infinite) : 0)
+
+/** Converts a framework's setting to a window. Throws for one like `'1m'`, which as 0 ms would turn the limit off. */
+export const windowMsOf = (option: string, value: number): number => {
+  checkValue(`the rate limit's "${option}"`, value, aWindow)
+  return Math.ceil(finite(value))
+}
+
+/** Allows a number in a string, as NestJS's `ConfigService` returns it. */
+const aWindow = where('a number of milliseconds', (value) => value !== '' && !Number.isNaN(Number(value)))
 
 /** Encodes times as offsets from `originMs`. A message uses the current time as its origin, so clocks need not agree. */
 export const encodeGroups = (groups: readonly HitGroup[], originMs: number): number[] => {

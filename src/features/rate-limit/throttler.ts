@@ -15,7 +15,7 @@ import {
   type Writer,
 } from './counter.js'
 import type { Reading } from './limiter.js'
-import { finite, infinite } from './protocol.js'
+import { finite, infinite, windowMsOf } from './protocol.js'
 import { type Closable, openRateLimit, type RateLimitOptions } from './rate-limit.js'
 
 /** A cluster-wide `ThrottlerStorage` for `@nestjs/throttler`. */
@@ -124,7 +124,7 @@ export const createThrottlerStorage = (
     increment: async (key, ttlMs, limit, blockMs, throttlerName) =>
       limiter.count(`${throttlerName}:${key}`, {
         kind: 'increment',
-        windowMs: Math.ceil(finite(ttlMs)),
+        windowMs: windowMsOf('ttl', ttlMs),
         limit: finite(limit),
         blockMs: Math.ceil(finite(blockMs)),
       }),

@@ -57,6 +57,8 @@ export const checked = <O extends Partial<GossipFeedOptions>>(options: O): O => 
     throw new ConfigError(
       `option "user" of provideGossip must be a function that returns the user's id, but its type is ${typeof options.user}`,
     )
+  if (typeof options.withCredentials === 'string')
+    throw new ConfigError('option "withCredentials" of provideGossip must be true or false, not a string')
   // Headers alone can't tell us whether a token was renewed, or whether the data we hold belongs to someone else.
   if (typeof options.headers === 'function' && options.user === undefined)
     throw new ConfigError(
