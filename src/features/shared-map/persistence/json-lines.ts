@@ -1,11 +1,10 @@
 import { closeSync, openSync, readSync } from 'node:fs'
-import { parseJson } from '../../../lib/pure/json.js'
 import { sliceBytes } from '../table/entries.js'
 
 export interface Line {
-  /** `undefined` if the line isn't valid JSON. */
+  /** `undefined` if the line isn't valid JSON in UTF-8. */
   readonly json: unknown
-  /** The line's size, including the newline. */
+  /** The line's size, including its newline and any blank lines before it. */
   readonly bytes: number
   /** Only the file's last line can lack its newline. */
   readonly hasNewline: boolean
@@ -18,9 +17,9 @@ export interface Line {
 export const readLines = (path: string, position: number, maxBytes = sliceBytes): Line[] => {
   const data = readAt(path, position, maxBytes)
   const lines = completeLinesOf(data)
-  if (lines.length > 0 || data.length === 0) return lines
+  if (lines.length > 0) return lines
   if (data.length === maxBytes) return readLines(path, position, 2 * maxBytes)
-  return [{ json: parseJson(data.toString()), bytes: data.length, hasNewline: false }]
+  return isBlank(data) ? [] : [{ json: jsonOf(data), bytes: data.length, hasNewline: false }]
 }
 
 const readAt = (path: string, position: number, maxBytes: number): Buffer => {
@@ -37,9 +36,26 @@ const readAt = (path: string, position: number, maxBytes: number): Buffer => {
 const completeLinesOf = (data: Buffer): Line[] => {
   const lines: Line[] = []
   let start = 0
-  for (let end = data.indexOf('\n'); end >= 0; end = data.indexOf('\n', start)) {
-    lines.push({ json: parseJson(data.toString('utf8', start, end)), bytes: end + 1 - start, hasNewline: true })
+  for (let end = data.indexOf('\n'); end >= 0; end = data.indexOf('\n', end + 1)) {
+    const line = data.subarray(start, end)
+    if (isBlank(line)) continue
+    lines.push({ json: jsonOf(line), bytes: end + 1 - start, hasNewline: true })
     start = end + 1
   }
   return lines
+}
+
+const whiteSpace = Buffer.from(' \t\r\n')
+
+const isBlank = (data: Buffer): boolean => data.every((byte) => whiteSpace.includes(byte))
+
+/** Skips a byte order mark, which some editors add. */
+const utf8 = new TextDecoder('utf-8', { fatal: true })
+
+const jsonOf = (line: Buffer): unknown => {
+  try {
+    return JSON.parse(utf8.decode(line))
+  } catch {
+    return undefined
+  }
 }
