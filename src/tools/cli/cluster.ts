@@ -30,7 +30,7 @@ export const nodeOptions = ({ cluster, seed = [], key }: ClusterFlags) => {
   return {
     cluster,
     seeds: seed.flatMap(splitSeeds),
-    encryptionKeys: secret === undefined ? undefined : secret.trim().split(/\s+/),
+    encryptionKeys: secret?.split(/\s*[,;]\s*|\s+/),
   }
 }
 

@@ -33,3 +33,12 @@ test('a typed number that would lose a trailing zero is refused, with both ways 
   const values = ['v=1.1', 'v="1.10"', 'v=10', 'v=1.10.0', 'v=a=1.10'].map((text) => parseTypedAssignment(text).value)
   expect(values).toEqual([1.1, '1.10', 10, '1.10.0', 'a=1.10'])
 })
+
+test.each(['False', 'NULL', '.5', '{a:1}', '{"a":1', '[a,b]', "'on'"])('the typed value %s is refused', (text) => {
+  expect(() => parseTypedAssignment(`v=${text}`)).toThrow(`or write 'v=${JSON.stringify(text)}' for the text`)
+  expect(parseTypedAssignment(`v=${JSON.stringify(text)}`).value).toBe(text)
+})
+
+test.each(['[::1]:7820', "it's", 'falsehood', '007', 'a,b', '', './a'])('the typed value %j is text', (text) => {
+  expect(parseTypedAssignment(`v=${text}`).value).toBe(text)
+})

@@ -73,18 +73,18 @@ export const leave: AddCommand = (program) =>
  * with a user-facing message on failure.
  */
 const call = async ({ admin, token }: AdminFlags, method: string, path: string, body?: Json) => {
-  if (!/^https?:\/\//.test(admin) || !URL.canParse(admin)) {
+  if (!/^\s*https?:\/\//i.test(admin) || !URL.canParse(admin)) {
     throw new UsageError('--admin needs the URL of an inspector, such as http://10.0.0.1:7840')
   }
   // `fetch` rejects a URL with credentials, and the errors below would print them.
-  const { username, password } = new URL(admin)
+  const { username, password, origin, pathname } = new URL(admin)
   if (username !== '' || password !== '') {
     throw new UsageError('--admin must not contain credentials; pass --token <file>, or set INSPECTOR_TOKEN')
   }
   const secret = readSecret('--token', token, 'INSPECTOR_TOKEN')
   if (secret === undefined) throw new UsageError('the token is missing: pass --token <file>, or set INSPECTOR_TOKEN')
   if (!/^[!-~]+$/.test(secret)) throw new UsageError('the token must be one line of ASCII characters without spaces')
-  const response = await fetch(`${admin.replace(/\/$/, '')}/${path}`, {
+  const response = await fetch(`${origin}${pathname.replace(/\/$/, '')}/${path}`, {
     method,
     body: body === undefined ? null : JSON.stringify(body),
     headers: { authorization: `Bearer ${secret}` },

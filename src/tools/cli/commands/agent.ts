@@ -13,6 +13,7 @@ import {
   type Output,
   parseAssignment,
   parseTypedAssignment,
+  textOf,
   whenAborted,
 } from '../command.js'
 import { lineOf, valueText } from '../text.js'
@@ -64,11 +65,13 @@ export const agent: AddCommand = (program, { stdin, stdout, stderr, signal }) =>
  * the parent exits, so the agent doesn't outlive it.
  */
 const publishLines = (gossip: Gossip, input: NodeJS.ReadableStream, stderr: Output): void => {
-  const lines = createInterface({ input })
+  // Latin-1 keeps the bytes as they are, so that we can decode each line strictly.
+  const lines = createInterface({ input: input.setEncoding('latin1') })
   lines.on('close', () => void gossip.leave())
-  lines.on('line', (line) => {
-    if (line.trim() === '') return
+  lines.on('line', (bytes) => {
     try {
+      const line = textOf('a line of the input', Buffer.from(bytes, 'latin1'))
+      if (line.trim() === '') return
       const { key, value } = parseAssignment(line)
       gossip.set(key, value)
     } catch (cause) {

@@ -8,7 +8,7 @@ import { generationStartMs } from '../../../gossip/core/state/generation.js'
 import type { Gossip, MembershipEvent, Peer, UnknownValues, Update } from '../../../gossip/index.js'
 import { memberStates, stateOf } from '../../../features/common/words.js'
 import { clusterCommand, type ClusterFlags, observe, warnOfSilence } from '../cluster.js'
-import { type AddCommand, collect, parseAssignment } from '../command.js'
+import { type AddCommand, collect, parseTypedAssignment } from '../command.js'
 import { jsonText, keyText, lineOf, type TextTable, tableOf, valueText } from '../text.js'
 
 type MembersFlags = ClusterFlags & FilterFlags
@@ -111,7 +111,7 @@ type MemberFilter = (member: Peer, gossip: Pick<Gossip, 'value'>) => boolean
  */
 export const memberFilter = ({ name = '*', role, status, where = [] }: FilterFlags): MemberFilter => {
   const hasName = matching(name)
-  const wanted = where.map(parseAssignment)
+  const wanted = where.map(parseTypedAssignment)
   return (member, gossip) =>
     hasName(member.name) &&
     (role === undefined || member.roles.includes(role)) &&

@@ -5,7 +5,7 @@ import { checkFamilies, checkKeys } from '../../../lib/key-family.js'
 import { printable } from '../../../lib/printable.js'
 import { marblesOf } from '../../testing/index.js'
 import { clusterCommand, type ClusterFlags, observe, warnOfSilence } from '../cluster.js'
-import { type AddCommand, collect, integerIn } from '../command.js'
+import { type AddCommand, collect, integerIn, textOf } from '../command.js'
 
 interface FamilyFlag {
   readonly family?: readonly string[]
@@ -58,7 +58,7 @@ export const marbles: AddCommand = (program, { stdout }) =>
     .action(
       (file: string, keys: readonly string[], { family, columnMs }: FamilyFlag & { readonly columnMs?: number }) => {
         checkSelection(keys, family)
-        const rows = marblesOf(readFileSync(file, 'utf8'), {
+        const rows = marblesOf(textOf(file, readFileSync(file), { stream: true }), {
           columnMs,
           families: family,
           keys: keys.length > 0 ? keys : undefined,
