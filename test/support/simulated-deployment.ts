@@ -43,7 +43,8 @@ export class SimulatedDeployment<App, Config = never> {
   readonly #crashed = new WeakSet<Gossip>()
 
   constructor(createApp: (context: ProcessContext<Config>) => App, options: DeploymentOptions = {}) {
-    this.cluster = new SimulatedCluster(options)
+    const { createsAppFirst: _c, diagnosticKinds: _d, stepMs: _s, ...setup } = options
+    this.cluster = new SimulatedCluster(setup)
     this.#createApp = createApp
     this.#options = options
   }

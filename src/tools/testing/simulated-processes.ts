@@ -99,7 +99,7 @@ export class SimulatedProcesses<S extends object> {
     const transport = network.transport(time)
     const config = this.#configOf(name, nodeOptions)
     if (config.keys !== undefined) network.encodes = true
-    const watch = this.setup.watch?.bind(this.setup) ?? (() => undefined)
+    const watch = this.setup.watch ?? (() => undefined)
     const environment = { transport, scheduler: time, clock: time.clock, random: derivedRandom(random), watch }
     const gossip = new GossipInstance<ValuesFor<S>>(config, environment, { isSimulated: true })
     const known = { nodeOptions, address: { host: config.host, port: config.ports[0] ?? simulatedPort } }

@@ -1,7 +1,7 @@
 // Advances virtual time until something happens. `SimulatedCluster` documents these functions.
 import { firstValueFrom, isObservable, type Observable } from 'rxjs'
 import { ConfigError } from '../../lib/errors.js'
-import { holds, type VirtualScheduler } from './virtual-scheduler.js'
+import { aTime, holds, type VirtualScheduler } from './virtual-scheduler.js'
 
 export const runUntil = (
   scheduler: VirtualScheduler,
@@ -56,7 +56,7 @@ export const settle = async <T>(
 
 /** Refuses a limit or step with which `runUntil` would never return. */
 const checkSteps = (withinMs: number, stepMs: number): void => {
-  if (typeof withinMs === 'number' && !Number.isNaN(withinMs) && stepMs > 0) return
+  if (aTime.is(withinMs) && stepMs > 0) return
   throw new ConfigError(
     'runUntil needs a time limit in milliseconds, and any step must be above 0, as in runUntil(condition, 10_000)',
   )
