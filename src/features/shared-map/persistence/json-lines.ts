@@ -37,9 +37,8 @@ const completeLinesOf = (data: Buffer): Line[] => {
   const lines: Line[] = []
   let start = 0
   for (let end = data.indexOf('\n'); end >= 0; end = data.indexOf('\n', end + 1)) {
-    const line = data.subarray(start, end)
-    if (isBlank(line)) continue
-    lines.push({ json: jsonOf(line), bytes: end + 1 - start, hasNewline: true })
+    if (isBlank(data.subarray(data.subarray(0, end).lastIndexOf('\n') + 1, end))) continue
+    lines.push({ json: jsonOf(data.subarray(start, end)), bytes: end + 1 - start, hasNewline: true })
     start = end + 1
   }
   return lines
