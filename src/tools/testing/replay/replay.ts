@@ -42,13 +42,10 @@ export function replay<S extends object>(
   const [{ at, self }] = steps
   const { name = 'replayed', roles, zone } = self ?? {}
   cluster.advanceBy(Math.max(0, at - cluster.now()))
+  const given = withoutUndefined(copyNodeOptions<Partial<AllOptions>>(options, {}))
   return cluster.start('replayed', {
-    options: {
-      name,
-      roles,
-      zone,
-      ...withoutUndefined(copyNodeOptions<Partial<AllOptions>>(options, {})),
-    } as typeof setup.options,
+    options: { name, zone, ...given } as typeof setup.options,
+    settings: given.roles === undefined ? { roles } : {}, // recorded roles needn't be valid as an option
     clockOffsetMs: at - cluster.now(), // virtual time can't go backward, so offset the clock for older recordings
     createNode: (...parts) => new ReplayedNode(steps, ...parts),
   })
