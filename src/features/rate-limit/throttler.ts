@@ -1,4 +1,5 @@
-import type { Gossip } from '../../gossip/index.js'
+import { ConfigError, type Gossip } from '../../gossip/index.js'
+import { supported } from '../../lib/oldest-versions.js'
 import {
   type Algorithm,
   clear,
@@ -101,6 +102,14 @@ const present = ({ counter, addedHits, nowMs }: Reading, command: Command) => {
   }
 }
 
+/** Older throttlers pass neither their name nor the limit, so we would never count past one hit. */
+const keyOf = (key: string, throttlerName: string | undefined): string => {
+  if (throttlerName !== undefined) return `${throttlerName}:${key}`
+  throw new ConfigError(
+    `createThrottlerStorage needs ${supported('@nestjs/throttler')}, but the installed version is older. Run: npm install @nestjs/throttler@latest`,
+  )
+}
+
 const storeKind = { factory: 'createThrottlerStorage', prefix: 'throttler', algorithm: slidingWindow, present }
 
 /**
@@ -122,7 +131,7 @@ export const createThrottlerStorage = (
   return {
     ...closable,
     increment: async (key, ttlMs, limit, blockMs, throttlerName) =>
-      limiter.count(`${throttlerName}:${key}`, {
+      limiter.count(keyOf(key, throttlerName), {
         kind: 'increment',
         windowMs: windowMsOf('ttl', ttlMs),
         limit: finite(limit),
