@@ -1,7 +1,5 @@
-import { resolve } from 'node:path'
-import { build, type Plugin } from 'esbuild'
-import { execa } from 'execa'
-import { type Mutant, mutatedSources } from '../mutants/mutants.js'
+import { runMutant } from '../mutants/run.js'
+import type { Mutant } from '../mutants/mutants.js'
 import type { HistoryKind } from './search.js'
 
 const mutants: readonly (Mutant & { readonly kind: HistoryKind; readonly rule: string })[] = [
@@ -66,29 +64,9 @@ const mutants: readonly (Mutant & { readonly kind: HistoryKind; readonly rule: s
 test.each(mutants)(
   'random $kind catch the mutant $name',
   async (mutant) => {
-    const sources = mutatedSources(mutant)
-    const mutate: Plugin = {
-      name: 'mutate',
-      setup: (bundler) =>
-        bundler.onLoad({ filter: /\.ts$/ }, ({ path }) => {
-          const contents = sources.get(path)
-          return contents === undefined ? undefined : { contents, loader: 'ts' }
-        }),
-    }
-    const outfile = resolve(`node_modules/.cache/mutants/${mutant.name}.mjs`)
     const contents = `import { isViolated } from './search.js'
       process.stdout.write(String(isViolated('${mutant.kind}', 100, ${JSON.stringify(mutant.rule)})))`
-    const stdin = { contents, resolveDir: __dirname }
-    await build({
-      stdin,
-      bundle: true,
-      platform: 'node',
-      format: 'esm',
-      packages: 'external',
-      plugins: [mutate],
-      outfile,
-    })
-    expect((await execa(process.execPath, [outfile])).stdout).toBe('true')
+    expect(await runMutant(mutant, { stdin: { contents, resolveDir: __dirname } })).toBe('true')
   },
   120_000,
 )
