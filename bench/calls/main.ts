@@ -77,7 +77,7 @@ const startPair = async (checkout: string) => {
   }
   const a = await start([])
   const b = await start([a.name])
-  await firstValueFrom(a.messages.peers$.pipe(filter((peers) => peers.has(b.name))))
+  await firstValueFrom(a.messages.peers$.pipe(filter((peers) => peers.has(b.name))), { defaultValue: undefined })
   return { a, b }
 }
 
@@ -109,7 +109,7 @@ export const measureOrdinary = async ({ checkout, scale }: Plan): Promise<{ setU
     await new Promise(setImmediate)
   })
   const sendUs = await usPerCall(() => {
-    const arrival = firstValueFrom(b.messages.of$('status').pipe(skip(batchSize - 1)))
+    const arrival = firstValueFrom(b.messages.of$('status').pipe(skip(batchSize - 1)), { defaultValue: undefined })
     for (let i = 0; i < batchSize; i++) a.messages.send(b.name, 'status', statusOf(i))
     return arrival
   })
@@ -124,7 +124,8 @@ export const measureConcurrent = async ({ checkout, scale }: Plan): Promise<{ pa
     for (let i = 0; i < valuesPerStream; i++) yield await Promise.resolve(row)
   })
   const ratioOf = async (count: number, call: () => Promise<unknown>): Promise<number> => {
-    const delivered = (): Promise<unknown> => firstValueFrom(a.messages.request(b.name, 'barrier'))
+    const delivered = (): Promise<unknown> =>
+      firstValueFrom(a.messages.request(b.name, 'barrier'), { defaultValue: undefined })
     const inSequence = async (calls: number): Promise<void> => {
       for (let i = 0; i < calls; i++) await call()
       await delivered()
@@ -135,6 +136,8 @@ export const measureConcurrent = async ({ checkout, scale }: Plan): Promise<{ pa
   }
   return {
     paced: await ratioOf(pacedCalls * scale, () => a.messages.sendPaced(b.name, 'row', row)),
-    streams: await ratioOf(streams * scale, () => lastValueFrom(a.messages.stream(b.name, 'rows'))),
+    streams: await ratioOf(streams * scale, () =>
+      lastValueFrom(a.messages.stream(b.name, 'rows'), { defaultValue: undefined }),
+    ),
   }
 }

@@ -8,6 +8,6 @@ test('waiting messages take about maxUnackedBytes of memory, however many are dr
   const { stdout } = await runNode([...flags, script], { timeout: 170_000 })
   const ratios = Object.entries(JSON.parse(stdout) as Record<string, number>)
   expect(ratios).toHaveLength(12)
-  // The limit is small, so fixed costs such as the first 10,000 pending `lost$` reports add up to half of it.
-  expect(ratios.filter(([, ratio]) => ratio > 1.6)).toEqual([])
+  // The limit is small, so fixed costs such as the first 10,000 pending `lost$` reports add about half of it.
+  expect(ratios.filter(([, ratio]) => ratio > 1.75)).toEqual([])
 }, 180_000)

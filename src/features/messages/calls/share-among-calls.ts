@@ -4,7 +4,7 @@ import { Observable, type Subscriber, type Subscription } from 'rxjs'
  * Like `share`, but unsubscribing takes constant time. A `Subject` keeps its subscribers in an array, so removing
  * thousands of waiting calls would take quadratic time. The source's completion isn't passed on.
  */
-export const shareAmongCalls = (source$: Observable<unknown>): Observable<void> => {
+export const sharedAmongCalls$ = (source$: Observable<unknown>): Observable<void> => {
   const subscribers = new Set<Subscriber<void>>()
   let connection: Subscription | undefined
   const emit = (): void => {

@@ -2,7 +2,7 @@ import { type Observable, Subscription } from 'rxjs'
 import type { MessagesContext } from '../context.js'
 import { EnvelopeStore } from '../delivery/envelope-store.js'
 import type { CallStart } from '../delivery/envelope.js'
-import { shareAmongCalls } from './share-among-calls.js'
+import { sharedAmongCalls$ } from './share-among-calls.js'
 
 /** The memory that a waiting call takes on top of its encoded size. */
 const overheadBytes = 1500
@@ -19,7 +19,7 @@ export class WaitingCalls {
     changes$: Observable<unknown>,
   ) {
     this.#store = new EnvelopeStore(context.maxUnackedBytes, overheadBytes)
-    this.#changes$ = shareAmongCalls(changes$)
+    this.#changes$ = sharedAmongCalls$(changes$)
   }
 
   /** Passes the call's value to `start` later. Returns `undefined` if there's no room for the call. */
