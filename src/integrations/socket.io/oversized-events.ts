@@ -1,5 +1,5 @@
-import { ValueError } from '../../gossip/index.js'
-import { asJson, type IoSocket } from './socket-io.js'
+import { isPayloadRefusal } from '../../features/messages/for-features.js'
+import { afterToJson, type IoSocket, isBinary } from './socket-io.js'
 
 /**
  * How many times larger than a client's message an event can be, and still consist of clients' data. It allows for a
@@ -32,9 +32,8 @@ export class OversizedEvents {
 
   /** Rethrows the error from sending `message` if the message was too large, unless clients may be to blame. */
   rethrow(cause: unknown, message: unknown): void {
-    const isTooLarge = cause instanceof ValueError && cause.message.includes('"maxPayloadBytes"')
     const explainedSize = Math.max(maxGrowth * this.#largestInput, maxTotalGrowth * this.#totalInput)
-    if (isTooLarge && sizeOf(asJson(message)) > explainedSize) throw cause
+    if (isPayloadRefusal(cause) && isLargerThan(message, explainedSize)) throw cause
   }
 
   #noteInput(size: number): void {
@@ -44,9 +43,33 @@ export class OversizedEvents {
 }
 
 /**
- * Returns a value's approximate size in bytes. It doesn't recurse, because a client may nest values very deeply. Each
- * buffer counts once, because a client's message can refer to one attachment any number of times.
+ * Whether a value's approximate size as JSON exceeds `maxSize`. It makes no copy, and stops once it knows. Each buffer
+ * counts once, because a client's message can refer to one attachment any number of times.
  */
+const isLargerThan = (value: unknown, maxSize: number): boolean => {
+  let size = 0
+  const buffers = new Set<object>()
+  const exceeds = (original: unknown): boolean => {
+    const part = afterToJson(original)
+    if (isBinary(part)) {
+      size += buffers.has(part) ? 1 : part.byteLength
+      buffers.add(part)
+    } else if (typeof part !== 'object' || part === null) size += Buffer.byteLength(String(part)) + 1
+    else {
+      size += 2
+      if (Array.isArray(part) ? part.some(exceeds) : Object.entries(part).some((entry) => entry.some(exceeds)))
+        return true
+    }
+    return size > maxSize
+  }
+  try {
+    return exceeds(value)
+  } catch {
+    return false // a client may have nested it deeply enough to overflow the stack
+  }
+}
+
+/** Returns a value's approximate size in bytes. It doesn't recurse, because a client may nest values very deeply. */
 const sizeOf = (value: unknown): number => {
   let size = 0
   const parts = [value]
