@@ -71,7 +71,7 @@ describe('if the snapshot was taken after creating the features but before start
       return () => gossip.namespace('rate-limit').get('rate-limit.api')
     },
     'Socket.IO event ids': (gossip) => {
-      const { positions } = new Servers(gossip, createMessages(gossip), 'socket.io:main')
+      const { positions } = new Servers(gossip, createMessages(gossip), 'socket.io:main', Infinity)
       return () => positions.nextId(false)
     },
   }
