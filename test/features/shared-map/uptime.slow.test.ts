@@ -208,8 +208,8 @@ describe('the store row of a frequently written key', () => {
     skipMinutes(55)
     writeEachSecond([ahead!], 20)
     const savers = new Set<string>()
-    database.fateOf = ({ method, host }) => {
-      if (method === 'save') savers.add(host)
+    database.fateOf = ({ method, host, ids }) => {
+      if (method === 'save' && !ids.includes('marks')) savers.add(host)
       return undefined
     }
     for (let i = 0; i < 10; i++) {
