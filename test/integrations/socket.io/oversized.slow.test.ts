@@ -19,7 +19,7 @@ test('the default limit fits the largest event that a client can send', async ()
   const files = Array.from({ length: 10 }, () => Buffer.alloc(1_000_000))
   a.emit('x', [text.slice(0, 1_000_000), ...files])
   await site.until(() => clients.every(({ heard }) => heard.length > 0))
-  expect(clients.map(({ heard }) => (heard[0] as unknown as Buffer[]).map(({ length }) => length))).toEqual(
+  expect(clients.map(({ heard }) => (heard[0] as Buffer[]).map(({ length }) => length))).toEqual(
     Array(2).fill(Array(11).fill(1_000_000)),
   )
   expect(reported()).toEqual([])
