@@ -1,6 +1,5 @@
-// Records the README's animated GIF from the built site. It shows one playground scene at double speed.
+// Records the README's animation from the built site. It shows one playground scene at double speed.
 import gifenc from 'gifenc'
-import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { PNG } from 'pngjs'
 import { serve } from 'vitepress'
@@ -9,9 +8,10 @@ import { until } from '../docs/site/playground/run/run.ts'
 import { opening, scenes } from '../docs/site/playground/run/scenes.ts'
 import { reservePorts } from '../test/support/ports.ts'
 import { startBrowser } from '../test/support/browser.ts'
+import { animationAsWebp } from './pictures.mjs'
 
 const { GIFEncoder, applyPalette, quantize } = gifenc
-const file = 'docs/images/playground.gif'
+const file = 'docs/images/playground.webp'
 const stepMs = 200
 const colorCount = 31
 const unchanged = colorCount
@@ -59,6 +59,6 @@ frames.forEach((frame, index) => {
   })
 })
 gif.finish()
-const optimized = execFileSync('gifsicle', ['-O3'], { input: gif.bytes() })
+const optimized = animationAsWebp(gif.bytes())
 writeFileSync(file, optimized)
 console.log(`\n${file}: ${Math.round(optimized.length / 1000)} kB`)

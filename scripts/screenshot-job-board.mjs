@@ -1,8 +1,8 @@
-// Takes the README's screenshot of the job board: `npm run pictures`. Needs pngquant, and looks best with the Inter font.
-import { execFileSync } from 'node:child_process'
+// Takes the README's screenshot of the job board: `npm run pictures`. It looks best with the Inter font.
 import { writeFileSync } from 'node:fs'
 import { startBrowser } from '../test/support/browser.ts'
 import { boardOn, startJobBoard } from '../test/system/fleet/job-board.ts'
+import { screenshotAsWebp } from './pictures.mjs'
 
 const { demo, url } = startJobBoard()
 const browser = await startBrowser()
@@ -19,5 +19,5 @@ await rows(`is running ${job}`).nth(1).waitFor()
 await page.mouse.move(0, 0)
 
 const input = await page.screenshot({ fullPage: true })
-writeFileSync('docs/images/job-board.png', execFileSync('pngquant', ['--nofs', '--speed=1', '64', '-'], { input }))
+writeFileSync('docs/images/job-board.webp', screenshotAsWebp(input, 64))
 await Promise.all([browser.close(), demo.end('SIGINT')])

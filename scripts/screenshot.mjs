@@ -1,13 +1,12 @@
 // Takes the dashboard screenshot for the operations guide, using a real inspector on a simulated cluster after an
-// incident. Needs Chromium and pngquant on the PATH, and looks best with the Inter font (Debian: apt install chromium
-// pngquant fonts-inter).
-import { execFileSync } from 'node:child_process'
+// incident. Needs Chromium, and looks best with the Inter font (Debian: apt install chromium fonts-inter).
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterIncident } from '../test/integrations/inspector/incident.ts'
 import { startBrowser } from '../test/support/browser.ts'
+import { screenshotAsWebp } from './pictures.mjs'
 
-const file = join(import.meta.dirname, '../docs/images/dashboard.png')
+const file = join(import.meta.dirname, '../docs/images/dashboard.webp')
 
 const { inspector } = await afterIncident(12, 60_000)
 const browser = await startBrowser()
@@ -19,8 +18,7 @@ try {
   const { y: chartsY } = await page.locator('history-charts').boundingBox()
   const height = chartsY - 4
   const input = await page.screenshot({ fullPage: true, clip: { x: 0, y: 0, width: 1440, height } })
-  // Reduce the number of colors to keep the image small, because it ships in the package.
-  writeFileSync(file, execFileSync('pngquant', ['--nofs', '--speed', '1', '32', '-'], { input }))
+  writeFileSync(file, screenshotAsWebp(input, 32))
 } finally {
   await Promise.all([browser.close(), inspector.close()])
 }
