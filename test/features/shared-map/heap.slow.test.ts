@@ -25,7 +25,19 @@ describe('maxMapBytes', () => {
     readonly bytes: number
   }
 
-  it.each(['numbers', 'objects', 'ttls', 'pairs', 'records', 'emoji', 'deletions'])(
+  it.each([
+    'numbers',
+    'objects',
+    'ttls',
+    'pairs',
+    'integers',
+    'sessions',
+    'countsById',
+    'smallRecords',
+    'records',
+    'emoji',
+    'deletions',
+  ])(
     'is close to the heap that a map full of %s takes',
     async (kind) => {
       const maxMapBytes = 16_000_000

@@ -8,24 +8,32 @@ const entryBytes = 128
 const expiryBytes = 24
 /** A TTL's deadline, its alarm and their indexes. */
 const ttlBytes = 232
+/** A small integer takes no space beyond its slot, unlike other numbers. */
 const numberBytes = 16
 const stringBytes = 24
 const objectBytes = 56
-const propertyBytes = 24
-/** An object with more properties than this is a hash table, in which each takes `hashedPropertyBytes`. */
-const maxFixedProperties = 16
-const hashedPropertyBytes = 72
+/** A field's name is stored once, and shared by all the objects that have it. */
+const fieldBytes = 24
+/** An object with more properties than this is a hash table. */
+const maxFields = 16
+/** A property of a hash table, or one that gives its object a unique hidden class. The key is extra. */
+const keyedPropertyBytes = 80
+/** The separate table in which an object keeps its integer keys. */
+const integerKeysBytes = 200
 const emptyArrayBytes = 32
-/** An array that has been built one item at a time starts with 17 slots. */
-const arrayBytes = 184
-const itemBytes = 12
+/** An array takes 48 bytes plus 8 per item. The rest allows for the copy that a schema makes. */
+const arrayBytes = 96
+const itemBytes = 14
 
 /** One character beyond Latin-1 makes V8 use two bytes for every character in the string. */
 const wideCharacter = /[\u0100-\uffff]/
+/** Any other key is probably an ID, which few objects share. */
+const fieldName = /^[a-z_$]+\d?$/i
+const integer = /^\d+$/
 
 const heapBytesOf = (value: Json | undefined): number => {
   if (typeof value === 'string') return stringBytes + value.length * (wideCharacter.test(value) ? 2 : 1)
-  if (typeof value === 'number') return numberBytes
+  if (typeof value === 'number') return value === (value | 0) ? 0 : numberBytes
   if (typeof value !== 'object' || value === null) return 0
   if (Array.isArray(value)) {
     const items = value as readonly Json[]
@@ -34,8 +42,11 @@ const heapBytesOf = (value: Json | undefined): number => {
   }
   const object = value as Readonly<Record<string, Json>>
   const keys = Object.keys(object)
-  const ownBytes = objectBytes + keys.length * (keys.length > maxFixedProperties ? hashedPropertyBytes : propertyBytes)
-  return keys.reduce((bytes, key) => bytes + heapBytesOf(key) + heapBytesOf(object[key]), ownBytes)
+  const propertyBytesOf = (key: string): number =>
+    keys.length <= maxFields && fieldName.test(key) ? fieldBytes : keyedPropertyBytes + heapBytesOf(key)
+  // `Object.keys` lists integer keys first.
+  const ownBytes = objectBytes + (integer.test(keys[0] ?? '') ? integerKeysBytes : 0)
+  return keys.reduce((bytes, key) => bytes + propertyBytesOf(key) + heapBytesOf(object[key]), ownBytes)
 }
 
 /**
