@@ -1,7 +1,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { map, type Observable } from 'rxjs'
+import { map, type Observable, throwError } from 'rxjs'
 import { createMessages } from '../../../src/features/messages/index.js'
 import { createSharedMap, type SharedMap, type SharedMapOptions } from '../../../src/features/shared-map/index.js'
 import { MapReplica } from '../../../src/features/shared-map/replica.js'
@@ -135,6 +135,18 @@ describe('after a full restart from a store,', () => {
     cluster.advanceBy(65_000)
     expect(database.rowOf(type, String(bucketOf('revoked')))!.meta).not.toContain('revoked')
     expect(restartAndHeal()).toEqual(Array(2).fill({ stays: true, unseen: true }))
+  })
+
+  it('a deleted value stays deleted if the store rejects large batches', () => {
+    const a = isolate()
+    for (let i = 0; i < 40; i++) a.set(`other-${i}`, true)
+    revokeAndPurge(a)
+    a.set(neighbours[0]!, true, { ttlMs: 1000 })
+    cluster.advanceBy(65_000)
+    const { store } = storeOf('next')
+    const load: Store['load'] = (type, ids, versions) =>
+      ids.length > 25 ? throwError(() => new Error('too many keys')) : store.load(type, ids, versions)
+    for (const content of restartAndHeal({ store: { ...store, load } })) expect(content).not.toHaveProperty('revoked')
   })
 
   it("a value that the store never committed isn't taken for deleted", () => {

@@ -1,5 +1,5 @@
 import * as t from 'io-ts'
-import { defer, EMPTY, exhaustMap, filter, interval, map, type Observable, switchMap, take, tap } from 'rxjs'
+import { count, defer, EMPTY, exhaustMap, filter, interval, map, type Observable, switchMap, take, tap } from 'rxjs'
 import { parseJson } from '../../../lib/pure/json.js'
 import { listOf } from '../../common/guards.js'
 import { type StoreClient, type StoreRow, valueOf } from '../../storage/for-features.js'
@@ -39,15 +39,19 @@ export class MarksRow {
     this.#type = rowTypeOf(context.name)
   }
 
-  /** Adopts the stored marks, unless a row is missing or unreadable, since its values would then count as deleted. */
-  restore$(): Observable<unknown> {
+  /**
+   * Adopts the stored marks, unless a row is missing or unreadable, since its values would then count as deleted.
+   *
+   * @param reload$ Loads every row again, and then completes.
+   */
+  restore$(reload$: Observable<unknown>): Observable<unknown> {
     const { rows, context } = this
     return this.#load$().pipe(
       map((row) => row && parseJson(row.meta)),
       filter(metaCodec.is),
       switchMap((meta) =>
-        rows.list$().pipe(
-          switchMap((stored) => (stored.length === 0 ? EMPTY : rows.load$(stored))),
+        reload$.pipe(
+          count(),
           filter(() => meta.buckets.every((bucket) => rows.has(bucket)) && rows.unreadable.size === 0),
           tap(() => context.table.marks.adopt(meta)),
         ),

@@ -65,6 +65,8 @@ interface Worker {
    * don't both save it.
    */
   readonly owns: (bucket: number) => boolean
+  /** Whether the worker only loads rows. It can then share its buckets with the other workers. */
+  readonly isReadOnly?: boolean
   readonly batchLimit: BatchLimit
   /** Why the worker's last store call failed. */
   failure?: string | undefined
@@ -142,7 +144,7 @@ export class StoreSync implements DurableStorage {
   keepMarks(isSaver: () => boolean, { restores }: { readonly restores: boolean }): void {
     const { namespace, closed$ } = this.context
     const retried$ = (work$: Observable<unknown>) => work$.pipe(retry(withBackoff(outageBackoff, namespace)))
-    const restored$ = restores ? retried$(this.#marksRow.restore$()) : EMPTY
+    const restored$ = restores ? retried$(this.#marksRow.restore$(this.#reload$())) : EMPTY
     const loaded$ = this.#hasAllRows.pipe(filter(Boolean), take(1))
     concat(loaded$, restored$, retried$(this.#marksRow.keepSaving$(isSaver)))
       .pipe(takeUntil(closed$))
@@ -198,6 +200,13 @@ export class StoreSync implements DurableStorage {
     )
   }
 
+  /** Loads every row again, in batches that the store accepts. */
+  #reload$(): Observable<unknown> {
+    const reader: Worker = { ...workerFor(() => true), isReadOnly: true }
+    const stored$ = defer(() => this.#rows.list$())
+    return this.#work$(reader, stored$)
+  }
+
   #work$(worker: Worker, buckets$: Observable<Iterable<number>>): Observable<unknown> {
     return buckets$.pipe(
       tap((buckets) => enqueue(worker, buckets)),
@@ -241,7 +250,7 @@ export class StoreSync implements DurableStorage {
     return this.#rows.load$(batch).pipe(
       map(() => batch.filter((bucket) => !this.#rows.unreadable.has(bucket))),
       tap((loaded) => this.#recordLoad(loaded)),
-      switchMap((loaded) => this.#save$(loaded.filter(worker.owns))),
+      switchMap((loaded) => this.#save$(worker.isReadOnly === true ? [] : loaded.filter(worker.owns))),
       tap({ next: () => worker.batchLimit.recordSuccess(batch.length), error: putBack }),
     )
   }
