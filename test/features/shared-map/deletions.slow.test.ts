@@ -149,6 +149,25 @@ describe('after a full restart from a store,', () => {
     for (const content of restartAndHeal({ store: { ...store, load } })) expect(content).not.toHaveProperty('revoked')
   })
 
+  it('a deleted value stays deleted if the map is copied from a peer without marks, such as an older release', () => {
+    const a = isolate()
+    revokeAndPurge(a)
+    a.set(neighbours[0]!, true, { ttlMs: 1000 })
+    cluster.advanceBy(65_000)
+    cluster.crash('a')
+    database.fateOf = ({ host, ids }) =>
+      host === 'b' || (host === 'old' && ids.includes('marks')) ? 'refused' : undefined
+    const node = { clockOffsetMs: twoHoursMs, options: { bootstrap: { aloneAfterMs: 1000 } } }
+    deployment.join('old', storeOf('old'), { ...node, seeds: ['b'] })
+    const next = deployment.join('next', storeOf('next'), { ...node, seeds: ['old', 'b'] })
+    cluster.advanceBy(3000)
+    cluster.crash('old')
+    cluster.network.heal()
+    database.fateOf = () => undefined
+    cluster.advanceBy(60_000)
+    expect([next, deployment.on('b')].map(contentOf)).toEqual(Array(2).fill({ stays: true }))
+  })
+
   it("a value that the store never committed isn't taken for deleted", () => {
     const a = isolate()
     cluster.network.heal()

@@ -136,15 +136,15 @@ export class StoreSync implements DurableStorage {
   }
 
   /**
-   * Starts saving our marks. Call this once, after the first catch-up.
+   * Loads the stored marks, and then starts saving ours. Call this once, after the first catch-up. Even a full copy
+   * from a peer can come without marks, and our first save would then erase the stored ones.
    *
    * @param isSaver See `MarksRow.keepSaving$`.
-   * @param restores Whether to load the stored marks first, because no peer has given us a full copy with its own.
    */
-  keepMarks(isSaver: () => boolean, { restores }: { readonly restores: boolean }): void {
+  keepMarks(isSaver: () => boolean): void {
     const { namespace, closed$ } = this.context
     const retried$ = (work$: Observable<unknown>) => work$.pipe(retry(withBackoff(outageBackoff, namespace)))
-    const restored$ = restores ? retried$(this.#marksRow.restore$(this.#reload$())) : EMPTY
+    const restored$ = retried$(this.#marksRow.restore$(this.#reload$()))
     const loaded$ = this.#hasAllRows.pipe(filter(Boolean), take(1))
     concat(loaded$, restored$, retried$(this.#marksRow.keepSaving$(isSaver)))
       .pipe(takeUntil(closed$))
