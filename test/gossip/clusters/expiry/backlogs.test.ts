@@ -75,6 +75,35 @@ describe('a lease behind a backlog of writes', () => {
   })
 })
 
+describe('500 leases behind a backlog of 15 s', () => {
+  const overdueBehindBurst = (uplinkBytesPerSecond: number, isRenewed: boolean) => {
+    const cluster = new SimulatedCluster({ link: { latencyMs: 2, bytesPerSecond: 100_000 } })
+    const [reader, worker] = cluster.startMany(['reader', 'worker'])
+    cluster.network.setLink('reader', 'worker', { bytesPerSecond: uplinkBytesPerSecond })
+    const expired: string[] = []
+    reader.updates$.subscribe(({ key, kind }) => kind === 'expired' && expired.push(key))
+    const leases = hosts(500, 'session:'.padEnd(32, '0'))
+    for (const key of leases) worker.set(key, 1, { ttlMs: 4000 })
+    cluster.advanceBy(2000)
+    for (const key of hosts(300, 'k')) worker.set(key, 'x'.repeat(5000))
+    if (isRenewed) for (const key of leases) worker.set(key, 1, { ttlMs: 100_000 })
+    worker.set('last', true)
+    return { cluster, expired, hasCleared: () => reader.value(worker.name, 'last') === true }
+  }
+
+  it("neither expire nor hold up the backlog if they're renewed and the reader's uplink is slow", () => {
+    const { cluster, expired, hasCleared } = overdueBehindBurst(10_000, true)
+    expect(cluster.runUntil(hasCleared, 60_000, 100)).toBeLessThan(20_000)
+    expect(expired).toEqual([])
+  })
+
+  it("expire within 5 s of their deadline if they're abandoned", () => {
+    const { cluster, expired, hasCleared } = overdueBehindBurst(100_000, false)
+    cluster.advanceBy(7000)
+    expect([expired.length, hasCleared()]).toEqual([500, false])
+  })
+})
+
 describe("a lease behind a relay's backlog", () => {
   const relayed = () => {
     const cluster = new SimulatedCluster()
