@@ -6,7 +6,14 @@ import type { Delta, RumorMessage, Sender } from '../state/messages/message.js'
 import type { Replica } from '../state/peers/replica.js'
 import { type Outgoing, rumorWith, sendTo } from '../state/routing.js'
 import { lastPushesFor, resentPushes } from './last-pushes.js'
-import { fitsInGoodbye, goodbyeBytes, isNearlyComplete, lastTargets, reportUnconfirmed } from './last-writes.js'
+import {
+  fitsInGoodbye,
+  goodbyeBytes,
+  isNearlyComplete,
+  lastTargets,
+  reportUnconfirmed,
+  withKeeper,
+} from './last-writes.js'
 import type { LeavePhases } from './leave-phases.js'
 
 /**
@@ -29,7 +36,7 @@ export const sayGoodbye = (state: PushState, leaving: LeavePhases, alsoTo: reado
   }
   // A target that failed while we waited for it may only be paused. If so, it reads our last messages when it resumes.
   const failed = leaving.flushTargets.filter((peer) => peer.status === 'failed' && peers.get(peer.name) === peer)
-  const recipients = [...peers.live.pick(random, settings.goodbyeFanout), ...failed]
+  const recipients = [...withKeeper(state, peers.live.pick(random, settings.goodbyeFanout)), ...failed]
   const needsOnlyGoodbye = (peer: Replica): boolean => isNearlyComplete(state, peer.sent.ackedVersion)
   // A target that isn't a recipient gets our writes anyway, unless it can pull a small map from those that are.
   const targets = fitsInGoodbye(state) ? [] : [...lastTargets(state), ...failed]

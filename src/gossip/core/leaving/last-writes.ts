@@ -71,6 +71,17 @@ export const sentVersionOf = (state: PushState, peer: Replica): number =>
   Math.max(peer.sent.ackedVersion, pushedTo(state, peer).sentVersion)
 
 /**
+ * Adds a target to the goodbye's recipients if we can't rely on any of them to keep our writes. That happens when most
+ * of a large cluster leaves at once, so that a random pick finds only draining peers.
+ */
+export const withKeeper = (state: State<'own' | 'peers'>, recipients: readonly Replica[]): readonly Replica[] => {
+  const keepers = new Set(keepersOf(state))
+  const isReliable = (peer: Replica): boolean => keepers.has(peer) && !isInDoubt(peer)
+  const keeper = recipients.some(isReliable) ? undefined : lastTargets(state).find(isReliable)
+  return keeper === undefined ? recipients : [...recipients, keeper]
+}
+
+/**
  * Reports the writes that no keeper has acknowledged. If the goodbye to `recipients` is likely to deliver them, the
  * report only applies in case the transport can't get that goodbye through. Says nothing if every peer has exited,
  * since nobody will miss the writes.

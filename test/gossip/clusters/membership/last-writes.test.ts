@@ -83,6 +83,22 @@ describe('a leaving node', () => {
     expect(writer.reported('unconfirmed-writes')).toHaveLength(times)
   })
 
+  test('reports nothing if nearly all of a large cluster leaves with it [slow]', () => {
+    const cluster = new RecordedCluster()
+    const [first, , ...leavers] = hosts(40).map((host) => cluster.add(host))
+    cluster.advanceBy(5000)
+    for (const { gossip } of leavers) void gossip.drain()
+    cluster.advanceBy(1500)
+    for (const { gossip, host } of leavers) {
+      gossip.set('last', true)
+      cluster.leave(host)
+      cluster.advanceBy(3)
+    }
+    cluster.advanceBy(3000)
+    expect(leavers.flatMap((leaver) => leaver.reported('unconfirmed-writes'))).toEqual([])
+    expect(leavers.filter(({ host }) => first!.valuesOf(host)?.last !== true).map(({ host }) => host)).toEqual([])
+  })
+
   test('reports nothing if its only peer has exited', () => {
     const { cluster, writer, leave, unconfirmed } = twoNodes()
     cluster.crash('reader')
