@@ -1,7 +1,7 @@
 // Measures how much of our map peers still lack as we leave.
 import { pushedTo, type PushState } from '../replication/pushes.js'
 import { reachesAllPeers, rumorBytes } from '../replication/rumors.js'
-import { isDraining, isMemberKey } from '../state/maps/peer-state.js'
+import { isDraining, isMemberKey, namespaceOf } from '../state/maps/peer-state.js'
 import type { State } from '../state/node-state.js'
 import type { Replica } from '../state/peers/replica.js'
 
@@ -90,7 +90,9 @@ export const reportUnconfirmed = (state: State<'own' | 'peers' | 'joining'>, rec
   const { own, peers, joining, journal } = state
   const keepers = keepersOf(state)
   if (keepers.length === 0 && joining.hasJoined) return
-  const count = Array.from(own.entries.since(confirmedVersion(keepers), (key) => !isMemberKey(key))).length
+  // Features register themselves under reserved keys, which nobody misses from a node that never found its cluster.
+  const isMissed = (key: string): boolean => (keepers.length === 0 ? namespaceOf(key) === undefined : !isMemberKey(key))
+  const count = Array.from(own.entries.since(confirmedVersion(keepers), isMissed)).length
   if (count === 0) return
   const message =
     `this node is leaving, but no remaining peer has confirmed ${count} of its writes, so they may be lost; ` +

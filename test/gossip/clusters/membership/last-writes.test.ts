@@ -1,4 +1,5 @@
 import { interval, NEVER } from 'rxjs'
+import { createMessages } from '../../../../src/features/messages/index.js'
 import type { Gossip, GossipOptions } from '../../../../src/gossip/index.js'
 import type { Lifecycle } from '../../../../src/gossip/node/lifecycle.js'
 import { deltasIn, RecordedCluster } from '../recorded-cluster.js'
@@ -97,6 +98,17 @@ describe('a leaving node', () => {
     cluster.advanceBy(3000)
     expect(leavers.flatMap((leaver) => leaver.reported('unconfirmed-writes'))).toEqual([])
     expect(leavers.filter(({ host }) => first!.valuesOf(host)?.last !== true).map(({ host }) => host)).toEqual([])
+  })
+
+  test("that never joined doesn't report its encryption keys' IDs or its features' registrations", async () => {
+    const cluster = new RecordedCluster()
+    const encryptionKeys = [Buffer.alloc(32, 7).toString('base64')]
+    const node = cluster.add('node', { seeds: ['nobody'], options: { encryptionKeys } })
+    createMessages(node.gossip)
+    await cluster.advanceByAsync(500)
+    void node.gossip.leave()
+    await cluster.advanceByAsync(10_000)
+    expect([node.isRunning, node.reported('unconfirmed-writes')]).toEqual([false, []])
   })
 
   test('reports nothing if its only peer has exited', () => {
