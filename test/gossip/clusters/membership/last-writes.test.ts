@@ -1,4 +1,5 @@
 import { interval, NEVER } from 'rxjs'
+import { createMessages } from '../../../../src/features/messages/index.js'
 import type { Gossip, GossipOptions } from '../../../../src/gossip/index.js'
 import type { Lifecycle } from '../../../../src/gossip/node/lifecycle.js'
 import { deltasIn, RecordedCluster } from '../recorded-cluster.js'
@@ -81,6 +82,33 @@ describe('a leaving node', () => {
     cluster.advanceBy(500)
     cluster.leave('writer')
     expect(writer.reported('unconfirmed-writes')).toHaveLength(times)
+  })
+
+  test('reports nothing if nearly all of a large cluster leaves with it [slow]', () => {
+    const cluster = new RecordedCluster()
+    const [first, , ...leavers] = hosts(40).map((host) => cluster.add(host))
+    cluster.advanceBy(5000)
+    for (const { gossip } of leavers) void gossip.drain()
+    cluster.advanceBy(1500)
+    for (const { gossip, host } of leavers) {
+      gossip.set('last', true)
+      cluster.leave(host)
+      cluster.advanceBy(3)
+    }
+    cluster.advanceBy(3000)
+    expect(leavers.flatMap((leaver) => leaver.reported('unconfirmed-writes'))).toEqual([])
+    expect(leavers.filter(({ host }) => first!.valuesOf(host)?.last !== true).map(({ host }) => host)).toEqual([])
+  })
+
+  test("that never joined doesn't report its encryption keys' IDs or its features' registrations", async () => {
+    const cluster = new RecordedCluster()
+    const encryptionKeys = [Buffer.alloc(32, 7).toString('base64')]
+    const node = cluster.add('node', { seeds: ['nobody'], options: { encryptionKeys } })
+    createMessages(node.gossip)
+    await cluster.advanceByAsync(500)
+    void node.gossip.leave()
+    await cluster.advanceByAsync(10_000)
+    expect([node.isRunning, node.reported('unconfirmed-writes')]).toEqual([false, []])
   })
 
   test('reports nothing if its only peer has exited', () => {
