@@ -1,4 +1,7 @@
-import { EventEmitter } from 'node:events'
+import { EventEmitter, once } from 'node:events'
+import { createServer, get, type IncomingMessage } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { text } from 'node:stream/consumers'
 import v8 from 'node:v8'
 import { clusterFeed, type HttpResponse, sendEvents } from 'grapevine-rx'
 import { SimulatedCluster } from 'grapevine-rx/testing'
@@ -82,6 +85,24 @@ describe('with a heap limit of 30 MiB, sendEvents', () => {
     expect(client.destroyed).toBe(false)
     for (let i = 0; i < 20_000; i++) messages.next(1)
     expect(client.destroyed).toBe(true)
+  })
+
+  test('keeps clients that read, even if one broadcast to all of them exceeds the budget', async () => {
+    const messages = new Subject<string>()
+    const server = createServer((_, response) => sendEvents(response, messages)).listen(0, '127.0.0.1')
+    await once(server, 'listening')
+    const connect = async (): Promise<IncomingMessage> => {
+      const request = get({ host: '127.0.0.1', port: (server.address() as AddressInfo).port })
+      const [response] = (await once(request, 'response')) as [IncomingMessage]
+      return response
+    }
+    const responses = await Promise.all(Array.from({ length: 200 }, connect))
+    const bodies = Promise.allSettled(responses.map((response) => text(response)))
+    messages.next('x'.repeat(40_000))
+    messages.complete()
+    const cutOff = (await bodies).filter(({ status }) => status === 'rejected')
+    server.close()
+    expect(cutOff.length).toBe(0)
   })
 })
 
