@@ -1,4 +1,5 @@
 // Bounds the memory that all of a process's event streams spend on data that their clients haven't read yet.
+import { getHeapStatistics } from 'node:v8'
 import { cutOff, flush, isAbandoned, type NodeResponse } from './http-response.js'
 
 /** What Node keeps for a queued write besides its text: the chunk's framing, and a record for each piece. */
@@ -44,7 +45,7 @@ const enforceBudget = (): void => {
   for (const response of queues.keys()) if (costOf(response) === 0 || isAbandoned(response)) queues.delete(response)
   if (queues.size === 0) return
   // A fixed budget would either exhaust a small heap, or disconnect a large server's clients during a burst.
-  let freeBytes = process.getBuiltinModule('node:v8').getHeapStatistics().heap_size_limit / 3
+  let freeBytes = getHeapStatistics().heap_size_limit / 3
   const responses = [...queues.keys()]
   if (responses.reduce((bytes, response) => bytes + costOf(response), 0) <= freeBytes) return
   // During a broadcast, even clients that keep up have a queue, because Node hasn't tried to send it yet.

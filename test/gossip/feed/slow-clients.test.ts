@@ -5,7 +5,7 @@ import { text } from 'node:stream/consumers'
 import v8 from 'node:v8'
 import { clusterFeed, type HttpResponse, sendEvents } from 'grapevine-rx'
 import { SimulatedCluster } from 'grapevine-rx/testing'
-import { NEVER, merge, share, Subject } from 'rxjs'
+import { NEVER, merge, of, share, Subject } from 'rxjs'
 
 /** A response whose client reads only when told to. */
 class Client {
@@ -85,6 +85,14 @@ describe('with a heap limit of 30 MiB, sendEvents', () => {
     expect(client.destroyed).toBe(false)
     for (let i = 0; i < 20_000; i++) messages.next(1)
     expect(client.destroyed).toBe(true)
+  })
+
+  test("doesn't need process.getBuiltinModule, which Node 21 to 22.2 lack", () => {
+    jest.spyOn(process, 'getBuiltinModule').mockReturnValue(undefined)
+    const onError = jest.fn()
+    const client = new Client(false)
+    sendEvents(client.response, of('x'.repeat(3 * MiB)), onError)
+    expect([onError.mock.calls, client.destroyed]).toEqual([[], false])
   })
 
   test('keeps clients that read, even if one broadcast to all of them exceeds the budget', async () => {
