@@ -52,7 +52,7 @@ describe('with an inspector whose token and host came from files', () => {
     expect([result, gossip.get('mode')]).toEqual([{ status: 0, printed: '' }, 'new'])
   })
 
-  test.each(['0', '-1', '10s'])('a PUT with ttlMs=%s is refused and keeps the value', async (ttlMs) => {
+  test.each(['0', '-1', '10s', '60.000'])('a PUT with ttlMs=%s is refused and keeps the value', async (ttlMs) => {
     const { gossip, inspector } = await setUp()
     const request = { method: 'PUT', body: '"new"', headers: { authorization: `Bearer ${token}` } }
     const text = await (await fetch(`${inspector.url}values/mode?ttlMs=${ttlMs}`, request)).text()
