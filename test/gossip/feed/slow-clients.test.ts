@@ -1,8 +1,11 @@
-import { EventEmitter } from 'node:events'
+import { EventEmitter, once } from 'node:events'
+import { createServer, get, type IncomingMessage } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { text } from 'node:stream/consumers'
 import v8 from 'node:v8'
 import { clusterFeed, type HttpResponse, sendEvents } from 'grapevine-rx'
 import { SimulatedCluster } from 'grapevine-rx/testing'
-import { NEVER, merge, share, Subject } from 'rxjs'
+import { NEVER, merge, of, share, Subject } from 'rxjs'
 
 /** A response whose client reads only when told to. */
 class Client {
@@ -82,6 +85,32 @@ describe('with a heap limit of 30 MiB, sendEvents', () => {
     expect(client.destroyed).toBe(false)
     for (let i = 0; i < 20_000; i++) messages.next(1)
     expect(client.destroyed).toBe(true)
+  })
+
+  test("doesn't need process.getBuiltinModule, which Node 21 to 22.2 lack", () => {
+    jest.spyOn(process, 'getBuiltinModule').mockReturnValue(undefined)
+    const onError = jest.fn()
+    const client = new Client(false)
+    sendEvents(client.response, of('x'.repeat(3 * MiB)), onError)
+    expect([onError.mock.calls, client.destroyed]).toEqual([[], false])
+  })
+
+  test('keeps clients that read, even if one broadcast to all of them exceeds the budget', async () => {
+    const messages = new Subject<string>()
+    const server = createServer((_, response) => sendEvents(response, messages)).listen(0, '127.0.0.1')
+    await once(server, 'listening')
+    const connect = async (): Promise<IncomingMessage> => {
+      const request = get({ host: '127.0.0.1', port: (server.address() as AddressInfo).port })
+      const [response] = (await once(request, 'response')) as [IncomingMessage]
+      return response
+    }
+    const responses = await Promise.all(Array.from({ length: 200 }, connect))
+    const bodies = Promise.allSettled(responses.map((response) => text(response)))
+    messages.next('x'.repeat(40_000))
+    messages.complete()
+    const cutOff = (await bodies).filter(({ status }) => status === 'rejected')
+    server.close()
+    expect(cutOff.length).toBe(0)
   })
 })
 
