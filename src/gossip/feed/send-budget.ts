@@ -6,11 +6,17 @@ import { cutOff, flush, isAbandoned, type NodeResponse } from './http-response.j
 const bytesPerWrite = 400
 /** How much the streams may write between two checks. A check visits every stream that has written since the last. */
 const bytesPerCheck = 4 * 1024 * 1024
+/** How long a healthy client may take to read a broadcast. */
+const graceMs = 1000
+/** How much a healthy client may still have queued when the next event of a burst is written. */
+const graceBytes = 512 * 1024
 
 /** A response's queue, as it was after its latest write. */
 interface Queue {
   readonly length: number
   readonly costBytes: number
+  /** Until when the client counts as healthy, on the monotonic clock. */
+  readonly graceEndMs: number
 }
 
 const queues = new Map<NodeResponse, Queue>()
@@ -18,15 +24,16 @@ let uncheckedBytes = 0
 
 /**
  * Writes an event of `bytes` bytes. If the queues of all streams then cost more than a third of the heap limit,
- * disconnects the clients that are furthest behind.
+ * disconnects the clients that are furthest behind, except those that have only just got a broadcast.
  */
 export const writeWithinBudget = (response: NodeResponse, event: string, bytes: number): void => {
   if (response.writableEnded || response.destroyed) return
   // Text counts twice: V8 may use two bytes per character, and the socket makes a copy of what it's sending.
   const addedBytes = 2 * bytes + bytesPerWrite
-  const costBytes = costOf(response) + addedBytes
+  const unreadBytes = costOf(response)
+  const graceEndMs = graceEndOf(response, unreadBytes)
   response.write(event)
-  queues.set(response, { length: response.writableLength, costBytes })
+  queues.set(response, { length: response.writableLength, costBytes: unreadBytes + addedBytes, graceEndMs })
   uncheckedBytes += addedBytes
   if (uncheckedBytes >= bytesPerCheck) enforceBudget()
 }
@@ -40,6 +47,12 @@ const costOf = (response: NodeResponse): number => {
   return length > 0 ? costBytes * Math.min(1, response.writableLength / length) : 0
 }
 
+/** The grace period starts with a write to an empty queue, and ends early if a burst piles up. */
+const graceEndOf = (response: NodeResponse, unreadBytes: number): number => {
+  if (unreadBytes === 0) return performance.now() + graceMs
+  return unreadBytes > graceBytes ? -Infinity : (queues.get(response) as Queue).graceEndMs
+}
+
 const enforceBudget = (): void => {
   uncheckedBytes = 0
   for (const response of queues.keys()) if (costOf(response) === 0 || isAbandoned(response)) queues.delete(response)
@@ -50,9 +63,10 @@ const enforceBudget = (): void => {
   if (responses.reduce((bytes, response) => bytes + costOf(response), 0) <= freeBytes) return
   // During a broadcast, even clients that keep up have a queue, because Node hasn't tried to send it yet.
   for (const response of responses) flush(response)
+  const nowMs = performance.now()
   for (const response of responses.sort((one, other) => costOf(one) - costOf(other))) {
     freeBytes -= costOf(response)
-    if (freeBytes >= 0) continue
+    if (freeBytes >= 0 || nowMs < (queues.get(response)?.graceEndMs ?? Infinity)) continue
     queues.delete(response)
     cutOff(response)
   }

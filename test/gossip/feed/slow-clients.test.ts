@@ -87,6 +87,23 @@ describe('with a heap limit of 30 MiB, sendEvents', () => {
     expect(client.destroyed).toBe(true)
   })
 
+  test('gives clients a second to read a broadcast that exceeds the budget, as HTTP/2 and slow networks need', () => {
+    const now = jest.spyOn(performance, 'now').mockReturnValue(0)
+    const messages = new Subject<string>()
+    const all = Array.from({ length: 200 }, () => new Client(false))
+    for (const { response } of all) sendEvents(response, messages)
+    const cutOffCount = (from: Client[]): number => from.filter(({ destroyed }) => destroyed).length
+    messages.next('x'.repeat(100_000))
+    messages.next('x'.repeat(100_000))
+    expect(cutOffCount(all)).toBe(0)
+
+    const [reading, stalled] = [all.slice(0, 100), all.slice(100)]
+    for (const client of reading) client.readAll()
+    now.mockReturnValue(1000)
+    messages.next('x'.repeat(100_000))
+    expect([cutOffCount(reading), cutOffCount(stalled)]).toEqual([0, 100])
+  })
+
   test("doesn't need process.getBuiltinModule, which Node 21 to 22.2 lack", () => {
     jest.spyOn(process, 'getBuiltinModule').mockReturnValue(undefined)
     const onError = jest.fn()
