@@ -2,6 +2,7 @@ import type { Observable } from 'rxjs'
 import type { ClusterFeedMessage } from '../../gossip/feed/message.js'
 import type { Awaitable } from '../../lib/awaited.js'
 import { ConfigError } from '../../lib/errors.js'
+import { misspellingIn } from '../../lib/pure/spelling.js'
 import { bareValidatorMessage, isCodec, type Schema } from '../../lib/schema.js'
 
 /** Where to find the cluster feed, and how the browser authenticates. */
@@ -51,7 +52,11 @@ export interface GossipFeedStream extends Pick<GossipFeedOptions, 'schema'> {
   readonly feed$: Observable<ClusterFeedMessage>
 }
 
+const optionNames = ['url', 'user', 'headers', 'withCredentials', 'schema', 'feed$']
+
 export const checked = <O extends Partial<GossipFeedOptions>>(options: O): O => {
+  const misspelling = misspellingIn('provideGossip', options, optionNames)
+  if (misspelling !== undefined) throw new ConfigError(misspelling)
   if (isCodec(options.schema)) throw new ConfigError(bareValidatorMessage)
   if (options.user !== undefined && typeof options.user !== 'function')
     throw new ConfigError(

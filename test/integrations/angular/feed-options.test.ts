@@ -1,0 +1,15 @@
+import { checked } from '../../../src/integrations/angular/feed-options.js'
+
+test.each([
+  ['users', 'user'],
+  ['userId', 'user'],
+  ['header', 'headers'],
+  ['withcredentials', 'withCredentials'],
+])('provideGossip refuses %s as a misspelling of %s', (typed, meant) => {
+  expect(() => checked({ url: '/feed', [typed]: true })).toThrow(`has no option "${typed}"; did you mean "${meant}"?`)
+})
+
+test("provideGossip ignores a configuration object's other fields", () => {
+  const options = { url: '/feed', uri: '/api', theme: 'dark' }
+  expect(checked(options)).toBe(options)
+})
