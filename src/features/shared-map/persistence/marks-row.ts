@@ -1,5 +1,18 @@
 import * as t from 'io-ts'
-import { count, defer, EMPTY, exhaustMap, filter, interval, map, type Observable, switchMap, take, tap } from 'rxjs'
+import {
+  count,
+  defer,
+  EMPTY,
+  exhaustMap,
+  filter,
+  interval,
+  map,
+  type Observable,
+  startWith,
+  switchMap,
+  take,
+  tap,
+} from 'rxjs'
 import { parseJson } from '../../../lib/pure/json.js'
 import { listOf } from '../../common/guards.js'
 import { type StoreClient, type StoreRow, valueOf } from '../../storage/for-features.js'
@@ -11,10 +24,19 @@ import { type BucketRows, rowTypeOf } from './bucket-rows.js'
 
 /** Releases that don't use marks ignore this row, because its ID isn't a bucket's number. */
 const rowId = 'marks'
-/** How often to save marks that have risen. A full restart loses the rest, which only weakens later deletions. */
+/** How often to save marks that have risen. A crash of every replica loses the rest, which only weakens later deletions. */
 const saveIntervalMs = 60_000
 /** How often to check whether the other rows have caught up with the marks. */
 const checkIntervalMs = 1000
+/** The same while closing, when a save that's in flight is all that we wait for. */
+const closingCheckIntervalMs = 10
+
+/** The table's marks at some point, and the last change that they may cover. */
+interface MarksSnapshot {
+  readonly version: number
+  readonly list: MarkList
+  readonly lastChange: number
+}
 
 const metaCodec = t.intersection([
   markListCodec,
@@ -65,23 +87,38 @@ export class MarksRow {
    * @param isSaver Whether it's our job. All replicas have about the same marks, and the row can reach 300 kB.
    */
   keepSaving$(isSaver: () => boolean): Observable<unknown> {
-    const { namespace, stamps, table } = this.context
-    const saveOnceCovered$ = (): Observable<unknown> => {
-      stamps.publish()
-      const { version } = table.marks
-      if (version === this.#savedVersion) return EMPTY
-      const list = table.marks.listSince(0)
-      const { lastChange } = this.rows
-      return interval(checkIntervalMs, namespace.scheduler).pipe(
-        filter(() => this.rows.holdChangesUpTo(lastChange)),
-        take(1),
-        switchMap(() => this.#save$(list)),
-        tap((isSaved) => {
-          if (isSaved) this.#savedVersion = version
-        }),
-      )
-    }
-    return interval(saveIntervalMs, namespace.scheduler).pipe(filter(isSaver), exhaustMap(saveOnceCovered$))
+    const { scheduler } = this.context.namespace
+    const save$ = () => this.#saveOnceCovered$(this.snapshot(), interval(checkIntervalMs, scheduler))
+    return interval(saveIntervalMs, scheduler).pipe(filter(isSaver), exhaustMap(save$))
+  }
+
+  /**
+   * Saves the marks one last time, if they've risen.
+   *
+   * @param earlier The marks from before the handover saved the rows. We use these if entries have arrived since.
+   */
+  saveNow$(earlier: MarksSnapshot): Observable<unknown> {
+    const checks$ = interval(closingCheckIntervalMs, this.context.namespace.scheduler).pipe(startWith(0))
+    const isCaughtUp = this.rows.holdChangesUpTo(this.rows.lastChange)
+    return this.#saveOnceCovered$(isCaughtUp ? this.snapshot() : earlier, checks$)
+  }
+
+  snapshot(): MarksSnapshot {
+    const { stamps, table } = this.context
+    stamps.publish()
+    return { version: table.marks.version, list: table.marks.listSince(0), lastChange: this.rows.lastChange }
+  }
+
+  #saveOnceCovered$({ version, list, lastChange }: MarksSnapshot, checks$: Observable<unknown>): Observable<unknown> {
+    if (version <= this.#savedVersion) return EMPTY
+    return checks$.pipe(
+      filter(() => this.rows.holdChangesUpTo(lastChange)),
+      take(1),
+      switchMap(() => (version <= this.#savedVersion ? EMPTY : this.#save$(list))),
+      tap((isSaved) => {
+        if (isSaved) this.#savedVersion = version
+      }),
+    )
   }
 
   #save$(list: MarkList): Observable<boolean> {

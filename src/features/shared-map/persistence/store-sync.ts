@@ -1,6 +1,7 @@
 import {
   auditTime,
   BehaviorSubject,
+  catchError,
   concat,
   defer,
   EMPTY,
@@ -41,6 +42,8 @@ export interface MapStoreContext extends MapContext {
 }
 
 const pollIntervalMs = 5000
+/** How long a closing replica waits for its marks to be saved, in case the store has just stopped responding. */
+const closingMarksMs = 500
 const maxBatchBytes = 8 * 2 ** 20
 /** In a 128 MiB map, this many rows add up to about `maxBatchBytes`. */
 const rowsPerBatch = 64
@@ -86,6 +89,8 @@ export class StoreSync implements DurableStorage {
   readonly #uncommitted = new Map<number, UncommittedWrites>()
   readonly #writer = workerFor((bucket) => this.#uncommitted.has(bucket))
   readonly #poller = workerFor((bucket) => !this.#uncommitted.has(bucket))
+  /** Until the stored marks have been restored, saving ours would erase them. */
+  #hasRestoredMarks = false
   /** The sequence number of the last write. */
   #lastWrite = 0
   /** All writes up to this sequence number are committed. */
@@ -144,11 +149,35 @@ export class StoreSync implements DurableStorage {
   keepMarks(isSaver: () => boolean): void {
     const { namespace, closed$ } = this.context
     const retried$ = (work$: Observable<unknown>) => work$.pipe(retry(withBackoff(outageBackoff, namespace)))
-    const restored$ = retried$(this.#marksRow.restore$(this.#reload$()))
+    const restored$ = retried$(this.#marksRow.restore$(this.#reload$())).pipe(
+      tap({
+        complete: () => {
+          this.#hasRestoredMarks = true
+        },
+      }),
+    )
     const loaded$ = this.#hasAllRows.pipe(filter(Boolean), take(1))
     concat(loaded$, restored$, retried$(this.#marksRow.keepSaving$(isSaver)))
       .pipe(takeUntil(closed$))
       .subscribe()
+  }
+
+  /**
+   * Runs a handover, and then tries once to save the marks, unless the store is failing. Never errors.
+   *
+   * @param isSaver Whether it's our job, as of the end of the handover.
+   */
+  withMarksSaved$(handover$: Observable<unknown>, isSaver: () => boolean): Observable<unknown> {
+    const earlier = this.#marksRow.snapshot()
+    const saved$ = defer(() => {
+      const isFailing = (this.#writer.failure ?? this.#poller.failure) !== undefined || this.#rows.unreadable.size > 0
+      const hasGivenUp = this.#uncommitted.size > 0 && !this.#rows.holdChangesUpTo(earlier.lastChange)
+      return this.#hasRestoredMarks && !isFailing && !hasGivenUp && isSaver() ? this.#marksRow.saveNow$(earlier) : EMPTY
+    }).pipe(
+      catchError(() => EMPTY), // `StoreClient` has reported it
+      takeUntil(timer(closingMarksMs, this.context.namespace.scheduler)),
+    )
+    return concat(handover$, saved$)
   }
 
   load$(): Observable<unknown> {

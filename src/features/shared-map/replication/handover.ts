@@ -52,7 +52,7 @@ export class Handover {
   }
 
   #handOverUpTo$(lastWrite: number): Observable<unknown> {
-    const { ownWrites, storage, namespace } = this.context
+    const { ownWrites, storage, storeSync, replicaSet, namespace } = this.context
     this.#lastHandedOver = lastWrite
     const acked$ = ownWrites.progress$.pipe(
       map(() => ownWrites.lacking(lastWrite)),
@@ -60,7 +60,8 @@ export class Handover {
     )
     const giveUp$ = interval(handoverSaveMs, namespace.scheduler).pipe(filter(() => this.#hasSuccessor))
     const saved$ = storage?.isSaved === false ? storage.saveAll$().pipe(takeUntil(giveUp$)) : EMPTY
-    return merge(acked$, saved$)
+    const handover$ = merge(acked$, saved$)
+    return storeSync?.withMarksSaved$(handover$, () => replicaSet.hasLowestId || !this.#hasSuccessor) ?? handover$
   }
 
   /** Whether another replica will keep running. */
