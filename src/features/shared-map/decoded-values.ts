@@ -5,11 +5,28 @@ import type { Codecs } from './codecs.js'
 import type { MapContext } from './context.js'
 import type { MapEntry } from './table/entries.js'
 
+/** Whether a reader could tell a value from this JSON only by its identity. Unlike in `jsonEqual`, key order counts. */
+const isExactCopy = (value: unknown, json: Json | undefined): boolean => {
+  if (Object.is(value, json)) return true
+  if (typeof value !== 'object' || typeof json !== 'object' || value === null || json === null) return false
+  if (Object.getPrototypeOf(value) !== Object.getPrototypeOf(json)) return false
+  if (Array.isArray(json)) {
+    const items = value as readonly unknown[]
+    const hasSameLength = items.length === json.length && Object.values(items).length === json.length
+    return hasSameLength && (json as readonly Json[]).every((item, index) => isExactCopy(items[index], item))
+  }
+  const keys = Reflect.ownKeys(value)
+  const fields = Object.entries(json)
+  const isSameField = ([key, field]: [string, Json], index: number): boolean =>
+    keys[index] === key && isExactCopy(Object.getOwnPropertyDescriptor(value, key)?.value, field)
+  return keys.length === fields.length && fields.every(isSameField)
+}
+
 /** Caches validated values, so the schema runs once per entry rather than on every read. */
 export class DecodedValues {
   /**
    * The decoded value for each entry, or `undefined` if it's invalid. An entry is left out if the schema returned its
-   * JSON unchanged.
+   * JSON unchanged, or an exact copy of it.
    */
   readonly #values = new WeakMap<MapEntry, Json | undefined>()
   readonly #unreported = new WeakMap<MapEntry, Parameters<Namespace['report']>[0]>()
@@ -35,7 +52,14 @@ export class DecodedValues {
     const isEqual = shown?.value !== undefined && jsonEqual(entry.value, shown.value)
     const kept = isEqual ? this.of(shown) : undefined
     const value = kept === undefined ? this.#decode(entry, entry.value) : kept
-    if (value !== entry.value) this.#values.set(entry, value)
+    if (Object.is(value, entry.value)) return
+    if (kept !== undefined && kept === shown?.value && isExactCopy(kept, entry.value)) {
+      // Readers keep the object that they already have, so let the entry share it. Its content doesn't change.
+      Object.assign(entry, { value: kept })
+      return
+    }
+    this.#values.set(entry, value)
+    if (value !== undefined) this.context.table.sums.footprints.noteCopy(entry, value)
   }
 
   /**
@@ -52,7 +76,8 @@ export class DecodedValues {
   #decode(entry: MapEntry, json: Json): Json | undefined {
     const { key } = entry
     try {
-      return this.codecs.decode(key, json)
+      const decoded = this.codecs.decode(key, json)
+      return isExactCopy(decoded, json) ? json : decoded
     } catch (cause) {
       const message = `ignoring ${show(key)} in shared map "${this.context.name}" (it is still replicated to other nodes): ${messageOf(cause)}`
       const kind = cause instanceof UnknownKeyError ? 'unknown-key' : 'value-refused'

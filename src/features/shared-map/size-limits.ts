@@ -4,6 +4,7 @@ import { maxEntryBytes } from './codecs.js'
 import type { MapContext } from './context.js'
 import { bytesOf, type MapEntry } from './table/entries.js'
 import { horizonAt } from './table/entry-sums.js'
+import { alarmBytes } from './table/footprint.js'
 
 const defaultMaxMapBytes = 2 ** 27
 
@@ -12,7 +13,7 @@ const defaultMaxMapBytes = 2 ** 27
  * `horizonAt`). A full map still accepts writes that don't make it larger, such as deleting a key that it has.
  */
 export const checkLimits = (
-  { name, namespace, table }: MapContext,
+  { name, namespace, table, expiring }: MapContext & { readonly expiring: ReadonlyMap<string, MapEntry> },
   entry: MapEntry,
   maxMapBytes = defaultMaxMapBytes,
 ): void => {
@@ -25,11 +26,14 @@ export const checkLimits = (
   if (bytes > maxEntryBytes)
     refuse({ name: 'maxValueBytes', max: maxEntryBytes }, `the entry is too large (${bytes} bytes including the key)`)
   const { sums } = table
-  const footprint = sums.footprintOf(entry, bytes)
-  if (sums.allFootprint + footprint <= maxMapBytes || (entry.value === undefined && replaced !== undefined)) return
+  // Job records, which have a custom order, have no alarms.
+  const hasAlarm = entry.visibleUntil !== undefined && table.isLastWriterWins
+  const footprint = sums.footprintOf(entry, bytes) + (hasAlarm ? alarmBytes : 0)
+  const roomBytes = maxMapBytes - expiring.size * alarmBytes
+  if (sums.allFootprint + footprint <= roomBytes || (entry.value === undefined && replaced !== undefined)) return
   const horizonMs = horizonAt(namespace.clock().wallMs)
   const isCounted = replaced !== undefined && (replaced.expiresAt ?? Infinity) > horizonMs
-  const growth = footprint - (isCounted ? sums.footprintOf(replaced) : 0)
-  if (growth > 0 && sums.footprintAfter(horizonMs) + growth > maxMapBytes)
+  const growth = footprint - (isCounted ? sums.footprintOf(replaced) : 0) - (expiring.has(entry.key) ? alarmBytes : 0)
+  if (growth > 0 && sums.footprintAfter(horizonMs) + growth > roomBytes)
     refuse({ name: 'maxMapBytes', max: maxMapBytes }, 'the map is full; delete keys or raise maxMapBytes')
 }

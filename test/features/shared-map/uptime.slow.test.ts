@@ -115,7 +115,8 @@ describe('expired values', () => {
         const old = cluster.names
         maps = [`a${release}`, `b${release}`].map((host) => joinWith(host, limit))
         for (const host of old) await deployment.leave(host)
-        expect(() => maps[0]!.set('large', 'x'.repeat(20_000))).toThrow('the map is full')
+        // Expiry frees each value's alarm, which is over a third of a small entry.
+        expect(() => maps[0]!.set('large', 'x'.repeat(valueBytes === 50 ? 40_000 : 20_000))).toThrow('the map is full')
       }
       skipMinutes(4)
       // The count is approximate because the new writer's id may have a different number of digits.

@@ -1,6 +1,6 @@
 import { fnv, mixed } from '../../../lib/pure/hash.js'
 import { bytesOf, type MapEntry } from './entries.js'
-import { heapFootprintOf } from './footprint.js'
+import { Footprints } from './footprint.js'
 
 export const bucketCount = 1024
 export const minuteMs = 60_000
@@ -45,8 +45,9 @@ interface MinuteSums {
 export class EntrySums {
   /** The total JSON size of all entries, expired or not. */
   allBytes = 0
-  /** The total footprint of all entries, expired or not. See `footprintOf`. */
+  /** The total footprint of all entries, expired or not, including decoded copies. See `footprintOf`. */
   allFootprint = 0
+  readonly footprints = new Footprints()
   /** The earliest allowed horizon, as a whole minute. Older tombstones don't need per-minute subtotals. */
   #floorMs = -Infinity
   /** The next three fields cover the entries that expire after this time. */
@@ -74,9 +75,9 @@ export class EntrySums {
     for (const endMs of this.#minutes.keys()) if (endMs <= floorMs) this.#minutes.delete(endMs)
   }
 
-  /** Returns what an entry counts toward the map's size limit. */
+  /** Returns what an entry counts toward the map's size limit, apart from its alarm and decoded copy. */
   footprintOf(entry: MapEntry, jsonBytes = bytesOf(entry)): number {
-    return this.countsHeap ? heapFootprintOf(entry, jsonBytes) : jsonBytes
+    return this.countsHeap ? this.footprints.of(entry, jsonBytes) : jsonBytes
   }
 
   add(bucket: number, entry: MapEntry): void {
@@ -101,7 +102,7 @@ export class EntrySums {
     const { stamp, writerId, key, expiresAt = Infinity } = entry
     const hash = sign * mixed(fnv(`${stamp} ${writerId} ${key}`))
     const bytes = bytesOf(entry)
-    const footprint = sign * this.footprintOf(entry, bytes)
+    const footprint = sign * (this.footprintOf(entry, bytes) + this.footprints.ofCopy(entry))
     const endMs = Math.ceil(expiresAt / minuteMs) * minuteMs
     this.allBytes += sign * bytes
     this.allFootprint += footprint
