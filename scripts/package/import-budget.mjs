@@ -9,7 +9,7 @@ const maxFiles = 20
 const maxBytes = 850_000
 /** The built-in modules that the import may load. Others, such as `http`, should be loaded on first use. */
 const allowedBuiltIns =
-  'async_hooks crypto dgram dns/promises events fs fs/promises net os stream timers/promises tls tty util'.split(' ')
+  'async_hooks crypto dgram dns/promises events fs fs/promises net os stream timers/promises tls tty util v8'.split(' ')
 
 /**
  * A program that prints what the import loads. The main entry point is CommonJS, so everything goes through `require`.
