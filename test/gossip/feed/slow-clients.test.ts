@@ -97,7 +97,8 @@ describe('with a heap limit of 30 MiB, sendEvents', () => {
     messages.next('x'.repeat(100_000))
     expect(cutOffCount(all)).toBe(0)
 
-    const [reading, stalled] = [all.slice(0, 100), all.slice(100)]
+    const reading = all.slice(0, 100)
+    const stalled = all.slice(100)
     for (const client of reading) client.readAll()
     now.mockReturnValue(1000)
     messages.next('x'.repeat(100_000))
