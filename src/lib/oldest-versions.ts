@@ -25,7 +25,8 @@ export const oldestVersions = {
   'express-rate-limit': '8',
   graphql: '16.3',
   'graphql-subscriptions': '3',
-  next: '16',
+  /** Older releases serve requests while a cache handler is still loading, so a new instance shows stale pages. */
+  next: '16.4',
   'prom-client': '15',
   'socket.io': '4.8',
   'socket.io-adapter': '2.5.3',

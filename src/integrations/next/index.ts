@@ -9,7 +9,9 @@ import { readFile } from 'node:fs/promises'
 import { setTimeout } from 'node:timers/promises'
 import { ConfigError, createGossip, type Gossip, type GossipOptions } from '../../gossip/index.js'
 import { finished } from '../../lib/awaited.js'
+import { isTooOld, supported } from '../../lib/oldest-versions.js'
 import { printable } from '../../lib/printable.js'
+import { parseJson } from '../../lib/pure/json.js'
 import { messageOf } from '../../lib/show.js'
 import { SharedTags, type TagHandler } from './shared-tags.js'
 
@@ -32,8 +34,8 @@ const shared = globalThis as { [nodeKey]?: Instance | undefined }
  * within 5 s. Next.js doesn't serve requests until then. In `next build`, `next dev` and the edge runtime, the handler
  * is returned unchanged.
  *
- * Rejects with a `ConfigError` for invalid options, such as listening on a network without `encryptionKeys`. Other
- * problems are emitted as process warnings.
+ * Rejects with a `ConfigError` for invalid options, such as listening on a network without `encryptionKeys`, and if
+ * Next.js is older than 16.4. Other problems are emitted as process warnings.
  *
  * @example
  * // cache-handler.mjs, named in next.config under `cacheHandlers.default`
@@ -44,6 +46,7 @@ const shared = globalThis as { [nodeKey]?: Instance | undefined }
  * @experimental
  */
 export const shareTags = async <H extends TagHandler>(handler: H, options: GossipOptions): Promise<H> => {
+  await checkNext()
   const { NEXT_PHASE, NODE_ENV } = process.env
   if (NEXT_PHASE === 'phase-production-build' || NODE_ENV === 'development') return handler
   shared[nodeKey] ??= startNode(options)
@@ -84,4 +87,14 @@ const startNode = (options: GossipOptions): Instance => {
   const sharedTags = new SharedTags(gossip, warnOf)
   gossip.start().catch((cause: unknown) => warnOf('revalidated tags are not shared', cause))
   return { gossip, sharedTags }
+}
+
+/** Refuses an outdated Next.js, if it's installed in the working directory. */
+const checkNext = async (): Promise<void> => {
+  const manifest = await readFile('node_modules/next/package.json', 'utf8').catch(() => '')
+  const { version } = (parseJson(manifest) ?? {}) as { readonly version?: string }
+  if (version === undefined || !isTooOld('next', version)) return
+  throw new ConfigError(
+    `shareTags needs ${supported('next')}, because ${version} serves stale pages while an instance starts. Run: npm install next@latest`,
+  )
 }
