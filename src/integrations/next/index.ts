@@ -46,8 +46,8 @@ const shared = globalThis as { [nodeKey]?: Instance | undefined }
  * @experimental
  */
 export const shareTags = async <H extends TagHandler>(handler: H, options: GossipOptions): Promise<H> => {
-  await checkNext()
   const { NEXT_PHASE, NODE_ENV } = process.env
+  await checkNext()
   if (NEXT_PHASE === 'phase-production-build' || NODE_ENV === 'development') return handler
   shared[nodeKey] ??= startNode(options)
   const { gossip, sharedTags } = shared[nodeKey]
