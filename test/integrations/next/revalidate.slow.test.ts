@@ -25,6 +25,10 @@ const variants = ['classic', 'components'] as const
 type Variant = (typeof variants)[number]
 const buildOf = (variant: Variant): string => join(folder, '.builds', variant)
 
+/** Next.js 16.4 can't compile an edge route in an app that has a cache handler. */
+const hasEdgeRoute = !usesOldestVersions
+const testWithEdgeRoute = hasEdgeRoute ? test : test.skip
+
 const env = { ...process.env, NEXT_TELEMETRY_DISABLED: '1', NODE_ENV: 'production' as const }
 
 /**
@@ -48,6 +52,7 @@ beforeAll(async () => {
   const flags = ['--no-audit', '--no-fund', '--prefer-offline']
   await execa('npm', ['install', ...flags, `./${tarball}`, ...packages], { cwd: folder })
   cpSync(join(__dirname, 'app'), folder, { recursive: true })
+  if (!hasEdgeRoute) rmSync(join(folder, 'app/edge'), { recursive: true })
   mkdirSync(join(folder, '.builds'))
   await clockMargin
   for (const variant of variants) {
@@ -122,7 +127,7 @@ describe('with two Next.js builds running during a deploy', () => {
     expect(await priceAt(running[variant], '/prerendered')).toBe(builtPrice(variant, '/prerendered'))
   })
 
-  test('an edge route still works when the cache handler is wrapped', async () => {
+  testWithEdgeRoute('an edge route still works when the cache handler is wrapped', async () => {
     expect(await read(running.classic, '/edge')).toMatch(pricePattern)
   })
 
