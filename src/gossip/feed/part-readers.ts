@@ -3,7 +3,7 @@
 import { NEVER, type Observable } from 'rxjs'
 import type { ClusterFeedMessage } from './message.js'
 
-/** Whoever sends a part on to a client. */
+/** The stream that forwards a part to a client. */
 export interface PartReader {
   /** Whether earlier parts are still waiting to be sent. */
   readonly isCongested: () => boolean
