@@ -42,3 +42,19 @@ test.each(['False', 'NULL', '.5', '{a:1}', '{"a":1', '[a,b]', "'on'"])('the type
 test.each(['[::1]:7820', "it's", 'falsehood', '007', 'a,b', '', './a'])('the typed value %j is text', (text) => {
   expect(parseTypedAssignment(`v=${text}`).value).toBe(text)
 })
+
+test.each(['{"id":1234567890123456789}', '["a\\"",-9007199254740993]'])(
+  'parseAssignment refuses to round %s',
+  (text) => {
+    expect(() => parseAssignment(`v=${text}`)).toThrow('put it in quotes')
+  },
+)
+
+test.each([
+  '{"id":"1234567890123456789"}',
+  '["\\" 1234567890123456789"]',
+  '[0.12345678901234567890]',
+  '[9007199254740992,18446744073709551616,12345678901234567000]',
+])('parseAssignment accepts the long digits in %s', (text) => {
+  expect(parseAssignment(`v=${text}`).value).toEqual(JSON.parse(text))
+})
