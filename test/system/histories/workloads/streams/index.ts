@@ -5,7 +5,7 @@ import type { Application, Run, Workload } from '../../workload.js'
 import { type Copy, disagreements, laws } from './laws.js'
 import { startRestartingGossiper } from './restarting-gossiper.js'
 import { type Sessions, startSessions } from './sessions.js'
-import { isKey, type State, strictItem, type Subject } from './source.js'
+import { isKey, strictItem, type Subject } from './source.js'
 import { createGossiper, gossiperSource } from './sources/gossiper.js'
 import { nodeSource } from './sources/node.js'
 import { createRoom, presenceSource, topic } from './sources/presence.js'
@@ -112,9 +112,7 @@ class StreamsRun implements Run {
     for (const subject of subjects) {
       const copies = holders.flatMap(({ user: { place, source }, isStrict }): Copy[] => {
         const state = source.copies[subject]?.()
-        return state === undefined
-          ? []
-          : [{ owner: `${place.id} (${source.name})`, isStrict, state: this.#comparable(subject, state) }]
+        return state === undefined ? [] : [{ owner: `${place.id} (${source.name})`, isStrict, state }]
       })
       this.history.count(
         'values compared between copies',
@@ -123,15 +121,6 @@ class StreamsRun implements Run {
       for (const detail of disagreements(copies)) this.history.violate(`${subject}: ${laws.agreement}`, detail)
     }
     for (const visitor of this.#visitors) await visitor.close()
-  }
-
-  /**
-   * Leaves out map values with a TTL after a clock step, since copies may then disagree on them. Files and stores
-   * hold expiries as dates, so a value that was dated or loaded by a clock that's a day off expires a day early or late.
-   */
-  #comparable(subject: Subject, state: State): State {
-    if (subject !== 'the shared map' || this.history.plan.fault.kind !== 'clock step') return state
-    return new Map([...state].filter(([, { ttlMs }]) => ttlMs === undefined))
   }
 
   get #running(): Member[] {
