@@ -5,8 +5,11 @@ import { isClockFault, type Plan } from './plan.js'
 /** The library guarantees to route around a cut link within this time, but only if the latency is at most 80 ms. */
 const relayWithinMs = 10_000
 
+/** The time allowed to replace a relay that has exited: one silent connection, and one dial of the cut link. */
+const nextRelayWithinMs = 4000
+
 /** The time allowed for recovery after the network heals, since both TCP and gossip may be waiting to retry. */
-const recoveryMs = 10_000
+export const recoveryMs = 10_000
 
 /** A period in which a fault excuses failures between two processes. */
 interface Disturbance {
@@ -30,14 +33,25 @@ export const isSlowCut = (plan: Plan): boolean => isCut(plan) && plan.latencyMs 
 export const calmUntilMs = ({ fault }: History): number =>
   fault === undefined || isClockFault(fault.kind) ? Infinity : fault.fromMs
 
+/**
+ * Returns the deadline for routing around a link that was cut at `fromMs`. A third process that exits before then may
+ * have been the relay, with the backlog still unacknowledged.
+ */
+const relayedMsOf = ({ processes }: History, pair: readonly Process[], fromMs: number): number => {
+  const dueMs = fromMs + relayWithinMs
+  const exited = processes.filter((process) => !pair.includes(process) && process.endMs <= dueMs)
+  return Math.max(dueMs, ...exited.map(({ endMs }) => endMs + nextRelayWithinMs))
+}
+
 /** Returns the period in which the fault kept two processes from communicating, or `undefined` if it didn't. */
-const disturbanceOf = ({ fault, plan }: History, one: Process, other: Process): Disturbance | undefined => {
+const disturbanceOf = (history: History, one: Process, other: Process): Disturbance | undefined => {
+  const { fault, plan } = history
   if (fault === undefined) return undefined
   const { kind, victims, fromMs, untilMs } = fault
   const hasVictim = victims.includes(one) || victims.includes(other)
   // Compare hosts, because a network fault also affects the next process on a victim's host.
   const hosts = [one, other].filter(({ host }) => victims.some((victim) => victim.host === host)).length
-  const relayedMs = isSlowCut(plan) ? untilMs + recoveryMs : fromMs + relayWithinMs
+  const relayedMs = isSlowCut(plan) ? untilMs + recoveryMs : relayedMsOf(history, [one, other], fromMs)
   switch (kind) {
     case 'crash':
     case 'vanish':

@@ -1,13 +1,9 @@
-import { Cluster } from '../../../src/features/rate-limit/cluster.js'
-import { Owner } from '../../../src/features/rate-limit/owner.js'
-import { Replication } from '../../../src/features/rate-limit/replication.js'
-import { Router } from '../../../src/features/rate-limit/router.js'
-import type { History } from './history.js'
 import { drawOverloadPlan, drawPlan, faultKinds } from './plan.js'
 import { brokenRules, describeHistory } from './report.js'
 import { runHistory } from './run.js'
 import { together, type Workload } from './workload.js'
 import { combinable } from './workloads/index.js'
+import { broadcasts } from './workloads/broadcasts.js'
 import { calls } from './workloads/calls.js'
 import { map } from './workloads/map.js'
 import { presence } from './workloads/presence.js'
@@ -99,117 +95,24 @@ test.each([3, 19].map(drawPlan))(
   async ({ seed }) => {
     const history = await runHistory(rateLimits, seed)
     expect(history.violations.length === 0 ? '' : describeHistory(rateLimits, history)).toBe('')
-    expect(history.counts.get('used-up limits')).toBeGreaterThan(0)
+    expect(history.counts.get('requests allowed by the cluster')).toBeGreaterThan(0)
   },
 )
 
-/**
- * The next seeds lead to rare events, which test the checker's excuses. Those events depend on the exact sequence of
- * random numbers and exchanges, so we switch off the two steps that add to it.
- */
-const keepRareEvents = (): void => {
-  jest.spyOn(Cluster.prototype, 'renewId').mockImplementation()
-  jest.spyOn(Owner.prototype, 'gossipWith').mockImplementation()
-}
-
-describe("a rate limit's counter that waits for a connection to its new owner", () => {
-  const seed = 500_000_014
-  beforeEach(keepRareEvents)
-  afterEach(() => void jest.restoreAllMocks())
-
-  test('may cause a rejection just after its hits should have expired', async () => {
+// In these seeds, a slow core makes processes count locally, or a partition starts while hits are in flight.
+test.each([706_000_119, 706_000_314, 701_002_035, 701_002_273, 706_000_245, 706_000_287].map(drawPlan))(
+  'rate limits are exact except around a warning or an outage (seed $seed, with the "$fault.kind" fault)',
+  async ({ seed }) => {
     const history = await runHistory(rateLimits, seed)
-    expect(brokenRules(history)).toEqual([])
-    expect(history.counts.get('refusals because a counter waited for a connection')).toBe(1)
-  })
+    expect(history.violations.length === 0 ? '' : describeHistory(rateLimits, history)).toBe('')
+    expect(history.counts.get('warnings')).toBeGreaterThan(0)
+  },
+)
 
-  test('does not excuse a mutant that keeps transferred hits 3 s too long', async () => {
-    const receive = Reflect.get(Replication.prototype, 'receive')
-    jest.spyOn(Replication.prototype, 'receive').mockImplementation(function (this: Replication, peer, copies) {
-      const younger = copies.map((copy) => ({ ...copy, ageMs: copy.ageMs - 3000 }))
-      receive.call(this, peer, younger)
-    })
-    expect(brokenRules(await runHistory(rateLimits, seed))).toContain('no client is refused below its limit')
-  })
-})
-
-describe("hits that are counted locally while a rate limit's owner is replaced", () => {
-  const seed = 610_000_003
-  beforeEach(keepRareEvents)
-  afterEach(() => void jest.restoreAllMocks())
-
-  test('may undo a reset', async () => {
-    const history = await runHistory(rateLimits, seed)
-    expect(brokenRules(history)).toEqual([])
-    expect(history.counts.get('resets that have overtaken hits delayed by a failover')).toBe(1)
-  })
-
-  test('do not excuse a mutant that ignores resets', async () => {
-    const answer = Reflect.get(Owner.prototype, 'answer')
-    jest.spyOn(Owner.prototype, 'answer').mockImplementation(function (this: Owner, { command, ...update }) {
-      const kind = command.kind === 'reset' ? 'read' : command.kind
-      return answer.call(this, { ...update, command: { ...command, kind } })
-    })
-    const history = await runHistory(rateLimits, seed)
-    expect(brokenRules(history)).toContain('a reset takes effect')
-    // The reset that overtook its hits had nothing to clear, so ignoring that one makes no difference.
-    expect(history.counts.get('resets that have overtaken hits delayed by a failover')).toBe(1)
-  })
-})
-
-describe('a rate limit reset that its slow owner has not confirmed', () => {
-  const seed = 610_000_046
-  beforeEach(keepRareEvents)
-  afterEach(() => void jest.restoreAllMocks())
-
-  test('may erase the next hit', async () => {
-    const history = await runHistory(rateLimits, seed)
-    expect(brokenRules(history)).toEqual([])
-    expect(history.counts.get('hits that a pending reset has erased')).toBe(1)
-  })
-
-  test('does not excuse a mutant that erases the hit without a warning', async () => {
-    jest.spyOn(Cluster.prototype, 'warn').mockImplementation()
-    const { violations } = await runHistory(rateLimits, seed)
-    expect(violations).toContainEqual(
-      expect.objectContaining({ rule: 'a hit after a reset counts', detail: 'user-21' }),
-    )
-  })
-})
-
-describe('a rate-limited process that starts during a partition', () => {
-  const seed = 610_000_014
-  afterEach(() => void jest.restoreAllMocks())
-
-  test('may count locally until it has declared the other side failed', async () => {
-    expect(brokenRules(await runHistory(rateLimits, seed))).toEqual([])
-  })
-
-  test('does not excuse a mutant that keeps counting locally after the owner is replaced', async () => {
-    const isCircuitOpen = Reflect.get(Router.prototype, 'isCircuitOpen')
-    const stuckKeys = new Map<Router, Set<string>>()
-    jest.spyOn(Router.prototype, 'isCircuitOpen').mockImplementation(function (this: Router, key) {
-      const keys = stuckKeys.get(this) ?? new Set()
-      if (isCircuitOpen.call(this, key)) stuckKeys.set(this, keys.add(key))
-      return keys.has(key)
-    })
-    expect(brokenRules(await runHistory(rateLimits, seed))).toContain('no client exceeds the bound')
-  })
-
-  // In seed 64, the partition heals at 43 s, n5 starts at 48 s, and n3 is isolated from 76 to 93 s.
-  test('does not excuse a mutant that starts after the partition, and counts locally during a later fault', async () => {
-    let history: History
-    const isCircuitOpen = Reflect.get(Router.prototype, 'isCircuitOpen')
-    jest.spyOn(Router.prototype, 'isCircuitOpen').mockImplementation(function (this: Router, key) {
-      const { name } = (Reflect.get(this, 'cluster') as Cluster).gossip
-      return (name === 'n5:7000' && 77_000 <= history.nowMs && history.nowMs < 93_000) || isCircuitOpen.call(this, key)
-    })
-    const begin: Workload['begin'] = (begun) => {
-      history = begun
-      return rateLimits.begin(begun)
-    }
-    expect(brokenRules(await runHistory({ ...rateLimits, begin }, 64))).toContain('no client exceeds the bound')
-  })
+test('a small queue may overflow if the relay around a cut link leaves before the backlog is acknowledged', async () => {
+  const history = await runHistory(broadcasts, 5)
+  expect(history.violations.length === 0 ? '' : describeHistory(broadcasts, history)).toBe('')
+  expect(history.counts.get('broadcasts missed')).toBeGreaterThan(0)
 })
 
 test.each([

@@ -69,6 +69,8 @@ export class History {
   fault: Fault | undefined
   /** The longest that any work has had to wait for a slow core. */
   longestCpuWaitMs = 0
+  /** The longest such wait in each second. It has holes for the seconds in which the core was fast. */
+  readonly cpuWaitsMs: number[] = []
   /** When the applications stopped acting. */
   quietMs = Infinity
   readonly violations: Violation[] = []

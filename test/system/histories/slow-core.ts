@@ -81,6 +81,8 @@ export const recordWaits = (history: History): void => {
   const run = core.run.bind(core)
   core.run = (work) => {
     history.longestCpuWaitMs = Math.max(history.longestCpuWaitMs, core.lateMs)
+    const second = Math.floor(history.nowMs / 1000)
+    if (core.costMs > 0) history.cpuWaitsMs[second] = Math.max(history.cpuWaitsMs[second] ?? 0, core.lateMs)
     run(work)
   }
 }

@@ -1,285 +1,145 @@
 /**
  * Tests a rate limit with either algorithm, with or without a tolerance. After the deploy and its fault, one process is
- * isolated while it keeps serving requests. Finally, every client that used up its limit tries again. A second rate
+ * isolated while it keeps serving requests. Finally, every client tries to use its whole limit again. A second rate
  * limit exercises either resets or a one-second window.
  */
-import { kinds, type Limiter } from '../../../features/rate-limit/limited-cluster.js'
-import { isCut, transitMs } from '../disturbance.js'
+import { createRateLimitStore, type RateLimitStore } from 'grapevine-rx/rate-limit'
+import { kinds, limiters } from '../../../features/rate-limit/limited-cluster.js'
 import type { Fault, History, Process } from '../history.js'
-import { isClockFault, isCpuFault } from '../plan.js'
-import type { Run, Workload } from '../workload.js'
-import { hasWarned, RefusalChecker, ResetChecker } from './rate-limit-lockouts.js'
+import type { Application, Run, Workload } from '../workload.js'
+import { calmWithinMs, type Limit, RateLimitRules, type Request, type Reset } from './rate-limit-rules.js'
 
-const limit = 12
-/** A window long enough to contain the whole history, even if a clock is off by a day. */
-const windowMs = 365 * 86_400_000
+/** Its window is long enough to contain the whole history, even if a clock is off by a day. */
+const api: Limit = { name: 'api', limit: 12, windowMs: 365 * 86_400_000 }
+const polls: Limit = { name: 'polls', limit: 3, windowMs: 1000 }
+const logins: Limit = { name: 'logins', limit: 2, windowMs: 86_400_000 }
 const newClientEveryMs = 1000
-const detectWithinMs = 10_000
-/** A node that joins just before a failure is declared can report it late (see docs/reference/exceptions.md). */
-const newcomerDetectsWithinMs = 2 * detectWithinMs
-const mergeWithinMs = 20_000
 
-const sides = ['the side of the victims', 'the other side'] as const
-/**
- * The budget for requests just after a split heals. They may reach either side's owner, so they can use whatever both
- * sides have left.
- */
-const bothSides = 'both sides'
-
-/** A batch of simultaneous requests from one client to one process. */
-interface Burst {
-  readonly process: Process
-  readonly wasIsolated: boolean
-  /** Whether the process started during a partition and still listed a peer on the other side as alive. */
-  readonly wasDetecting: boolean
-  readonly size: number
-  readonly allowed: number
-  readonly sentMs: number
-  readonly answeredMs: number
-}
+/** Sends simultaneous requests from one client to one process, and appends them to `log`. */
+type Send = (client: string, count: number, log: Request[]) => Promise<unknown>
 
 class RateLimitRun implements Run {
   readonly #kind: (typeof kinds)[number]
-  readonly #tolerance: number
-  readonly #timeoutMs: number
-  readonly #limiters = new Map<Process, Limiter>()
-  readonly #burstsByClient = new Map<string, Burst[]>()
-  readonly #longWindow: RefusalChecker
-  readonly #shortWindow: RefusalChecker
-  readonly #resets: ResetChecker
+  readonly #options: { readonly tolerance: number; readonly timeoutMs: number }
   readonly #hasResets: boolean
+  readonly #apis = new Map<Process, Send>()
+  readonly #loginStores = new Map<Process, RateLimitStore>()
+  readonly #clients = new Map<string, { readonly requests: Request[]; readonly last: Request[] }>()
+  readonly #polls: Request[] = []
+  readonly #lockedOut: Reset[] = []
+  readonly #resets: Reset[] = []
+  #users = 0
   #isQuiet = false
-  #isolated: Process | undefined
   #isolation: Fault | undefined
 
   constructor(private readonly history: History) {
     this.#kind = history.dice.one(kinds)
-    this.#tolerance = history.dice.one([0, 0.75])
-    this.#hasResets = history.dice.chance(0.5)
     // The guide recommends a longer timeout for multi-region clusters.
-    this.#timeoutMs = Math.max(1000, 40 * history.plan.latencyMs)
-    const options = { tolerance: this.#tolerance, timeoutMs: this.#timeoutMs }
-    this.#longWindow = new RefusalChecker(history, this.#kind, { ...options, limit, windowMs })
-    this.#shortWindow = new RefusalChecker(history, this.#kind, { ...options, name: 'polls', limit: 3, windowMs: 1000 })
-    this.#resets = new ResetChecker(history, options)
-    history.note(`the ${this.#kind} store has a tolerance of ${this.#tolerance}`)
+    this.#options = { tolerance: history.dice.one([0, 0.75]), timeoutMs: Math.max(1000, 40 * history.plan.latencyMs) }
+    this.#hasResets = history.dice.chance(0.5)
+    history.note(`the ${this.#kind} store has a tolerance of ${this.#options.tolerance}`)
   }
 
-  readonly start: Run['start'] = (process) => {
-    this.#limiters.set(process, this.#longWindow.limiterOf(process))
+  start(process: Process): Application {
+    const { history } = this
+    const { dice } = history
+    const send = this.#senderFor(process, api)
+    this.#apis.set(process, send)
     const useSecondLimit = this.#hasResets
-      ? this.#resets.start(process)
-      : this.#shortWindow.limiterOf(process).bind(undefined, 'poller')
-    return { ready: Promise.resolve(), act: () => this.#act(process, useSecondLimit) }
+      ? this.#startLogins(process)
+      : this.#senderFor(process, polls).bind(undefined, 'poller', 1, this.#polls)
+    const act = (): void => {
+      if (this.#isQuiet) return
+      const newest = Math.floor(history.nowMs / newClientEveryMs)
+      // Only every other client comes back, because its later hits could hide the loss of its earlier ones.
+      const client = `client-${dice.chance(0.5) ? newest : 2 * Math.floor(dice.between(0, newest) / 2)}`
+      if (!this.#clients.has(client)) this.#clients.set(client, { requests: [], last: [] })
+      void send(client, dice.one([1, 1, 4, api.limit]), this.#clients.get(client)!.requests)
+      if (dice.chance(0.3)) void useSecondLimit()
+    }
+    return { ready: Promise.resolve(), act }
   }
 
   async afterDeploy(): Promise<void> {
     const { history } = this
-    if (history.fault !== undefined) await this.#isolate(history.dice.one(history.running))
+    const anyProcess = (): Process => history.dice.one(history.running)
+    if (history.fault !== undefined) await this.#isolate(anyProcess())
     this.#isQuiet = true
-    await history.sleep(mergeWithinMs)
-    const usedUp = [...this.#burstsByClient].filter(([, bursts]) =>
-      bursts.some((burst) => this.#usesUpLimit(burst, bursts)),
+    await history.sleep(calmWithinMs)
+    const readCount = async (reset: Reset): Promise<void> => {
+      reset.hits = (await this.#loginStores.get(anyProcess())!.get(reset.client))?.totalHits
+    }
+    await Promise.all(
+      [...this.#clients].map(([client, { last }]) => this.#apis.get(anyProcess())!(client, api.limit, last)),
     )
-    await Promise.all(usedUp.map(([client]) => this.#expectRefusal(client)))
-    await this.#resets.check(this.#faults)
+    await Promise.all(this.#resets.map(readCount))
   }
 
-  /** The faults that can delay or drop messages. */
-  get #faults(): Fault[] {
-    return [this.history.fault ?? [], this.#isolation ?? []].flat().filter(({ kind }) => !isClockFault(kind))
-  }
-
-  readonly check = (): void => {
-    this.#longWindow.check(this.#faults)
-    this.#shortWindow.check(this.#faults)
-    for (const [client, bursts] of this.#burstsByClient) {
-      this.#checkBound(client, bursts)
-      for (const burst of bursts) this.#checkWait(client, burst)
+  check(): void {
+    const rules = new RateLimitRules(this.history, this.#options, this.#isolation)
+    rules.checkWarnings()
+    rules.checkResets(logins.name, this.#resets)
+    rules.checkRefusals(polls, this.#polls)
+    for (const { requests, last } of this.#clients.values()) {
+      rules.checkRefusals(api, [...requests, ...last])
+      rules.checkBound(api, requests, last)
+      for (const request of [...requests, ...last]) rules.checkWait(request)
     }
   }
 
-  #act(process: Process, useSecondLimit: () => Promise<unknown>): void {
-    if (this.#isQuiet) return
-    const { dice, nowMs } = this.history
-    const newest = Math.floor(nowMs / newClientEveryMs)
-    const client = dice.chance(0.5) ? newest : dice.between(0, newest)
-    void this.#send(process, `client-${client}`, dice.one([1, 1, 4, limit]))
-    if (dice.chance(0.3)) void useSecondLimit()
-  }
-
-  async #send(process: Process, client: string, size: number): Promise<Burst> {
+  #senderFor(process: Process, limit: Limit): Send {
     const { history } = this
-    const sentMs = history.nowMs
-    const wasIsolated = process === this.#isolated
-    const wasDetecting = this.#isDetectingPartition(process)
-    const answers = await Promise.all(Array.from({ length: size }, () => this.#limiters.get(process)!(client)))
-    const allowed = answers.filter(({ isAllowed }) => isAllowed).length
-    const burst = { process, wasIsolated, wasDetecting, size, allowed, sentMs, answeredMs: history.nowMs }
-    // The simulator still runs a killed process's timers, but a real client would never get these answers.
-    if (process.wasKilled) return burst
-    this.#burstsByClient.set(client, [...(this.#burstsByClient.get(client) ?? []), burst])
-    history.trace(process, `allows ${allowed} of ${size} requests of ${client} after ${history.nowMs - sentMs} ms`)
-    return burst
+    const limiter = limiters[this.#kind](process.gossip, { ...this.#options, ...limit })
+    const sendOne = async (client: string, log: Request[]): Promise<void> => {
+      const request: Request = { client, process, sentMs: history.nowMs, answeredMs: Infinity }
+      log.push(request)
+      const { isAllowed, hits } = await limiter(client)
+      request.answeredMs = history.nowMs
+      // The simulator still runs a killed process's timers, but a real client would never get this answer.
+      if (!process.wasKilled) request.isAllowed = isAllowed
+      history.trace(
+        process,
+        `${isAllowed ? 'allows' : 'refuses'} hit ${hits} of ${client}, sent at ${request.sentMs} ms`,
+      )
+    }
+    return (client, count, log) => Promise.all(Array.from({ length: count }, () => sendOne(client, log)))
   }
 
-  /**
-   * Checks whether a process that started during the partition has yet to detect it. It can learn about an unreachable
-   * peer from its own side, and only starts waiting for that peer then.
-   */
-  #isDetectingPartition(process: Process): boolean {
-    const { fault, processes, nowMs } = this.history
-    if (fault?.kind !== 'partition' || process.startMs <= fault.fromMs) return false
-    if (nowMs >= Math.min(fault.untilMs, process.startMs + newcomerDetectsWithinMs)) return false
-    const isCutOff = ({ host }: Process): boolean => fault.victims.some((victim) => victim.host === host)
-    return processes.some(
-      (other) => isCutOff(other) !== isCutOff(process) && process.gossip.members.get(other.name)?.status === 'alive',
-    )
+  /** Returns a function that either locks a new user out, or resets a locked-out user who then tries once more. */
+  #startLogins(process: Process): () => Promise<void> {
+    const { history } = this
+    const store = createRateLimitStore(process.gossip, logins.name, this.#options)
+    store.init(logins)
+    this.#loginStores.set(process, store)
+    const lockOut = async (): Promise<void> => {
+      this.#users += 1
+      const user = { client: `user-${this.#users}`, sentMs: history.nowMs, answeredMs: Infinity }
+      await Promise.all([store.increment(user.client), store.increment(user.client)])
+      history.trace(process, `has locked out ${user.client} since ${user.sentMs} ms`)
+      this.#lockedOut.push(user)
+    }
+    return async () => {
+      const user = this.#lockedOut.shift()
+      if (user === undefined) return lockOut()
+      await store.resetKey(user.client)
+      history.trace(process, `has reset ${user.client}`)
+      await store.increment(user.client)
+      this.#resets.push({ ...user, answeredMs: history.nowMs })
+    }
   }
 
   async #isolate(process: Process): Promise<void> {
     const { history } = this
-    await history.sleep(mergeWithinMs)
+    await history.sleep(calmWithinMs)
     history.note(`FAULT: ${process.id} is isolated`)
     history.cluster.network.partition([process.host])
-    this.#isolated = process
+    const { nowMs } = history
     const durationMs = history.dice.between(2000, 25_000)
-    this.#isolation = {
-      kind: 'partition',
-      victims: [process],
-      fromMs: history.nowMs,
-      untilMs: history.nowMs + durationMs,
-    }
+    this.#isolation = { kind: 'partition', victims: [process], fromMs: nowMs, untilMs: nowMs + durationMs }
     await history.sleep(durationMs)
     history.note('FAULT ends')
     history.cluster.network.heal()
     await history.sleep(3000)
-    this.#isolated = undefined
-  }
-
-  /**
-   * Checks whether a burst uses up the limit on its own, under conditions where the guide doesn't allow its hits to be
-   * lost.
-   */
-  #usesUpLimit(burst: Burst, bursts: readonly Burst[]): boolean {
-    const { wasIsolated, size, allowed, sentMs, answeredMs } = burst
-    if (size < limit || this.#hasTimedOut(burst)) return false
-    // The throttler doesn't count rejected requests, and the isolated side may have started again from zero.
-    const hasUncountedRequests = this.#kind === 'throttler' && allowed < limit
-    if (hasUncountedRequests && (wasIsolated || this.#mayCountLostHits(burst, bursts))) return false
-    const { fault, plan } = this.history
-    if (fault === undefined || sentMs > fault.untilMs + mergeWithinMs) return true
-    // Both replicas of a counter may have been partitioned off and then replaced by the deploy.
-    if (plan.fault.kind === 'partition' && fault.victims.length > 1) return false
-    return answeredMs + transitMs(this.history) < fault.fromMs
-  }
-
-  /**
-   * Checks whether a burst was counted together with hits that may have been lost. While the owner is isolated, a
-   * process counts locally, and that count includes its own timed-out hits.
-   */
-  #mayCountLostHits({ process, sentMs, answeredMs }: Burst, bursts: readonly Burst[]): boolean {
-    if (this.#isolation === undefined || answeredMs < this.#isolation.fromMs) return false
-    const earlier = bursts.filter((other) => other.process === process && other.answeredMs <= answeredMs)
-    return hasWarned(process, 'api', sentMs, answeredMs) && earlier.some((other) => this.#hasTimedOut(other))
-  }
-
-  /**
-   * Checks that a client that used up its limit is still rejected. Its first few requests may get through on the
-   * process's allowance.
-   */
-  async #expectRefusal(client: string): Promise<void> {
-    const { history } = this
-    const allowance = Math.floor((limit * this.#tolerance) / history.running.length)
-    const { allowed } = await this.#send(history.dice.one(history.running), client, allowance + 1)
-    if (allowed > allowance) history.violate('a used-up limit is not forgotten', client)
-    history.count('used-up limits')
-  }
-
-  #checkWait(client: string, { process, sentMs, answeredMs }: Burst): void {
-    const { fault, longestCpuWaitMs } = this.history
-    const pausedMs = fault?.kind === 'pause' && fault.victims.includes(process) ? fault.untilMs - fault.fromMs : 0
-    // A request waits for the core twice: once to send its batch, and once to time out.
-    if (Math.floor(answeredMs - sentMs) > this.#timeoutMs + pausedMs + 2 * longestCpuWaitMs)
-      this.history.violate('no request waits beyond timeoutMs', `${client} from ${sentMs} to ${answeredMs} ms`)
-  }
-
-  /**
-   * Checks that a client didn't get too many requests through. Each allowed request is charged to a budget worth one
-   * limit. Without a fault, the whole cluster shares a single budget.
-   */
-  #checkBound(client: string, bursts: readonly Burst[]): void {
-    const { history } = this
-    const firstMs = Math.min(...bursts.map(({ sentMs }) => sentMs))
-    const spent = new Map<string, number>()
-    const mixedBudgets = new Set<string>()
-    for (const burst of bursts) {
-      const budget = this.#budgetOf(burst)
-      spent.set(budget, (spent.get(budget) ?? 0) + burst.allowed)
-      const pooled = budget.startsWith(bothSides) ? sides.map((side) => budget.replace(bothSides, side)) : []
-      const allowed = [budget, ...pooled].reduce((sum, name) => sum + (spent.get(name) ?? 0), 0)
-      // Each process that starts adds one more allowance.
-      const starts = history.processes.filter(
-        ({ startMs, readyMs }) => readyMs + transitMs(history) >= firstMs && startMs <= burst.answeredMs,
-      )
-      if (this.#mayBeFromOwner(burst, budget)) mixedBudgets.add(budget)
-      const limits = mixedBudgets.has(budget) ? 2 : 1
-      const bound = limit * (limits + this.#tolerance * (1 + starts.length / history.plan.size))
-      if (allowed > bound * Math.max(1, pooled.length))
-        return history.violate(
-          'no client exceeds the bound',
-          `${client} has got ${allowed} from ${budget} at ${burst.answeredMs} ms`,
-        )
-    }
-    const total = [...spent.values()].reduce((sum, allowed) => sum + allowed)
-    history.count(`clients with up to ${Math.ceil(total / (limit * (1 + this.#tolerance)))} times their limit`)
-  }
-
-  /**
-   * Checks whether a burst that was charged to its own process may really have been answered by the owner. A late
-   * answer looks like a local decision, so such a budget is worth two limits.
-   */
-  #mayBeFromOwner(burst: Burst, budget: string): boolean {
-    if (burst.allowed === 0 || !budget.includes(burst.process.id)) return false
-    // On a slow core, even the owner's answers can arrive after `timeoutMs`.
-    return this.#hasTimedOut(burst) ? isCpuFault(this.history.plan.fault.kind) : burst.answeredMs > burst.sentMs
-  }
-
-  #budgetOf(burst: Burst): string {
-    const { fault } = this.history
-    const inIsolation = this.#isolation && this.#budgetDuring(this.#isolation, burst)
-    if (inIsolation !== undefined) return `${inIsolation} in the isolation`
-    if (fault === undefined || isClockFault(fault.kind)) return 'the cluster'
-    // Both replicas of a counter may have been partitioned off and then replaced by the deploy.
-    const mayLoseBoth = fault.kind === 'partition' && fault.victims.length > 1 && burst.sentMs > fault.fromMs
-    return this.#budgetDuring(fault, burst) ?? (mayLoseBoth ? 'the healed cluster' : 'the cluster')
-  }
-
-  /** Returns the extra budget, if any, that a burst may use because of a fault. These match the bounds in the guide. */
-  #budgetDuring({ kind, victims, fromMs, untilMs }: Fault, burst: Burst): string | undefined {
-    const { history } = this
-    const { process, sentMs, answeredMs } = burst
-    const detectedMs = fromMs + detectWithinMs + transitMs(history) + this.#timeoutMs
-    const endMs = untilMs === fromMs ? detectedMs : untilMs + mergeWithinMs
-    if (answeredMs + transitMs(history) < fromMs || sentMs > endMs) return undefined
-    const isSettled = kind === 'partition' && sentMs > detectedMs && answeredMs < untilMs && !burst.wasDetecting
-    if (!isSettled && hasWarned(process, 'api', sentMs, answeredMs)) {
-      if (this.#hasTimedOut(burst)) return `the lost hits of ${process.id}`
-      // A process decides locally either immediately, or when there's no time left for another attempt.
-      if (answeredMs === sentMs || answeredMs - sentMs > this.#timeoutMs / 2) return `${process.id} alone`
-    }
-    if (answeredMs <= fromMs + history.plan.latencyMs * 2)
-      return isCpuFault(kind) ? undefined : 'the hits without a backup'
-    const splitsCluster = kind === 'partition' || kind === 'pause' || isCut(history.plan)
-    if (!splitsCluster) return undefined
-    if (answeredMs > untilMs) return bothSides
-    return victims.some(({ host }) => host === process.host) ? sides[0] : sides[1]
-  }
-
-  #hasTimedOut({ sentMs, answeredMs }: Burst): boolean {
-    // Round up, because times are fractional after an overload, and rounding errors can put the difference just under
-    // the timeout.
-    return Math.ceil(answeredMs - sentMs) >= this.#timeoutMs
   }
 }
 
