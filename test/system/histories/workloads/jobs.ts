@@ -1,7 +1,7 @@
 import { createJobs, type JobRun } from 'grapevine-rx/jobs'
 import { simulationEpochMs } from 'grapevine-rx/testing'
 import { finalize, type Observable, takeUntil, timer } from 'rxjs'
-import { isSlowCut, isStranded, transitMs } from '../disturbance.js'
+import { isSlowCut, isStranded, recoveryMs, transitMs } from '../disturbance.js'
 import type { History, Process } from '../history.js'
 import { totalFaultMs } from '../plan.js'
 import { seconds } from '../report.js'
@@ -91,7 +91,7 @@ const checkAttempt = (history: History, attempt: Attempt, attempts: readonly Att
   const earlier = attempts.slice(0, attempts.indexOf(attempt)).filter((other) => other.run.name === run.name)
   const first = earlier.findLast((other) => other.run.id === run.id)
   const overlapped = earlier.find(({ endMs }) => endMs > startMs)
-  const isSplit = hasSplit(history, startMs)
+  const isSplit = hasSplit(history, startMs) && !hasRecovered(history, startMs)
   if (scheduled.includes(run.name) && startMs < scheduledMs(run))
     history.violate('no run starts early', describe(attempt))
   if (overlapped !== undefined && overlapped !== first && !isSplit)
@@ -102,7 +102,10 @@ const checkAttempt = (history: History, attempt: Attempt, attempts: readonly Att
   // If the runner is killed just after finishing, the run's completion may not have reached its peers yet.
   const hasDied = first.runner.wasKilled && first.runner.endMs <= Math.min(startMs, first.endMs + transitMs(history))
   const isUnknowable = [first, attempt].some((one) => isStranded(history, one.runner, one.startMs, one.endMs))
-  if (!hasDied && !isSplit) history.violate('a run starts once, unless its node dies or gossip reports a split', detail)
+  // The same goes for a runner whose whole side of a partition has exited, however long ago that was.
+  const isForgotten = isStranded(history, first.runner, first.startMs, first.endMs + transitMs(history))
+  if (!hasDied && !isSplit && !(isForgotten && hasSplit(history, startMs)))
+    history.violate('a run starts once, unless its node dies or the cluster is split', detail)
   else if (!isUnknowable && !isReported(history, 'job-repeated', run.name))
     history.violate('a repeated run is reported', detail)
 }
@@ -148,6 +151,10 @@ const hasSplit = ({ processes }: History, untilMs: number): boolean =>
         kind === 'failed' && atMs <= untilMs && !processes.some(({ name, wasKilled }) => name === peer && wasKilled),
     ),
   )
+
+/** Checks whether the fault ended long enough before `atMs` for every node to have heard of the others' runs. */
+const hasRecovered = (history: History, atMs: number): boolean =>
+  atMs > (history.fault?.untilMs ?? -Infinity) + recoveryMs + transitMs(history)
 
 const isReported = ({ processes }: History, kind: string, job: string): boolean =>
   processes.some(({ diagnostics }) => diagnostics.some((one) => one.kind === kind && one.message.includes(job)))
