@@ -1,0 +1,126 @@
+import type { Mutant } from '../fault-simulation/mutants/mutants.js'
+import { runMutant } from '../fault-simulation/mutants/run.js'
+
+interface HistoryMutant extends Mutant {
+  readonly workload: string
+  /** A seed whose history has a fault, because the point is that the fault doesn't excuse the mutant. */
+  readonly seed: number
+  readonly rule: string
+}
+
+const repeatsRunAfterSplit: Mutant = {
+  name: 'run-repeats-20-s-after-a-split',
+  file: '../../features/jobs/job.ts',
+  text: 'const { status } = context.gossip',
+  replacement: `const { status } = context.gossip
+    const repeat = () => {
+      const last = context.records.last(this.key)
+      if (last?.state === 'completed' && context.gossip.status === 'ready')
+        this.write$(last, { ...last, epoch: last.epoch + 1, round: last.round + 1, state: 'pending' }).subscribe()
+    }
+    context.gossip.membership$.subscribe(({ kind }) => {
+      if (kind === 'recovered' && schedule !== undefined) context.namespace.scheduler.schedule(repeat, 20_000)
+    })`,
+}
+
+const mutants: readonly HistoryMutant[] = [
+  {
+    name: 'reset-gives-up-on-a-healthy-owner',
+    file: '../../features/rate-limit/limiter.ts',
+    text: 'if (this.router.isCircuitOpen(usage.key)) this.#giveUpOnOwner(usage)',
+    replacement: "if (command.kind === 'reset' || this.router.isCircuitOpen(usage.key)) this.#giveUpOnOwner(usage)",
+    workload: 'rate-limits',
+    seed: 610_000_046,
+    rule: 'only a fault or an overload causes a warning',
+  },
+  {
+    name: 'circuit-never-closes',
+    file: '../../features/rate-limit/router.ts',
+    text: 'finalize(() => this.#openCircuits.delete(owner)),',
+    replacement: '',
+    workload: 'rate-limits',
+    seed: 610_000_014,
+    rule: 'only a fault or an overload causes a warning',
+  },
+  {
+    name: 'local-counting-goes-unreported',
+    file: '../../features/rate-limit/cluster.ts',
+    text: "this.node.report({ kind: 'rate-limit-local', key: this.name, message })",
+    replacement: '',
+    workload: 'rate-limits',
+    seed: 610_000_046,
+    rule: 'no client exceeds the bound',
+  },
+  {
+    name: 'majority-counts-locally-after-a-failure',
+    file: '../../features/rate-limit/router.ts',
+    text: 'return this.cluster.subscriptions.closed ||',
+    replacement: `const hasFailed = [...this.cluster.gossip.members.values()].some(({ status }) => status === 'failed')
+      return hasFailed || this.cluster.subscriptions.closed ||`,
+    workload: 'rate-limits',
+    seed: 64,
+    rule: 'no client exceeds the bound',
+  },
+  {
+    name: 'backups-get-no-counters',
+    file: '../../features/rate-limit/table.ts',
+    text: 'const holders = [owner, backup, best(staying)]',
+    replacement: 'const holders = [owner, best(staying)]',
+    workload: 'rate-limits',
+    seed: 155,
+    rule: 'no hit is forgotten',
+  },
+  {
+    name: 'owner-ignores-resets',
+    file: '../../features/rate-limit/express.ts',
+    text: "if (command.kind === 'reset') reset(counter, writer, nowMs)",
+    replacement: '',
+    workload: 'rate-limits',
+    seed: 610_000_003,
+    rule: 'a reset clears the earlier hits, and no others',
+  },
+  {
+    name: 'copied-hits-last-3-s-too-long',
+    file: '../../features/rate-limit/replication.ts',
+    text: 'originMs: nowMs - ageMs }',
+    replacement: 'originMs: nowMs - ageMs + 3000 }',
+    workload: 'rate-limits',
+    seed: 500_000_014,
+    rule: 'no client is refused below its limit',
+  },
+  {
+    ...repeatsRunAfterSplit,
+    workload: 'jobs',
+    seed: 50,
+    rule: 'a run starts once, unless its node dies or the cluster is split',
+  },
+  {
+    ...repeatsRunAfterSplit,
+    workload: 'stored-jobs',
+    seed: 36,
+    rule: 'a run whose end is recorded never starts again',
+  },
+  {
+    name: 'route-keeps-a-relay-that-has-left',
+    file: '../network/channels/routes.ts',
+    text: '[via.value ?? peer, ...context.relays()]',
+    replacement: 'via.value === undefined ? context.relays() : [via.value]',
+    workload: 'broadcasts',
+    seed: 5,
+    rule: 'only a fault loses a broadcast, and a cut link only for 10 s',
+  },
+]
+
+test.each(mutants)(
+  'a $workload history catches the mutant $name',
+  async (mutant) => {
+    const contents = `import { brokenRules } from './report.js'
+      import { runHistory } from './run.js'
+      import * as workloads from './workloads/${mutant.workload}.js'
+      const history = await runHistory(Object.values(workloads)[0], ${mutant.seed})
+      process.stdout.write(brokenRules(history).join('\\n'))`
+    const broken = await runMutant(mutant, { stdin: { contents, resolveDir: __dirname } })
+    expect(broken.split('\n')).toContain(mutant.rule)
+  },
+  120_000,
+)
