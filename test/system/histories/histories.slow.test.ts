@@ -37,6 +37,11 @@ test.each(faultKinds.map((_, i) => drawPlan(i + 1)))(
   },
 )
 
+test('an observer obeys the stream laws when it forgets a departed peer and hears of it again', async () => {
+  const history = await runHistory(streams, 208_230_030)
+  expect(history.violations.length === 0 ? '' : describeHistory(streams, history)).toBe('')
+})
+
 // Both cases fail if a dialler times out and loses its place in a busy peer's queue.
 test.each([
   { cluster: 'with encryption keys', workload: values, seed: 1 },

@@ -78,8 +78,11 @@ const membershipStreams = (gossip: Gossip, isObserver: boolean): Stream[] => {
   const statusesOf = (peers: Iterable<Peer>): State =>
     stateOf([...peers].map(({ name, status }) => [name, itemOf(status)]))
   const announced = new Set<string>()
-  gossip.membership$.subscribe(({ peer }) => announced.add(peer))
-  // An exception to the laws: if an observer never saw a peer alive, it lists the peer without emitting an event.
+  gossip.membership$.subscribe(({ kind, peer }) =>
+    kind === 'forgotten' ? announced.delete(peer) : announced.add(peer),
+  )
+  // An exception to the laws: if an observer never saw a peer alive, it lists the peer without emitting an event. That
+  // includes a peer that it forgot because one source didn't know it, and then heard of again from another.
   const needsEvent = ({ name, status }: Peer): boolean => !isObserver || status === 'alive' || announced.has(name)
   return [
     {
