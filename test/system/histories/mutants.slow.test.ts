@@ -48,7 +48,7 @@ const mutants: readonly HistoryMutant[] = [
     text: "this.node.report({ kind: 'rate-limit-local', key: this.name, message })",
     replacement: '',
     workload: 'rate-limits',
-    seed: 610_000_046,
+    seed: 910_000_069,
     rule: 'no client exceeds the bound',
   },
   {
@@ -58,7 +58,7 @@ const mutants: readonly HistoryMutant[] = [
     replacement: `const hasFailed = [...this.cluster.gossip.members.values()].some(({ status }) => status === 'failed')
       return hasFailed || this.cluster.subscriptions.closed ||`,
     workload: 'rate-limits',
-    seed: 64,
+    seed: 910_000_038,
     rule: 'no client exceeds the bound',
   },
   {
