@@ -1,7 +1,7 @@
 import { MutableReplica } from '../../../src/gossip/core/state/peers/replica.js'
 import { SimulatedCluster } from '../../../src/tools/testing/simulated-cluster.js'
 import { FaultInjector } from './simulation/apply.js'
-import { collectionDelayMs, convergenceBoundMs } from './simulation/bound.js'
+import { collectionBoundMs, convergenceBoundMs } from './simulation/bound.js'
 import { GcComparisons } from './simulation/comparisons.js'
 import { smallMessages } from './simulation/families.js'
 import { drawSimulation, runSimulation, type FaultSimulation } from './simulation/index.js'
@@ -21,11 +21,13 @@ test('a simulation with an odd seed uses default options and has a convergence b
   expect(convergenceBoundMs(simulation)).toBe(25_000)
 })
 
-test('a large simulation with tiny messages gets extra time for tombstone collection, but not for convergence', () => {
-  const nodes = Array.from({ length: 34 }, (_, i) => `n${i}`)
-  const large = { ...quiet, nodes, options: smallMessages(1024) }
-  expect([convergenceBoundMs(large), collectionDelayMs(large)]).toEqual([60_000, 120_000])
-  expect(collectionDelayMs({ ...large, nodes: quiet.nodes })).toBe(0)
+test("the convergence bound only grows with the cluster if a digest can't list every node", () => {
+  const boundMs = (length: number, maxMessageBytes: number): number => {
+    const nodes = Array.from({ length }, (_, i) => `n${i}`)
+    return convergenceBoundMs({ ...quiet, nodes, options: smallMessages(maxMessageBytes) })
+  }
+  expect([boundMs(2, 1024), boundMs(8, 2048), boundMs(38, 65_536)]).toEqual([60_000, 60_000, 60_000])
+  expect([boundMs(8, 1024), boundMs(38, 2048), boundMs(38, 1024)]).toEqual([169_000, 140_000, 827_000])
 })
 
 /** Returns a simulation in which every node deletes a key, and collects its tombstone after the faults end. */
@@ -53,7 +55,7 @@ test('a gc version may miss the convergence bound if no exchange has compared it
   jest.spyOn(GcComparisons.prototype, 'wasCompared').mockReturnValue(true)
   const { violations } = runSimulation(simulation)
   jest.restoreAllMocks()
-  expect(violations[0]?.detail).toMatch(/within 60000 ms: n\d+: collects/)
+  expect(violations[0]?.detail).toMatch(/within 103000 ms: n\d+: collects/)
 })
 
 test('a gc version gets no extra time once an exchange has compared it with a higher one [slow]', () => {
@@ -61,6 +63,15 @@ test('a gc version gets no extra time once an exchange has compared it with a hi
   const { violations } = runSimulation(collecting(quiet.nodes))
   stuck.mockRestore()
   expect(violations[0]?.detail).toMatch(/within 60000 ms: n0: collects n1/)
+})
+
+test('a gc version that no exchange compares must still converge in the end [slow]', () => {
+  const simulation = collecting(quiet.nodes)
+  jest.spyOn(MutableReplica.prototype, 'gcVersion', 'get').mockReturnValue(0)
+  jest.spyOn(GcComparisons.prototype, 'wasCompared').mockReturnValue(false)
+  const { violations } = runSimulation(simulation)
+  jest.restoreAllMocks()
+  expect(violations[0]?.detail).toMatch(`within ${collectionBoundMs(simulation) - 75_000} ms: n0: collects n1`)
 })
 
 test.each<[string, (ms: number) => boolean, number | undefined]>([

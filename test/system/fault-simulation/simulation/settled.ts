@@ -9,8 +9,6 @@ import { mustForget } from './bound.js'
 /** The settings that determine how much state a node must hold. */
 type Caps = Pick<Settings, 'failedGraceMs' | 'maxPeers' | 'maxKeysPerPeer' | 'maxStateBytes'>
 
-export type Scope = 'values' | 'values and tombstones'
-
 /** Returns whether the replica on a host may still have a lower gc version than its owner. */
 export type MayLag = (observer: string, replica: Replica) => boolean
 
@@ -22,14 +20,11 @@ export type MayLag = (observer: string, replica: Replica) => boolean
  *   A node that no peer has room for must still know at least one peer.
  * - Stopped peers are marked as failed or left. If the grace period is short, they must have been forgotten.
  * - Each replica equals its owner's map, unless that would exceed `maxStateBytes` or `maxKeysPerPeer`.
- *
- * @param scope With `values`, a replica may still hold tombstones that its owner has collected.
  */
 export const unsettled = (
   cluster: SimulatedCluster,
   capsOn: (host: string) => Caps,
   lastWritten: (host: string) => LastWritten,
-  scope: Scope,
   mayLag: MayLag = () => false,
 ): string[] => {
   const hostOf = new Map<string, string>()
@@ -42,7 +37,7 @@ export const unsettled = (
   const unpublished = cluster.names.flatMap((host) => notPublished(cluster, host, lastWritten(host)))
   return unpublished.length > 0
     ? unpublished
-    : cluster.names.flatMap((host) => notKnown(cluster, host, hostOf, capsOn, scope, mayLag)).slice(0, 10)
+    : cluster.names.flatMap((host) => notKnown(cluster, host, hostOf, capsOn, mayLag)).slice(0, 10)
 }
 
 const notPublished = (cluster: SimulatedCluster, host: string, written: LastWritten): string[] => {
@@ -67,7 +62,6 @@ const notKnown = (
   observer: string,
   hostOf: ReadonlyMap<string, string>,
   capsOn: (host: string) => Caps,
-  scope: Scope,
   mayLag: MayLag,
 ): string[] => {
   const { peers } = cluster.node(observer)
@@ -80,7 +74,7 @@ const notKnown = (
       const mayRemain = status !== 'alive' && !mustForget(caps)
       if (!mayRemain) found.push(`${observer}: ${name} is ${status} and does not run`)
     } else if (status !== 'alive') found.push(`${observer}: ${name} is ${status} and runs`)
-    else found.push(...notCopied(cluster, observer, host, replica, caps, scope, mayLag))
+    else found.push(...notCopied(cluster, observer, host, replica, caps, mayLag))
   }
   const { name: self } = cluster.node(observer).own
   const isHeld = cluster.names.some((host) => cluster.node(host).peers.get(self) !== undefined)
@@ -101,7 +95,6 @@ const notCopied = (
   owner: string,
   replica: Replica,
   { maxStateBytes, maxKeysPerPeer }: Caps,
-  scope: Scope,
   mayLag: MayLag,
 ): string[] => {
   const { own } = cluster.node(owner)
@@ -111,7 +104,7 @@ const notCopied = (
   if (growthBytes(replica, own) > maxStateBytes - cluster.node(observer).peers.bytes) return []
   const found = mapDifferences(cluster, observer, owner)
   if ((resync ?? replica.old) !== undefined) found.push(`${observer}: copies ${name} again`)
-  if (scope === 'values' || (gcVersion < own.gcVersion && mayLag(observer, replica))) return found
+  if (gcVersion < own.gcVersion && mayLag(observer, replica)) return found
   if (own.gcVersion !== gcVersion) found.push(`${observer}: collects ${name} up to ${gcVersion}, not ${own.gcVersion}`)
   else if (own.entries.size !== entries.size) {
     found.push(`${observer}: holds ${entries.size - own.entries.size} tombstones of ${name} too many`)
