@@ -58,9 +58,16 @@ export const versionsFrom = ({ writer, key }: Lease, write: Write): number[] =>
 
 /**
  * Returns whether a backlog allows the reader to still have a value that was due at `dueMs`. The reader must really be
- * behind the writer and making progress, and the value's delay must be in proportion to the reader's lag.
+ * behind the writer and making progress, and once the lease has ended, the delay must be in proportion to its lag.
+ *
+ * @param heldMs How long the reader may have held the value for another reason before the backlog began.
  */
-export const isPostponedByBacklog = (reader: Process, writer: Process, dueMs: number, nowMs: number): boolean => {
+export const isPostponedByBacklog = (
+  reader: Process,
+  { writer, writes }: Lease,
+  { dueMs, heldMs }: { readonly dueMs: number; readonly heldMs: number },
+  nowMs: number,
+): boolean => {
   const reads = readsOf(reader, writer)
   const last = reads.findLast(({ atMs }) => atMs < nowMs - roundingMs)
   const unreadSinceMs = ({ version }: Progress): number =>
@@ -74,12 +81,14 @@ export const isPostponedByBacklog = (reader: Process, writer: Process, dueMs: nu
     return untilMs < dueMs ? 0 : untilMs - unreadSinceMs(read)
   })
   const allowedMs = maxLags * Math.max(...lagsMs)
-  return runningMs(reader, { fromMs: dueMs, toMs: nowMs }) <= allowedMs + checkIntervalMs
+  const endedMs = Math.max(dueMs, (writes.at(-1) as Write).endsMs)
+  return runningMs(reader, { fromMs: endedMs, toMs: nowMs }) <= heldMs + allowedMs + checkIntervalMs
 }
 
 /**
  * Returns whether the reader has steadily been working its way toward `next`, the write that replaces its value.
  * That's not so once it has passed the write's version, which means that a later renewal has moved the key further on.
+ * A resync may take it back before that version, but can't bring back the write.
  */
 export const isReadingToward = (reader: Process, lease: Lease, next: Write, nowMs: number): boolean => {
   const reads = readsOf(reader, lease.writer)
@@ -87,6 +96,7 @@ export const isReadingToward = (reader: Process, lease: Lease, next: Write, nowM
   const [version = Infinity] = versionsFrom(lease, next)
   return (
     timesMs.every((atMs, i) => atMs - (timesMs[i - 1] ?? atMs) < stallMs) &&
-    (reads.at(-1)?.version ?? Infinity) < version
+    reads.length > 0 &&
+    reads.every((read) => read.version < version)
   )
 }

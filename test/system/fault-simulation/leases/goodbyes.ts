@@ -1,6 +1,16 @@
+import type { Message } from '../../../../src/gossip/core/state/messages/message.js'
 import type { Violation } from '../checkers/index.js'
 import { transitMs } from './conditions.js'
 import { type Log, overlaps, type Process, runsThroughout } from './log.js'
+
+/** Logs when a process first sends its goodbye. Call it for every message that's handed to the network. */
+export const logGoodbye = ({ processes }: Log, message: Message, nowMs: number): void => {
+  const { name, address } = message.sender
+  if (message.type !== 'rumor' || !message.deltas.some((delta) => delta.name === name && delta.status === 'left'))
+    return
+  const leaver = processes.findLast(({ host }) => host === address.host)
+  if (leaver?.hasLeft === true) leaver.goodbyeMs = Math.min(leaver.goodbyeMs, nowMs)
+}
 
 /**
  * Checks that each peer reports `left` immediately if its link to the leaving process works, no matter how recently
