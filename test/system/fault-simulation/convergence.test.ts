@@ -93,6 +93,25 @@ test("a simulation fails if the cluster can't converge without another restart [
   expect(violations.map(({ rule }) => rule)).toEqual(['converges'])
 })
 
+test.each(['n0', 'n2'])(
+  "a simulation passes if %s is still waiting for a peer's ack when the faults end [slow]",
+  (node) => {
+    const keys = Array.from({ length: 60 }, (_, i) => `k${i}`)
+    const { violations } = runSimulation({
+      ...quiet,
+      nodes: ['n0', 'n1', 'n2'],
+      seeds: ['n0'],
+      actions: [
+        { atMs: 4000, kind: 'pause', node: 'n1' },
+        { atMs: 4500, kind: 'write', node, keys, bytes: 1000 },
+        { atMs: 5900, kind: 'leave', node },
+      ],
+      endsMs: 6000,
+    })
+    expect(violations).toEqual([])
+  },
+)
+
 test('FaultInjector detects a node that stopped without being killed by a fault', () => {
   const cluster = new SimulatedCluster()
   const injector = new FaultInjector(cluster, quiet)
