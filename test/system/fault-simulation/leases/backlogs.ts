@@ -80,7 +80,8 @@ export const isPostponedByBacklog = (
     const untilMs = reads[i + 1]?.atMs ?? nowMs
     return untilMs < dueMs ? 0 : untilMs - unreadSinceMs(read)
   })
-  const allowedMs = maxLags * Math.max(...lagsMs)
+  // A reader with a partial copy also waits for the writer's word, for as long as it would sit out a stall.
+  const allowedMs = Math.max(toleratedStallMs, maxLags * Math.max(...lagsMs))
   const endedMs = Math.max(dueMs, (writes.at(-1) as Write).endsMs)
   return runningMs(reader, { fromMs: endedMs, toMs: nowMs }) <= heldMs + allowedMs + checkIntervalMs
 }
