@@ -46,7 +46,7 @@ const advance = (history: Progress[], next: Progress): Progress[] => {
   return history
 }
 
-export const isOfWriter = ({ published }: Process, { generation }: Progress): boolean =>
+export const isOfWriter = ({ published }: Process, { generation }: Pick<Progress, 'generation'>): boolean =>
   published.at(-1)?.generation === generation
 
 const readsOf = (reader: Process, writer: Process): Progress[] =>
