@@ -1,33 +1,37 @@
-import { defer, EMPTY, mergeMap, type Observable } from 'rxjs'
-import { mapToMany, ofKind, perform } from '../../../lib/pure/operators.js'
-import { pickSome, shuffled } from '../../../lib/pure/random.js'
-import type { Exchange } from '../rounds/exchange.js'
-import { digestOf, keysThatFit } from '../state/digests/digest.js'
+import { defer, EMPTY, expand, ignoreElements, map, mergeMap, type Observable } from 'rxjs'
+import { mapToMany, ofKind } from '../../../lib/pure/operators.js'
+import { shuffled } from '../../../lib/pure/random.js'
+import { Window } from '../replication/window.js'
+import type { Exchange, ExchangeReply } from '../rounds/exchange.js'
+import { digestOf, overdueListBytes } from '../state/digests/digest.js'
 import type { Entry } from '../state/maps/entry.js'
 import type { State } from '../state/node-state.js'
 import type { Replica } from '../state/peers/replica.js'
 import { expireCopy } from './expire.js'
 
-/** How many writers we ask per heartbeat. */
-const maxWriters = 3
+/** How many writers we start asking per heartbeat. They take turns if there are more. */
+const maxWriters = 8
 
-/**
- * How many bytes of keys we ask a writer about, unless its answers show that many have expired. Asking about healthy
- * leases gains nothing, and on a slow link it delays the pulls that would fetch their renewals.
- */
-const usualQuestionBytes = 2048
+/** How many bytes of keys a sweep's first question has. Later questions are sized to the link. */
+const firstQuestionBytes = 2048
 
-/** A question may be this many times as large as the writer's previous answer. */
-const answerGrowth = 4
+/** A sweep with fewer bytes of keys than this also asks about values that are known to be renewed. */
+const minSweepBytes = 512
 
 type LeaseState = State<'own' | 'peers' | 'budget' | 'deadlines' | 'holds'>
 
-/** The size of the `expired` list in each writer's latest answer. */
-type AnswerBytes = WeakMap<Replica, number>
+/** One pass over a writer's overdue values, with one question in flight at a time. */
+interface Sweep {
+  readonly writer: Replica
+  /** The values that we have yet to ask about, last first. */
+  readonly unasked: Entry[]
+  /** Limits a question's size, so that it doesn't delay the pulls and probes behind it on a slow link. */
+  readonly window: Window
+}
 
 /**
- * Asks writers which of the values that their backlogs are holding have really expired, and expires those. Otherwise,
- * an abandoned lease would last until we'd read far enough to rule out a renewal, however long that takes.
+ * Asks writers how long the values that their backlogs are holding have left, and expires those that have run out.
+ * Without an answer, we can't tell an abandoned lease from one whose renewals keep moving to the end of the backlog.
  *
  * Sends nothing unless a value is overdue behind a backlog.
  */
@@ -37,54 +41,127 @@ export const expireAbandonedLeases = (
   state: LeaseState,
 ): Observable<never> =>
   defer(() => {
-    const answerBytes: AnswerBytes = new WeakMap()
+    const questions = new LeaseQuestions(ask, state)
     return heartbeats$.pipe(
-      mapToMany(() => pickSome(state.random, backloggedWriters(state), maxWriters)),
-      mergeMap((writer) => askWriter$(writer, answerBytes, ask, state)),
+      mapToMany(() => questions.dueWriters()),
+      mergeMap((writer) => questions.sweep$(writer)),
     )
   })
 
-const backloggedWriters = ({ peers, deadlines, holds, now }: LeaseState): Replica[] =>
-  [...deadlines.ownersEndingBy(now.monotonicMs)]
-    .flatMap((name) => peers.get(name) ?? [])
-    .filter((writer) => writer.status === 'alive' && holds.mayHideRenewal(writer, now.monotonicMs))
+/** Decides which writers to ask about which values. */
+class LeaseQuestions {
+  /** Our latest question to each writer. `sentMs` is in awake time. */
+  readonly #latest = new WeakMap<Replica, { readonly sentMs: number; isAnswered: boolean }>()
+  /** When each value is due according to its writer's latest answer, on the monotonic clock. */
+  readonly #reportedDeadlinesMs = new WeakMap<Entry, number>()
 
-/** The digest has no row for the writer, so the reply doesn't add any writes to a link that's already full. */
-const askWriter$ = (writer: Replica, answerBytes: AnswerBytes, ask: Exchange, state: LeaseState): Observable<never> => {
-  const { peers } = state
-  const asked = pickOverdue(state, writer, Math.max(usualQuestionBytes, answerGrowth * (answerBytes.get(writer) ?? 0)))
-  if (asked.size === 0) return EMPTY
-  return ask({
-    purpose: 'probe',
-    to: writer.address,
-    digest: { ...digestOf(state, []), overdue: [...asked.keys()] },
-  }).pipe(
-    ofKind('replied'),
-    perform(({ message: { sender, expired = [] } }) => {
-      if (peers.get(sender.name) !== writer || sender.generation !== writer.generation) return
-      answerBytes.set(writer, keysThatFit(state, expired).bytes)
-      for (const entry of expired.flatMap((key) => asked.get(key) ?? [])) {
-        if (writer.entries.holds(entry)) expireCopy(state, writer, entry)
-      }
-    }),
-  )
+  constructor(
+    private readonly ask: Exchange,
+    private readonly state: LeaseState,
+  ) {}
+
+  /** Returns the writers to ask next, starting with the one whose last question is the oldest. */
+  dueWriters(): Replica[] {
+    const { peers, deadlines, holds, now } = this.state
+    const sentMs = (writer: Replica): number => this.#latest.get(writer)?.sentMs ?? -1
+    return [...deadlines.ownersEndingBy(now.monotonicMs)]
+      .flatMap((name) => peers.get(name) ?? [])
+      .filter((writer) => writer.status === 'alive' && holds.mayHideRenewal(writer, now.monotonicMs))
+      .filter((writer) => !this.#isAwaited(writer))
+      .sort((a, b) => sentMs(a) - sentMs(b))
+      .slice(0, maxWriters)
+  }
+
+  /** Asks about a writer's overdue values until none are left or a question times out. */
+  sweep$(writer: Replica): Observable<never> {
+    const { probeTimeoutMs } = this.state.settings
+    const maxWindowBytes = overdueListBytes(this.state)
+    const initialWindowBytes = Math.min(firstQuestionBytes, maxWindowBytes)
+    const window = new Window({ probeTimeoutMs, initialWindowBytes, maxWindowBytes })
+    const sweep = { writer, unasked: this.#doubtfulValues(writer), window }
+    return this.#askNext$(sweep).pipe(
+      expand((mayContinue) => (mayContinue ? this.#askNext$(sweep) : EMPTY)),
+      ignoreElements(),
+    )
+  }
+
+  #isAwaited(writer: Replica): boolean {
+    const { now, settings } = this.state
+    const latest = this.#latest.get(writer)
+    return latest?.isAnswered === false && now.awakeMs - latest.sentMs < settings.exchangeTimeoutMs
+  }
+
+  /**
+   * Returns the overdue values that may have run out. If there are few, adds some of the others at random: the writer
+   * may have shortened them, and its answers are what keeps them held.
+   */
+  #doubtfulValues(writer: Replica): Entry[] {
+    const { deadlines, sizes, now, random } = this.state
+    const overdue = deadlines.entriesEndingBy(writer.entries, now.monotonicMs)
+    const isRenewed = (entry: Entry): boolean => (this.#reportedDeadlinesMs.get(entry) ?? -Infinity) > now.monotonicMs
+    const picked = overdue.filter((entry) => !isRenewed(entry))
+    const renewed = overdue.filter(isRenewed)
+    let bytes = picked.reduce((sum, { key }) => sum + sizes.name(key), 0)
+    for (const index of shuffled(random, renewed.length)) {
+      if (bytes >= minSweepBytes) break
+      const entry = renewed[index] as Entry
+      picked.push(entry)
+      bytes += sizes.name(entry.key)
+    }
+    return picked.reverse()
+  }
+
+  /**
+   * Sends a sweep's next question, and emits whether the sweep may continue. The digest has no row for the writer, so
+   * the reply doesn't add any writes to a link that's already full.
+   */
+  #askNext$(sweep: Sweep): Observable<boolean> {
+    const { state } = this
+    const { writer, window } = sweep
+    const { asked, bytes } = takeQuestion(state, sweep)
+    if (asked.length === 0) return EMPTY
+    const askedMs = state.now.monotonicMs
+    const question = { sentMs: state.now.awakeMs, isAnswered: false }
+    this.#latest.set(writer, question)
+    const digest = { ...digestOf(state, []), overdue: asked.map(({ key }) => key) }
+    return this.ask({ purpose: 'probe', to: writer.address, digest }).pipe(
+      ofKind('replied'),
+      map((reply) => {
+        question.isAnswered = true
+        window.measured(bytes, reply.elapsedMs, writer.liveness.shortestRoundTripMs ?? Infinity)
+        return this.#applyAnswer(writer, asked, askedMs, reply) && this.#latest.get(writer) === question
+      }),
+    )
+  }
+
+  /** Expires the values that have run out, and returns whether the reply has an answer from their writer. */
+  #applyAnswer(writer: Replica, asked: readonly Entry[], askedMs: number, { message }: ExchangeReply): boolean {
+    const { sender, remainingMs } = message
+    const isFromWriter = this.state.peers.get(sender.name) === writer && sender.generation === writer.generation
+    if (!isFromWriter || remainingMs === undefined) return false
+    this.state.holds.answered(writer)
+    for (const [index, entry] of asked.entries()) {
+      const ms = remainingMs[index]
+      if (ms === undefined || !writer.entries.holds(entry)) continue
+      if (ms === 0) expireCopy(this.state, writer, entry)
+      else this.#reportedDeadlinesMs.set(entry, askedMs + ms)
+    }
+    return true
+  }
 }
 
-/** Picks a writer's overdue values at random, until their keys fill `maxBytes` or the digest. Returns them by key. */
-const pickOverdue = (state: LeaseState, writer: Replica, maxBytes: number): Map<string, Entry> => {
-  const { deadlines, sizes, now, random } = state
-  const entries = deadlines.entriesEndingBy(writer.entries, now.monotonicMs)
-  const picked: Entry[] = []
+/** Takes values from a sweep until their keys fill its window. Skips any that have been replaced since it began. */
+const takeQuestion = (state: LeaseState, { writer, unasked, window }: Sweep): { asked: Entry[]; bytes: number } => {
+  const asked: Entry[] = []
+  const maxBytes = overdueListBytes(state)
   let bytes = 0
-  for (const index of shuffled(random, entries.length)) {
-    const entry = entries[index] as Entry
-    picked.push(entry)
-    bytes += sizes.name(entry.key)
-    if (bytes >= maxBytes) break
+  for (let entry = unasked.at(-1); entry !== undefined && bytes < window.bytes; entry = unasked.at(-1)) {
+    const keyBytes = state.sizes.name(entry.key)
+    if (asked.length > 0 && bytes + keyBytes > maxBytes) break
+    unasked.pop()
+    if (keyBytes > maxBytes || !writer.entries.holds(entry)) continue
+    asked.push(entry)
+    bytes += keyBytes
   }
-  const { keys = [] } = keysThatFit(
-    state,
-    picked.map(({ key }) => key),
-  )
-  return new Map(picked.slice(0, keys.length).map((entry) => [entry.key, entry]))
+  return { asked, bytes }
 }

@@ -193,7 +193,7 @@ export const message: fc.Arbitrary<Message> = fc.oneof(
       exchange: count,
       heldMs: fc.nat(),
       awaitsMembersMs: fc.nat(),
-      expired: fc.array(fc.string()),
+      remainingMs: fc.array(fc.nat()),
       isJoining: fc.constant(true as const),
       declined,
       rows,

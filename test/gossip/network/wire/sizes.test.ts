@@ -89,12 +89,13 @@ describe('jsonSizes', () => {
         const deltas = deltasOf(m)
         const entries = deltas.flatMap((delta) => delta.entries)
         const rowBytes = sum(rowsOf(m).map(jsonSizes.row))
-        const keys = m.type === 'digest' ? m.overdue : m.type === 'reply' ? m.expired : undefined
+        const keys = m.type === 'digest' ? m.overdue : undefined
         const keyList = keys === undefined ? 0 : jsonSizes.entry('overdue', [])
         const reserved =
           jsonSizes.envelope(m.cluster, m.sender, m.type === 'digest' ? m.to : 'a:1') +
           declinedBytes(m) +
           keyList +
+          (m.type === 'reply' && m.remainingMs !== undefined ? jsonSizes.entry('ttls', m.remainingMs) : 0) +
           sum((keys ?? []).map(jsonSizes.name)) +
           suspicionBytes(m) +
           probeBytes(m) +

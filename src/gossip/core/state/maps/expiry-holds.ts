@@ -7,7 +7,9 @@ import { type Lag, lagAfter } from './lag.js'
 interface Writer {
   readonly status: Status
   readonly maxVersion: number
+  readonly copy: { readonly isPartial: boolean }
   readonly lag: Lag | undefined
+  readonly liveness: { readonly suspicion: object | undefined }
   readonly backPressure: object | undefined
 }
 
@@ -37,6 +39,8 @@ interface Reading {
   advancedMs: number
   /** When the writer last told us its version directly, on the monotonic clock. */
   confirmedMs: number
+  /** When the writer last told us how long our overdue values have left, in awake time. */
+  answeredMs: number
 }
 
 /**
@@ -48,7 +52,7 @@ interface Reading {
  * | a local pause      | all writers' values | the writers answer, or `maxHoldMs` is over | `paused`         |
  * | an observer's view | all writers' values | the next view                              | `viewTaken`      |
  * | a join             | one writer's values | the copy is whole                          | `isHeldByJoin`   |
- * | a backlog          | one writer's values | it clears, stalls or passes the deadline   | `mayHideRenewal` |
+ * | a backlog          | one writer's values | it clears, stalls or rules out a renewal   | `mayHideRenewal` |
  *
  * The last two exist because entries arrive in version order, so a renewal waits behind the rest of its writer's map.
  */
@@ -103,6 +107,11 @@ export class ExpiryHolds {
     reading.confirmedMs = Math.max(reading.confirmedMs, timeMs)
   }
 
+  /** Records that a writer told us which of our overdue values have expired. */
+  answered(writer: Writer): void {
+    this.#readingOf(writer).answeredMs = this.environment.now.awakeMs
+  }
+
   // Holds on all writers' values
 
   /** Whether a pause or an observer's view is holding values. */
@@ -149,25 +158,35 @@ export class ExpiryHolds {
   /**
    * Whether an overdue value's renewal or deletion may be waiting in a backlog that we're working through. We stop
    * waiting if the backlog doesn't fit, if we get past the writes made by the deadline, or if it stalls for longer than
-   * a live peer may pause. The writer can also tell us that there's no renewal (see `expireAbandonedLeases`).
+   * a live peer may pause.
+   *
+   * Getting past the deadline proves nothing while our copy is partial, because each renewal moves the key to the end of
+   * the backlog. We then rely on the writer to tell us when the value expires (see `expireAbandonedLeases`), unless it
+   * stays silent for longer than it may pause.
    */
   mayHideRenewal(writer: Writer, deadlineMs: number): boolean {
-    const { backlog, advancedMs } = this.#readingOf(writer)
+    const { backlog, advancedMs, answeredMs } = this.#readingOf(writer)
     if (backlog === undefined || writer.backPressure !== undefined) return false
     const { now, settings } = this.environment
     const maxStallMs = Math.max(settings.roundIntervalMs, writer.status === 'alive' ? settings.pauseToleranceMs : 0)
     const isAdvancing = now.awakeMs - advancedMs < maxStallMs
-    return isAdvancing && backlog.passedMs < deadlineMs
+    const silentMs = Math.min(now.monotonicMs - deadlineMs, now.awakeMs - answeredMs)
+    const awaitsWriter = writer.copy.isPartial && writer.status === 'alive' && silentMs < maxStallMs
+    return isAdvancing && (backlog.passedMs < deadlineMs || awaitsWriter)
   }
 
   /**
    * Whether we'd hold a value that fell due now, and the backlog advanced within the last half round. Once it stalls,
-   * that leaves time to ask for renewals before the hold ends.
+   * that leaves time to ask for renewals before the hold ends. A writer that's answering us and isn't suspected gets
+   * half its pause tolerance instead, since one message can take over a round on a slow link.
    */
   isReadingBacklog(writer: Writer): boolean {
     const { now, settings } = this.environment
-    const stalledMs = now.awakeMs - this.#readingOf(writer).advancedMs
-    return stalledMs < settings.roundIntervalMs / 2 && this.mayHideRenewal(writer, now.monotonicMs)
+    const { advancedMs, answeredMs } = this.#readingOf(writer)
+    const mayBeSlow = writer.status === 'alive' && writer.liveness.suspicion === undefined
+    const isSlow = mayBeSlow && now.awakeMs - Math.min(advancedMs, answeredMs) < settings.pauseToleranceMs / 2
+    const isPrompt = now.awakeMs - advancedMs < settings.roundIntervalMs / 2
+    return (isPrompt || isSlow) && this.mayHideRenewal(writer, now.monotonicMs)
   }
 
   /** Whether we may have missed the renewal or deletion of a writer's value that's about to expire. */
@@ -195,7 +214,7 @@ export class ExpiryHolds {
   #readingOf(writer: Writer): Reading {
     const known = this.#readings.get(writer)
     if (known !== undefined) return known
-    const reading = { backlog: undefined, advancedMs: -Infinity, confirmedMs: -Infinity }
+    const reading = { backlog: undefined, advancedMs: -Infinity, confirmedMs: -Infinity, answeredMs: -Infinity }
     this.#readings.set(writer, reading)
     return reading
   }

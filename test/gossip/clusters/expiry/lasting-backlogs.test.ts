@@ -1,0 +1,109 @@
+import { timer } from 'rxjs'
+import { SimulatedCluster } from '../../../../src/tools/testing/simulated-cluster.js'
+import { hosts } from '../support.js'
+
+describe('a lease whose reader stays further behind than its renewal interval', () => {
+  /** The worker keeps rewriting `keys` values of 1 kB. It isn't throttled, because a third node keeps up with it. */
+  const outrun = (keys: number, renewalMs: number) => {
+    const cluster = new SimulatedCluster()
+    const [reader, worker] = cluster.startMany(['reader', 'worker', 'fast'])
+    const ends: string[] = []
+    reader.updates$.subscribe(({ key, kind }) => key === 'lease' && kind !== 'set' && ends.push(kind))
+    const renewals = timer(0, renewalMs, cluster.time('worker')).subscribe(() =>
+      worker.set('lease', 1, { ttlMs: 3000 }),
+    )
+    for (const host of ['worker', 'fast']) cluster.network.setLink(host, 'reader', { bytesPerSecond: 50_000 })
+    cluster.advanceBy(3000)
+    const writes = timer(0, 100, cluster.time('worker')).subscribe((turn) => {
+      for (let count = 30 * turn; count < 30 * (turn + 1); count++)
+        worker.set(`k${count % keys}`, `${count}`.padEnd(1000))
+    })
+    return { cluster, reader, worker, renewals, writes, ends }
+  }
+
+  it.each([
+    [600, 1000],
+    [150, 100],
+  ])("doesn't expire behind %i busy keys if it's renewed every %i ms [slow]", (keys, renewalMs) => {
+    const { cluster, reader, worker, writes, ends } = outrun(keys, renewalMs)
+    cluster.advanceBy(40_000)
+    expect(reader.value(worker.name, 'lease')).toBe(1)
+    writes.unsubscribe()
+    cluster.advanceBy(20_000)
+    expect(ends).toEqual([])
+  })
+
+  it("doesn't expire if the reader pauses [slow]", () => {
+    const { cluster, ends } = outrun(600, 1000)
+    cluster.advanceBy(20_000)
+    cluster.pause('reader')
+    cluster.advanceBy(3500)
+    cluster.resume('reader')
+    cluster.advanceBy(10_000)
+    expect(ends).toEqual([])
+  })
+
+  it("expires within 2 s of its deadline once it's abandoned [slow]", () => {
+    const { cluster, worker, renewals, ends } = outrun(600, 1000)
+    cluster.advanceBy(20_000)
+    renewals.unsubscribe()
+    cluster.runUntil(() => worker.get('lease') === undefined, 4000)
+    expect(ends).toEqual([])
+    cluster.advanceBy(2000)
+    expect(ends).toEqual(['expired'])
+  })
+
+  it("expires within 5 s of its deadline if it's abandoned and the writer can't be asked [slow]", () => {
+    const { cluster, worker, renewals, ends } = outrun(600, 1000)
+    cluster.advanceBy(20_000)
+    expect(ends).toEqual([])
+    cluster.network.setLink('reader', 'worker', { loss: 1 })
+    renewals.unsubscribe()
+    cluster.runUntil(() => worker.get('lease') === undefined, 4000)
+    cluster.advanceBy(5000)
+    expect(ends).toEqual(['expired'])
+  })
+})
+
+describe('5,000 leases that fall due behind a backlog', () => {
+  const sessions = hosts(5000, 'session:'.padEnd(32, '0'))
+
+  /** Returns 3 s before the leases' deadline, just after the link has slowed down and the backlog has been written. */
+  const behindBurst = (bytesPerSecond: number, seconds: number) => {
+    const cluster = new SimulatedCluster({ encode: true })
+    const [worker, reader] = cluster.startMany(['worker', 'reader'])
+    const expired: string[] = []
+    reader.updates$.subscribe(({ key, kind }) => kind === 'expired' && expired.push(key))
+    cluster.advanceBy(3000)
+    for (const key of [...sessions, 'lease']) worker.set(key, 1, { ttlMs: 5000 })
+    cluster.advanceBy(2000)
+    cluster.network.setLinks({ bytesPerSecond })
+    for (const key of hosts(Math.floor((bytesPerSecond * seconds) / 550), 'k')) worker.set(key, 'x'.repeat(500))
+    worker.set('last', true)
+    return { cluster, worker, expired, hasCleared: () => reader.value(worker.name, 'last') === true }
+  }
+
+  it.each([
+    ['all are abandoned', []],
+    ['all but one are abandoned', ['lease']],
+  ])("don't hold up the backlog if %s [slow]", (_, renewed) => {
+    const { cluster, worker, expired, hasCleared } = behindBurst(50_000, 20)
+    for (const key of renewed) worker.set(key, 1, { ttlMs: 100_000 })
+    expect(cluster.runUntil(hasCleared, 60_000, 200)).toBeLessThan(22_000)
+    expect(expired).toHaveLength(5001 - renewed.length)
+  })
+
+  // The keys take 2 s to cross the link.
+  it("expire within 5 s of their deadline if they're abandoned [slow]", () => {
+    const { cluster, expired, hasCleared } = behindBurst(100_000, 20)
+    cluster.advanceBy(8000)
+    expect([expired.length, hasCleared()]).toEqual([5001, false])
+  })
+
+  it("don't delay an abandoned lease by more than 5 s if they're renewed [slow]", () => {
+    const { cluster, worker, expired, hasCleared } = behindBurst(100_000, 20)
+    for (const key of sessions) worker.set(key, 1, { ttlMs: 100_000 })
+    cluster.advanceBy(8000)
+    expect([expired, hasCleared()]).toEqual([['lease'], false])
+  })
+})
