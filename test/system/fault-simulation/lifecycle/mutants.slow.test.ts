@@ -46,7 +46,7 @@ const mutants: readonly (Mutant & { readonly kind: HistoryKind; readonly rule: s
   {
     name: 'reader-asks-for-no-expiries',
     file: 'expiry/abandoned-leases.ts',
-    text: 'maxWriters = 3',
+    text: 'maxWriters = 8',
     replacement: 'maxWriters = 0',
     kind: 'backlogs',
     rule: 'an abandoned lease expires promptly',
