@@ -10,30 +10,39 @@ const bytesPerCheck = 4 * 1024 * 1024
 const graceMs = 1000
 /** How much a healthy client may still have queued when the next event of a burst is written. */
 const graceBytes = 512 * 1024
+/** An event of this size or more is queued as a `Buffer`, which lives outside the heap. */
+const largeEventBytes = 16 * 1024
 
 /** A response's queue, as it was after its latest write. */
 interface Queue {
   readonly length: number
   readonly costBytes: number
+  /** The part of the cost that's on the heap. */
+  readonly heapBytes: number
   /** Until when the client counts as healthy, on the monotonic clock. */
   readonly graceEndMs: number
 }
 
 const queues = new Map<NodeResponse, Queue>()
 let uncheckedBytes = 0
+let lastLargeEvent: WeakRef<Buffer> | undefined
 
 /**
  * Writes an event of `bytes` bytes. If the queues of all streams then cost more than a third of the heap limit,
- * disconnects the clients that are furthest behind, except those that have only just got a broadcast.
+ * disconnects the clients that are furthest behind. Those that have only just got a broadcast are spared, as long as
+ * the process can afford it.
  */
 export const writeWithinBudget = (response: NodeResponse, event: string, bytes: number): void => {
   if (response.writableEnded || response.destroyed) return
+  const isLarge = bytes >= largeEventBytes
   // Text counts twice: V8 may use two bytes per character, and the socket makes a copy of what it's sending.
   const addedBytes = 2 * bytes + bytesPerWrite
   const unreadBytes = costOf(response)
   const graceEndMs = graceEndOf(response, unreadBytes)
-  response.write(event)
-  queues.set(response, { length: response.writableLength, costBytes: unreadBytes + addedBytes, graceEndMs })
+  const stringBytes = bytes === event.length ? bytes : 2 * event.length
+  const heapBytes = costOf(response, 'heapBytes') + bytesPerWrite + (isLarge ? 0 : stringBytes)
+  response.write(isLarge ? sharedBufferOf(event) : event)
+  queues.set(response, { length: response.writableLength, costBytes: unreadBytes + addedBytes, heapBytes, graceEndMs })
   uncheckedBytes += addedBytes
   if (uncheckedBytes >= bytesPerCheck) enforceBudget()
 }
@@ -41,10 +50,23 @@ export const writeWithinBudget = (response: NodeResponse, event: string, bytes: 
 /** Stops tracking a response that has closed. */
 export const releaseBudget = (response: NodeResponse): void => void queues.delete(response)
 
+/**
+ * Encodes an event so that a broadcast's clients share one copy. Disconnecting them wouldn't free their own copies in
+ * time, because Node keeps a destroyed response's queue until the broadcast is over.
+ */
+const sharedBufferOf = (event: string): Buffer => {
+  const encoded = Buffer.from(event)
+  const last = lastLargeEvent?.deref()
+  if (last?.equals(encoded) === true) return last
+  lastLargeEvent = new WeakRef(encoded)
+  return encoded
+}
+
 /** Estimates what a response's queue costs now, from the part of it that's still unsent. */
-const costOf = (response: NodeResponse): number => {
-  const { length = 0, costBytes = 0 } = queues.get(response) ?? {}
-  return length > 0 ? costBytes * Math.min(1, response.writableLength / length) : 0
+const costOf = (response: NodeResponse, measure: 'costBytes' | 'heapBytes' = 'costBytes'): number => {
+  const queue = queues.get(response)
+  if (queue === undefined || !(queue.length > 0)) return 0
+  return queue[measure] * Math.min(1, response.writableLength / queue.length)
 }
 
 /** The grace period starts with a write to an empty queue, and ends early if a burst piles up. */
@@ -58,16 +80,25 @@ const enforceBudget = (): void => {
   for (const response of queues.keys()) if (costOf(response) === 0 || isAbandoned(response)) queues.delete(response)
   if (queues.size === 0) return
   // A fixed budget would either exhaust a small heap, or disconnect a large server's clients during a burst.
-  let freeBytes = getHeapStatistics().heap_size_limit / 3
+  const heapLimit = getHeapStatistics().heap_size_limit
+  const budget = heapLimit / 3
   const responses = [...queues.keys()]
-  if (responses.reduce((bytes, response) => bytes + costOf(response), 0) <= freeBytes) return
+  if (responses.reduce((bytes, response) => bytes + costOf(response), 0) <= budget) return
   // During a broadcast, even clients that keep up have a queue, because Node hasn't tried to send it yet.
   for (const response of responses) flush(response)
   const nowMs = performance.now()
+  let kept = { costBytes: 0, heapBytes: 0 }
   for (const response of responses.sort((one, other) => costOf(one) - costOf(other))) {
-    freeBytes -= costOf(response)
-    if (freeBytes >= 0 || nowMs < (queues.get(response)?.graceEndMs ?? Infinity)) continue
-    queues.delete(response)
-    cutOff(response)
+    const costBytes = kept.costBytes + costOf(response)
+    const heapBytes = kept.heapBytes + costOf(response, 'heapBytes')
+    // Even healthy clients can't exceed the budget on the heap, or queue more text in all than the heap could hold.
+    const isAffordable = heapBytes <= budget && costBytes <= 2 * heapLimit
+    const isHealthy = nowMs < (queues.get(response)?.graceEndMs ?? Infinity)
+    if (costBytes <= budget || (isHealthy && isAffordable)) {
+      kept = { costBytes, heapBytes }
+    } else {
+      queues.delete(response)
+      cutOff(response)
+    }
   }
 }

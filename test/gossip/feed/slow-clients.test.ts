@@ -94,7 +94,7 @@ describe('with a heap limit of 30 MiB, sendEvents', () => {
     for (const { response } of all) sendEvents(response, messages)
     const cutOffCount = (from: Client[]): number => from.filter(({ destroyed }) => destroyed).length
     messages.next('x'.repeat(100_000))
-    messages.next('x'.repeat(100_000))
+    messages.next('x'.repeat(50_000))
     expect(cutOffCount(all)).toBe(0)
 
     const reading = all.slice(0, 100)
@@ -105,7 +105,30 @@ describe('with a heap limit of 30 MiB, sendEvents', () => {
     expect([cutOffCount(reading), cutOffCount(stalled)]).toEqual([0, 100])
   })
 
-  test("doesn't need process.getBuiltinModule, which Node 21 to 22.2 lack", () => {
+  test.each([
+    ['one large event', 50, 1, 1_000_000, 32 * MiB],
+    ['a burst of small events', 200, 100, 1000, 10 * MiB],
+  ])('disconnects healthy clients if %s would exhaust the memory', (_, clientCount, count, length, maxBytes) => {
+    jest.spyOn(performance, 'now').mockReturnValue(0)
+    const messages = new Subject<string>()
+    const all = Array.from({ length: clientCount }, () => new Client(false))
+    for (const { response } of all) sendEvents(response, messages)
+    for (let i = 0; i < count; i++) messages.next('x'.repeat(length))
+    const queued = all.reduce((sum, client) => sum + (client.destroyed ? 0 : client.writableLength), 0)
+    expect(queued).toBeLessThan(maxBytes)
+    expect(queued).toBeGreaterThan(maxBytes / 2)
+  })
+
+  test("keeps one copy of a large broadcast outside the heap, and never sends a client another's event", () => {
+    const write = jest.spyOn(Client.prototype, 'write')
+    const texts = ['é', 'é', 'ö'].map((letter) => letter.repeat(20_000))
+    for (const message of texts) sendEvents(new Client(false).response, of(message))
+    const chunks: unknown[] = write.mock.calls.map(([chunk]) => chunk)
+    expect(chunks).toEqual(texts.map((message) => Buffer.from(`data: "${message}"\n\n`)))
+    expect(chunks[1]).toBe(chunks[0])
+  })
+
+  test("doesn't need process.getBuiltinModule", () => {
     jest.spyOn(process, 'getBuiltinModule').mockReturnValue(undefined)
     const onError = jest.fn()
     const client = new Client(false)
