@@ -99,7 +99,10 @@ export class Records {
       // Replace the map's advice to delete keys or raise `maxMapBytes`, since neither is possible for jobs.
       if (!(cause instanceof ValueError) || cause.limit?.name !== 'maxMapBytes') throw cause
       const advice = 'if you call "once" with a new name each time, set "keepMs" so that old records expire'
-      throw new ValueError(`job records have reached their ${cause.limit.max / 2 ** 20} MiB limit; ${advice}`)
+      const heapAdvice = 'with a heap under 2 GB, you can also raise --max-old-space-size'
+      throw new ValueError(
+        `job records have reached their ${cause.limit.max / 2 ** 20} MiB limit; ${advice}; ${heapAdvice}`,
+      )
     }
   }
 

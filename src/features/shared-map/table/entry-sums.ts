@@ -34,32 +34,31 @@ export const hashIn = (buckets: Buffer, bucket: number): number => buckets.readI
 
 /** Subtotals for the entries that expire in a given minute. */
 interface MinuteSums {
+  bytes: number
   footprint: number
   readonly hashByBucket: Map<number, number>
 }
 
 /**
- * Maintains the hashes and total footprint of the entries that haven't expired by a given horizon. Each comparison can use a
+ * Maintains the hashes and total size of the entries that haven't expired by a given horizon. Each comparison can use a
  * different horizon, so we keep per-minute subtotals. They let us move the horizon without rereading any entries.
  */
 export class EntrySums {
   /** The total JSON size of all entries, expired or not. */
   allBytes = 0
-  /** The total footprint of all entries, expired or not, including decoded copies. See `footprintOf`. */
+  /** The total footprint of all entries, expired or not, including decoded copies. */
   allFootprint = 0
   readonly footprints = new Footprints()
   /** The earliest allowed horizon, as a whole minute. Older tombstones don't need per-minute subtotals. */
   #floorMs = -Infinity
-  /** The next three fields cover the entries that expire after this time. */
+  /** The next four fields cover the entries that expire after this time. */
   #horizonMs = -Infinity
+  #bytes = 0
   #footprint = 0
   #root = 0
   readonly #buckets = Buffer.alloc(4 * bucketCount)
   /** Subtotals keyed by the end of their minute, in Unix ms. */
   readonly #minutes = new Map<number, MinuteSums>()
-
-  /** @param countsHeap Whether an entry's footprint is its estimated heap usage, rather than its size as JSON. */
-  constructor(private readonly countsHeap = true) {}
 
   get floorMs(): number {
     return this.#floorMs
@@ -75,11 +74,6 @@ export class EntrySums {
     for (const endMs of this.#minutes.keys()) if (endMs <= floorMs) this.#minutes.delete(endMs)
   }
 
-  /** Returns what an entry counts toward the map's size limit, apart from its alarm and decoded copy. */
-  footprintOf(entry: MapEntry, jsonBytes = bytesOf(entry)): number {
-    return this.countsHeap ? this.footprints.of(entry, jsonBytes) : jsonBytes
-  }
-
   add(bucket: number, entry: MapEntry): void {
     this.#change(bucket, entry, 1)
   }
@@ -93,6 +87,11 @@ export class EntrySums {
     return { root: this.#root, buckets: Buffer.from(this.#buckets) }
   }
 
+  bytesAfter(horizonMs: number): number {
+    this.#moveHorizon(horizonMs)
+    return this.#bytes
+  }
+
   footprintAfter(horizonMs: number): number {
     this.#moveHorizon(horizonMs)
     return this.#footprint
@@ -102,21 +101,23 @@ export class EntrySums {
     const { stamp, writerId, key, expiresAt = Infinity } = entry
     const hash = sign * mixed(fnv(`${stamp} ${writerId} ${key}`))
     const bytes = bytesOf(entry)
-    const footprint = sign * (this.footprintOf(entry, bytes) + this.footprints.ofCopy(entry))
+    const footprint = sign * (this.footprints.of(entry, bytes) + this.footprints.ofCopy(entry))
     const endMs = Math.ceil(expiresAt / minuteMs) * minuteMs
     this.allBytes += sign * bytes
     this.allFootprint += footprint
-    if (endMs > this.#floorMs && endMs !== Infinity) this.#changeMinute(endMs, bucket, hash, footprint)
+    if (endMs > this.#floorMs && endMs !== Infinity) this.#changeMinute(endMs, bucket, hash, sign * bytes, footprint)
     if (endMs <= this.#horizonMs) return
+    this.#bytes += sign * bytes
     this.#footprint += footprint
     this.#addHash(bucket, hash)
   }
 
-  #changeMinute(endMs: number, bucket: number, hash: number, footprint: number): void {
-    const minute = this.#minutes.get(endMs) ?? { footprint: 0, hashByBucket: new Map<number, number>() }
+  #changeMinute(endMs: number, bucket: number, hash: number, bytes: number, footprint: number): void {
+    const minute = this.#minutes.get(endMs) ?? { bytes: 0, footprint: 0, hashByBucket: new Map<number, number>() }
     const sum = ((minute.hashByBucket.get(bucket) ?? 0) + hash) | 0
     if (sum === 0) minute.hashByBucket.delete(bucket)
     else minute.hashByBucket.set(bucket, sum)
+    minute.bytes += bytes
     minute.footprint += footprint
     if (minute.footprint === 0) this.#minutes.delete(endMs)
     else this.#minutes.set(endMs, minute)
@@ -128,9 +129,10 @@ export class EntrySums {
     if (horizonMs === beforeMs) return
     this.#horizonMs = horizonMs
     const sign = horizonMs < beforeMs ? 1 : -1
-    for (const [endMs, { footprint, hashByBucket }] of this.#minutes) {
+    for (const [endMs, { bytes, footprint, hashByBucket }] of this.#minutes) {
       const isBetween = endMs > Math.min(beforeMs, horizonMs) && endMs <= Math.max(beforeMs, horizonMs)
       if (!isBetween) continue
+      this.#bytes += sign * bytes
       this.#footprint += sign * footprint
       for (const [bucket, hash] of hashByBucket) this.#addHash(bucket, sign * hash)
     }

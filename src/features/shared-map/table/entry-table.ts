@@ -43,7 +43,7 @@ export interface MapEntryChange {
 
 /** The in-memory hash table of a map's entries, including tombstones. */
 export class EntryTable {
-  readonly sums: EntrySums
+  readonly sums = new EntrySums()
   readonly marks = new WriterMarks()
   /** The expiry (in Unix ms) of the newest tombstone purged by us or by a replica whose entries we've pulled. */
   purgedUntilMs = 0
@@ -64,10 +64,7 @@ export class EntryTable {
   constructor(
     private readonly order?: EntryOrder,
     private readonly isVisible: (entry: MapEntry) => boolean = () => false,
-  ) {
-    // Job records have a fixed limit, which is defined in bytes of JSON.
-    this.sums = new EntrySums(this.isLastWriterWins)
-  }
+  ) {}
 
   /** Marks are only kept for the default order, since no tombstone is sure to win under a custom one. */
   get isLastWriterWins(): boolean {
