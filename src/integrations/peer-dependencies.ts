@@ -5,7 +5,7 @@
  * this module.
  */
 import { ConfigError } from '../lib/errors.js'
-import { type Dependency, oldestVersions, supported } from '../lib/oldest-versions.js'
+import { type Dependency, supported } from '../lib/oldest-versions.js'
 import { messageOf } from '../lib/show.js'
 
 interface PeerDependency {
@@ -74,8 +74,8 @@ export const loadError = (name: Name, cause: unknown): ConfigError => {
   const reason = messageOf(cause).replace(/\n.*/s, '')
   const { entryPoint } = peerDependencies[name]
   if (reason.includes('require() of ES Module')) {
-    const problem = `grapevine-rx/${entryPoint} can't load ${name}, because this Node can't require an ES module`
-    return new ConfigError(`${problem}. Upgrade to Node ${oldestVersions['Node 22']} or later`, { cause })
+    const problem = `grapevine-rx/${entryPoint} can't load ${name}, because Node's support for requiring ES modules is turned off`
+    return new ConfigError(`${problem}. Run Node with --experimental-require-module`, { cause })
   }
   if (!/Cannot require\(\) ES Module .* in a cycle/.test(reason))
     return unusable(name, `it could not be loaded (${reason})`, { cause })

@@ -82,9 +82,17 @@ test('each "X or later" in the docs names the oldest version', () => {
 })
 
 test.each(['18.20.8', '20.9.0', '20.18.3'])('checkPlatform refuses Node %s', (version) =>
-  expect(() => checkPlatform(version)).toThrow(`needs Node 20.19 or later, not ${version}`),
+  expect(() => checkPlatform({ node: version })).toThrow(`needs Node 20.19 or later, not ${version}`),
 )
 
-test.each(['20.19.0', '22.12.0', '26.0.0-nightly'])('checkPlatform accepts Node %s', (version) =>
-  expect(() => checkPlatform(version)).not.toThrow(),
+test.each(['21.0.0', '21.7.3', '22.0.0', '22.11.0'])('checkPlatform refuses Node %s', (version) =>
+  expect(() => checkPlatform({ node: version })).toThrow(`Node ${version}. Upgrade to Node 22.12 or later`),
+)
+
+test.each([{ bun: '1.2.0' }, { deno: '2.2.0' }])('checkPlatform accepts %j, which claims to be Node 22.6', (runtime) =>
+  expect(() => checkPlatform({ node: '22.6.0', ...runtime })).not.toThrow(),
+)
+
+test.each(['20.19.0', '22.12.0', '23.0.0', '26.0.0-nightly'])('checkPlatform accepts Node %s', (version) =>
+  expect(() => checkPlatform({ node: version })).not.toThrow(),
 )
