@@ -1,4 +1,5 @@
-import type { Gossip } from '../../gossip/index.js'
+import { ConfigError, type Gossip } from '../../gossip/index.js'
+import { supported } from '../../lib/oldest-versions.js'
 import {
   type Algorithm,
   type Command,
@@ -77,6 +78,17 @@ const present: Present<ClientInfo | undefined> = ({ counter, addedHits, nowMs },
   return { totalHits, resetTime: new Date(Date.now() + latestOf(open) + windowMs - nowMs) }
 }
 
+/**
+ * Recognizes versions 6 and 7 by the default options that they pass to `init`, which also works in a bundle. Earlier
+ * versions reject our store themselves.
+ */
+const refuseOldLimiter = (settings: object): void => {
+  if (!('legacyHeaders' in settings) || 'ipv6Subnet' in settings) return
+  throw new ConfigError(
+    `createRateLimitStore needs ${supported('express-rate-limit')}, but the installed version is older. Run: npm install express-rate-limit@latest`,
+  )
+}
+
 const storeKind = { factory: 'createRateLimitStore', prefix: 'rate-limit', algorithm: fixedWindow, present }
 
 /**
@@ -103,6 +115,7 @@ export const createRateLimitStore = (gossip: Gossip, name: string, options: Rate
     ...closable,
     prefix: name,
     init: (settings) => {
+      refuseOldLimiter(settings)
       windowMs = windowMsOf('windowMs', settings.windowMs)
       limit = typeof settings.limit === 'number' ? finite(settings.limit) : 0
     },

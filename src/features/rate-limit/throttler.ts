@@ -1,4 +1,5 @@
 import { ConfigError, type Gossip } from '../../gossip/index.js'
+import { outdatedVersionOf } from '../../lib/loaded-packages.js'
 import { supported } from '../../lib/oldest-versions.js'
 import {
   type Algorithm,
@@ -103,12 +104,15 @@ const present = ({ counter, addedHits, nowMs }: Reading, command: Command) => {
 }
 
 /** Older throttlers pass neither their name nor the limit, so we would never count past one hit. */
-const keyOf = (key: string, throttlerName: string | undefined): string => {
-  if (throttlerName !== undefined) return `${throttlerName}:${key}`
+const refuseOldThrottler = (): never => {
   throw new ConfigError(
     `createThrottlerStorage needs ${supported('@nestjs/throttler')}, but the installed version is older. Run: npm install @nestjs/throttler@latest`,
   )
 }
+
+/** Also catches an old throttler in a bundle, whose version we can't read at startup. */
+const keyOf = (key: string, throttlerName: string | undefined): string =>
+  throttlerName === undefined ? refuseOldThrottler() : `${throttlerName}:${key}`
 
 const storeKind = { factory: 'createThrottlerStorage', prefix: 'throttler', algorithm: slidingWindow, present }
 
@@ -127,6 +131,7 @@ export const createThrottlerStorage = (
   name: string,
   options: RateLimitOptions = {},
 ): GossipThrottlerStorage => {
+  if (outdatedVersionOf('@nestjs/throttler') !== undefined) refuseOldThrottler()
   const { limiter, closable } = openRateLimit(gossip, name, options, storeKind)
   return {
     ...closable,
