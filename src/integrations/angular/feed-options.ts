@@ -52,10 +52,14 @@ export interface GossipFeedStream extends Pick<GossipFeedOptions, 'schema'> {
   readonly feed$: Observable<ClusterFeedMessage>
 }
 
-const optionNames = ['url', 'user', 'headers', 'withCredentials', 'schema', 'feed$']
+/** Returns the options that could still have an effect, so that another field isn't mistaken for one that couldn't. */
+const optionNamesFor = (options: object): readonly string[] => {
+  if ('feed$' in options && options.feed$ !== undefined) return ['schema']
+  return ['url', 'user', 'headers', 'withCredentials', 'schema', ...('url' in options ? [] : ['feed$'])]
+}
 
 export const checked = <O extends Partial<GossipFeedOptions>>(options: O): O => {
-  const misspelling = misspellingIn('provideGossip', options, optionNames)
+  const misspelling = misspellingIn('provideGossip', options, optionNamesFor(options))
   if (misspelling !== undefined) throw new ConfigError(misspelling)
   if (isCodec(options.schema)) throw new ConfigError(bareValidatorMessage)
   if (options.user !== undefined && typeof options.user !== 'function')

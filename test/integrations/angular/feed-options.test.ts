@@ -1,3 +1,4 @@
+import { NEVER } from 'rxjs'
 import { checked } from '../../../src/integrations/angular/feed-options.js'
 
 test.each([
@@ -13,3 +14,13 @@ test("provideGossip ignores a configuration object's other fields", () => {
   const options = { url: '/feed', uri: '/api', theme: 'dark' }
   expect(checked(options)).toBe(options)
 })
+
+test.each([
+  { url: '/feed', feed: 'orders', feeds: [] },
+  { feed$: NEVER, uri: '/api', users: [] },
+])("provideGossip doesn't take a field for an option that it wouldn't use (%#)", (options) =>
+  expect(checked(options)).toBe(options),
+)
+
+test('provideGossip refuses feed as a misspelling of feed$ if there is no url', () =>
+  expect(() => checked({ feed: NEVER } as never)).toThrow('did you mean "feed$"?'))
