@@ -11,13 +11,13 @@ const rows = new Array<number>(600_000)
 
 const setWith = (schema: z.ZodType, value: unknown): unknown => {
   const gossip = new SimulatedCluster().start('a', { options: { schema: { key: schema } } })
-  gossip.set('key', value as never)
+  gossip.set('key', value)
   return gossip.get('key')
 }
 
 describe('a value that is far too large', () => {
   const seen: unknown[] = []
-  const schema = z.any().refine((value) => seen.push(value))
+  const schema = z.unknown().refine((value) => seen.push(value))
   const start = () => new SimulatedCluster().start('a')
 
   test.each<[string, () => unknown]>([
