@@ -1,196 +1,169 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
-import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { Command, Option } from 'commander'
 import { execaSync } from 'execa'
 import { integerIn } from '../src/tools/cli/command.js'
-import { clusterKinds, type Run, type RunOptions } from './lib/report.js'
+import { clusterKinds, paragraphs, type Run, type RunOptions } from './lib/report.js'
+import { currentOrigin, type Origin, withResult, writeMeasurement } from './measurements/page.js'
 
 interface Benchmark {
   readonly description: string
-  /** The docs page that `--write` updates, between its `<!-- NAME -->` and `<!-- end -->` markers. */
-  readonly page: string
+  /** For a benchmark that draws an illustration, the page that `--write` updates instead of the measurements. */
+  readonly illustrates?: string
   /** Whether the benchmark loads the built package from `dist`, as a user would. */
   readonly needsBuild?: boolean
   readonly load: () => Promise<{ readonly run: Run }>
 }
 
 /**
- * All benchmarks, by name. To add one, export `run` from `bench/NAME/main.ts`, list it here, and add the two markers to
- * its docs page.
+ * All benchmarks, by name. To add one, export `run` from `bench/NAME/main.ts`, list it here, and describe its method in
+ * docs/reference/measurements.md, followed by the markers `<!-- NAME -->` and `<!-- end -->`. `--write` puts the main
+ * figures between them, as selected in `measurements/excerpts.ts`.
  */
 export const benchmarks: Readonly<Record<string, Benchmark>> = {
   cluster: {
     description: 'startup, writes, idle cost and crash detection, compared with grapevine 1.0.6',
-    page: 'docs/reference/benchmarks.md',
     needsBuild: true,
     load: () => import('./cluster/main.js'),
   },
   idle: {
     description: "an idle process's CPU and memory usage, compared with Serf if installed (Linux)",
-    page: 'docs/reference/benchmarks.md',
     needsBuild: true,
     load: () => import('./idle/main.js'),
   },
   writer: {
     description: 'a node that writes thousands of values per second',
-    page: 'docs/reference/benchmarks.md',
     needsBuild: true,
     load: () => import('./writer/main.js'),
   },
   state: {
     description: 'bursts, latency, CPU and catch-up time, compared with a Redis mirror (needs redis-server)',
-    page: 'docs/reference/benchmarks.md',
     needsBuild: true,
     load: () => import('./state/main.js'),
   },
   leases: {
     description:
       'CPU when every process renews leases, compared with Redis and Serf (Linux, needs redis-server and serf)',
-    page: 'docs/reference/benchmarks.md',
     needsBuild: true,
     load: () => import('./leases/main.js'),
   },
   host: {
     description: 'stalls, heap and HTTP response times with 100,000 entries (needs redis-server)',
-    page: 'docs/reference/benchmarks.md',
     needsBuild: true,
     load: () => import('./host/main.js'),
   },
   'shared-map': {
     description: 'confirmed writes, loading a large map on a new node, and losing the node that wrote it',
-    page: 'docs/reference/benchmarks.md',
     needsBuild: true,
     load: () => import('./shared-map/main.js'),
   },
   subscribers: {
     description: 'CPU and heap per subscriber of a key family and of updates$',
-    page: 'docs/reference/benchmarks.md',
     needsBuild: true,
     load: () => import('./subscribers/main.js'),
   },
   members: {
     description: 'CPU per write for a values$ subscriber, when 200 members publish the same key',
-    page: 'docs/reference/benchmarks.md',
     needsBuild: true,
     load: () => import('./members/main.js'),
   },
   calls: {
     description: 'CPU per set and send, and for concurrent paced sends and streams compared with sequential ones',
-    page: 'docs/reference/benchmarks.md',
     needsBuild: true,
     load: () => import('./calls/main.js'),
   },
   import: {
     description: "CPU time to import the package, compared with RxJS's",
-    page: 'docs/reference/benchmarks.md',
     needsBuild: true,
     load: () => import('./import/main.js'),
   },
   jest: {
     description: "a marble test and a simulated hour, under Jest's default configuration and in plain Node",
-    page: 'docs/reference/benchmarks.md',
     needsBuild: true,
     load: () => import('./jest/main.js'),
   },
   pages: {
     description: 'one server streaming to many browser clients, compared with plain writes and a Socket.IO broadcast',
-    page: 'docs/reference/benchmarks.md',
     needsBuild: true,
     load: () => import('./pages/main.js'),
   },
   restart: {
     description: 'restarts under node --watch, tsx watch and nest start --watch (Linux, needs postgresql)',
-    page: 'docs/reference/benchmarks.md',
     needsBuild: true,
     load: () => import('./restart/main.js'),
   },
   'rate-limit': {
     description: 'a rate-limited Express app, compared with rate-limit-redis (Linux, needs redis-server)',
-    page: 'docs/guides/rate-limit.md',
     load: () => import('./rate-limit/main.js'),
   },
   security: {
     description: 'the cost of encryption (Linux)',
-    page: 'docs/guides/security.md',
     needsBuild: true,
     load: () => import('./security/main.js'),
   },
   messages: {
     description: 'requests, streams and interruptions, compared with NATS (needs nats-server)',
-    page: 'docs/guides/messages.md',
     load: () => import('./messages/main.js'),
   },
   'socket-io': {
     description: 'the Socket.IO adapter, compared with Redis (needs redis-server)',
-    page: 'docs/guides/socket.io.md',
     load: () => import('./messages/socket-io.js'),
   },
   nestjs: {
     description: "the microservice transport, compared with Nest's NATS and TCP transports (needs nats-server)",
-    page: 'docs/reference/benchmarks.md',
     load: () => import('./messages/nestjs.js'),
   },
   'socket-io-rooms': {
     description:
       'routing by room across eight Socket.IO servers, compared with the Redis sharded adapter (needs redis-server 7)',
-    page: 'docs/guides/socket.io.md',
     load: () => import('./messages/socket-io-rooms.js'),
   },
   scale: {
     description: 'traffic, cold start, detection times and false failures by cluster size (simulated)',
-    page: 'docs/reference/at-scale.md',
     needsBuild: true,
     load: () => import('./scale/main.js'),
   },
   growth: {
     description:
       'a cold start, a deploy and a lost machine with up to 1,000 nodes; fails on a false failure, a lost write or an exceeded limit',
-    page: 'docs/reference/at-scale.md',
     load: () => import('./growth/main.js'),
   },
   'large-cluster': {
     description:
       '100 nodes on real sockets going through a cold start, writes, crashes and replacements, compared with Serf (Linux, needs serf)',
-    page: 'docs/reference/at-scale.md',
     needsBuild: true,
     load: async () => ({ run: (await import('./cluster/large.js')).runWithSerf }),
   },
   'slow-clocks': {
     description: 'like --large-cluster, but with 300 nodes on slowed-down clocks and no Serf comparison (Linux)',
-    page: 'docs/reference/at-scale.md',
     needsBuild: true,
     load: async () => ({ run: (await import('./cluster/large.js')).runWithSlowClocks }),
   },
   serf: {
     description: 'CPU by cluster size, while idle and while writing, compared with Serf (Linux, needs serf)',
-    page: 'docs/reference/at-scale.md',
     needsBuild: true,
     load: () => import('./serf/main.js'),
   },
   detection: {
     description: 'pauses, cut links, and partitions that heal (simulated)',
-    page: 'docs/reference/at-scale.md',
     load: () => import('./detection/main.js'),
   },
   ownership: {
     description: 'how long nodes disagree about key ownership (simulated)',
-    page: 'docs/guides/ownership.md',
     load: () => import('./ownership/main.js'),
   },
   charts: {
     description: 'times and traffic by cluster size and packet loss (simulated)',
-    page: 'docs/reference/at-scale.md',
     load: () => import('./charts/main.js'),
   },
   phi: {
     description: "a chart of a peer's phi as it crashes, pauses or hangs (simulated)",
-    page: 'docs/concepts/gossip-and-phi.md',
+    illustrates: 'docs/concepts/gossip-and-phi.md',
     load: () => import('./phi/main.js'),
   },
   streams: {
     description: "a marble diagram of a node's streams (simulated)",
-    page: 'docs/concepts/gossip-and-phi.md',
+    illustrates: 'docs/concepts/gossip-and-phi.md',
     load: () => import('./streams/main.js'),
   },
 }
@@ -208,7 +181,7 @@ export const parseFlags = (argv: readonly string[], program = new Command('npm r
     .description(
       "Runs the named benchmarks, or all of them by default. Use a quiet machine for those that aren't simulated.",
     )
-    .addOption(new Option('--write', 'replace the results in docs/').default(false).conflicts('quick'))
+    .addOption(new Option('--write', 'replace the results in docs/').default(false).conflicts(['quick', 'keys']))
     .option('--quick', 'do a short run, just to check that a benchmark works', false)
     .option('--runs <n>', 'multiply the number of samples by n', integerIn(1, 100), 1)
     .option('--no-build', 'skip the build and use the existing dist/')
@@ -238,30 +211,19 @@ export const parseFlags = (argv: readonly string[], program = new Command('npm r
   return { ...flags, names: named.length > 0 || flags.baseline !== undefined ? named : all }
 }
 
-/** Replaces the text between `<!-- NAME -->` and the next `<!-- end -->`. Throws if the page lacks these markers. */
-export const withResult = (page: string, name: string, result: string): string => {
-  const block = new RegExp(`(?<=<!-- ${name} -->).*?(?=<!-- end -->)`, 's')
-  if (!block.test(page)) throw new Error(`the page has no block from <!-- ${name} --> to <!-- end -->`)
-  return page.replace(block, () => `\n\n${result}\n\n`)
-}
-
-/** Returns the current commit and date, to record which code a published table measured and when. */
-export const commitAndDate = (): string => {
-  const commit = execaSync('git', ['rev-parse', '--short=8', 'HEAD'], { cwd: import.meta.dirname }).stdout
-  return `at commit ${commit} on ${new Date().toISOString().slice(0, 10)}`
-}
-
-const writeResult = (path: string, name: string, result: string, { runs }: RunOptions): void => {
+const writeResult = (name: string, report: string, runs: number, origin: Required<Origin>): void => {
   const command = `npm run bench -- --${name}${runs === 1 ? '' : ` --runs ${runs}`}`
-  const machine = `Node ${process.version}, ${availableParallelism()} cores`
-  const source = `Measured with \`${command}\` in the repository ${commitAndDate()} (${machine}).`
-  writeFileSync(path, withResult(readFileSync(path, 'utf8'), name, `${result}\n\n${source}`))
+  const page = benchmarks[name]!.illustrates
+  if (page === undefined) return writeMeasurement({ name, report, command, origin })
+  const source = `Drawn by \`${command}\` on ${origin.date}.`
+  writeFileSync(page, withResult(readFileSync(page, 'utf8'), name, paragraphs(report, source)))
 }
 
 /** Runs the selected benchmarks, printing results to stdout and progress to stderr. */
 export const main = async (argv: readonly string[]): Promise<void> => {
   const { names, build, ...options } = parseFlags(argv)
   const { baseline } = options
+  const origin = options.write ? currentOrigin() : undefined
   if (baseline !== undefined && !existsSync(join(baseline, 'dist')))
     throw new Error(`${baseline} is not built: run "npm run build" there`)
   if (build && (baseline !== undefined || names.some((name) => benchmarks[name]!.needsBuild))) {
@@ -273,9 +235,8 @@ export const main = async (argv: readonly string[]): Promise<void> => {
     await print('baseline', () => compareWith(baseline, options))
   }
   for (const name of names) {
-    const { page, load } = benchmarks[name]!
-    const result = await print(name, async () => (await load()).run(options))
-    if (options.write) writeResult(page, name, result, options)
+    const report = await print(name, async () => (await benchmarks[name]!.load()).run(options))
+    if (origin !== undefined) writeResult(name, report, options.runs, origin)
   }
 }
 

@@ -29,7 +29,7 @@ export const simulatedPlatform = (store: Store | undefined, size = 0): Platform 
     link: { latencyMs: 1, jitterMs: 1 },
   })
   const { cluster } = deployment
-  // Raise the limit, because all nodes dial the seed at the same time. docs/reference/at-scale.md mentions this.
+  // Raise the limit, because all nodes dial the seed at the same time. The measurements page mentions this.
   const limits = cluster.network.connectionLimits
   limits.maxUnprovenConnections = Math.max(limits.maxUnprovenConnections, size)
   return {

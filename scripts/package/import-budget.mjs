@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Failed, manifest, project, run } from './steps.mjs'
 
-// These limits leave about 15% headroom over 1.0.0-rc.8.
+// When you raise a limit, leave about 15% headroom, so that only a substantial addition fails the check.
 const maxFiles = 20
 const maxBytes = 850_000
 /** The built-in modules that the import may load. Others, such as `http`, should be loaded on first use. */

@@ -1,6 +1,7 @@
 import { writeFileSync } from 'node:fs'
-import { Command } from 'commander'
+import { Command, Option } from 'commander'
 import { markdown, seconds } from '../../../bench/lib/report.js'
+import { currentOrigin, measurementsPage, writeMeasurement } from '../../../bench/measurements/page.js'
 import { DeployedExample, type Role } from './deployment.js'
 import { type ChaosEvent, kill, pause, rollingDeploy, wrongKey } from './events.js'
 import { buildServer } from './example.js'
@@ -10,6 +11,7 @@ import { Users } from './users.js'
 interface Flags {
   readonly short: boolean
   readonly build: boolean
+  readonly write?: boolean
   readonly only?: string
   readonly log?: string
 }
@@ -21,13 +23,15 @@ export const parseFlags = (argv: readonly string[], program = new Command('npm r
     )
     .option('--short', 'use fewer processes, one deploy, and one role per fault', false)
     .option('--only <pattern>', 'run only events whose title matches this regular expression')
+    .addOption(new Option('--write', `write the results to ${measurementsPage} if the test passes`).conflicts('only'))
     .option('--log <file>', 'write the output of all processes to this file')
     .option('--no-build', 'reuse the previous build of the example')
     .parse(argv, { from: 'user' })
     .opts<Flags>()
 
 /** Runs the chaos test. Resolves to `true` if users saw no preventable damage and the control run did show losses. */
-export const runChaosTest = async ({ short, build, only = '', log }: Flags): Promise<boolean> => {
+export const runChaosTest = async ({ short, build, write, only = '', log }: Flags): Promise<boolean> => {
+  const origin = write ? currentOrigin() : undefined
   if (build) buildServer()
   if (log !== undefined) writeFileSync(log, '')
   const roles: Role[] = short ? ['web', 'worker', 'web', 'worker'] : ['web', 'worker', 'web', 'worker', 'web']
@@ -51,7 +55,8 @@ export const runChaosTest = async ({ short, build, only = '', log }: Flags): Pro
   )
   if (outcomes.length + control.length === 0) throw new Error(`the title of no event matches "${only}"`)
 
-  console.log(`\n${tableOf([...outcomes, ...control])}\n`)
+  const report = tableOf([...outcomes, ...control])
+  console.log(`\n${report}\n`)
   const problems = [
     ...outcomes.flatMap((outcome) =>
       damageOf(outcome)
@@ -65,6 +70,8 @@ export const runChaosTest = async ({ short, build, only = '', log }: Flags): Pro
   console.log(
     problems.length === 0 ? 'The chaos test has passed.' : `The chaos test has failed:\n${problems.join('\n')}`,
   )
+  if (origin !== undefined && problems.length === 0)
+    writeMeasurement({ name: 'chaos', report, command: short ? 'npm run chaos -- --short' : 'npm run chaos', origin })
   return problems.length === 0
 }
 

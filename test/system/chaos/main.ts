@@ -1,4 +1,4 @@
-// Entry point for `npm run chaos`. See docs/internals/chaos-test.md.
+// Entry point for `npm run chaos`. See docs/internals/how-the-library-is-tested.md.
 import { parseFlags, runChaosTest } from './chaos-test.js'
 
 // Child processes are killed in an `exit` listener, which wouldn't run if we left signals to their default handlers.

@@ -3,11 +3,10 @@
 import assert from 'node:assert/strict'
 import { lookup } from 'node:dns/promises'
 import { writeFileSync } from 'node:fs'
-import { availableParallelism } from 'node:os'
-import { join, resolve } from 'node:path'
+import { resolve } from 'node:path'
 import { markdown, paragraphs, progress } from '../../../bench/lib/report.js'
-import { commitAndDate, withResult } from '../../../bench/main.js'
-import { read, root } from '../../docs/support.js'
+import { currentOrigin, writeMeasurement } from '../../../bench/measurements/page.js'
+import { root } from '../../docs/support.js'
 import { PostgresServer } from '../../support/postgres-server.js'
 import { dnsCacheSeconds, startCluster } from './cluster.js'
 import type { KubernetesEvent } from './event.js'
@@ -24,7 +23,7 @@ import { startPrometheus } from './prometheus.js'
 
 const [folder = '', ...args] = process.argv.slice(2)
 const { names, write, log, cpuShares } = parseFlags(args)
-const measuredAt = commitAndDate()
+const origin = currentOrigin()
 process.chdir(folder)
 if (cpuShares !== undefined) writeFileSync('/sys/fs/cgroup/cpu/cpu.shares', cpuShares)
 
@@ -107,18 +106,14 @@ for (const [index, event] of chosen.entries()) {
 }
 
 const version = /v(\d+\.\d+)/.exec(await shell('kubelet --version'))![1]!
-const footnote =
-  `Measured with \`npm run test:kubernetes\` ${measuredAt} (Kubernetes ${version}, ` +
-  `three kubelets on ${availableParallelism()} cores). ` +
-  `The first start took ${firstStartSeconds} s, with DNS results cached for ${dnsCacheSeconds} s.`
-const resultsPage = 'docs/internals/kubernetes-results.md'
+const footnote = `On Kubernetes ${version}, the first start took ${firstStartSeconds} s, with DNS results cached for ${dnsCacheSeconds} s.`
 for (const [group, members] of Object.entries(groups)) {
   const table = members.filter((event) => rows.has(event)).map((event) => rows.get(event)!)
   if (table.length === 0) continue
-  const result = paragraphs(markdown(header, table), footnote)
-  console.log(`\n${result}\n`)
+  const report = paragraphs(markdown(header, table), footnote)
+  console.log(`\n${report}\n`)
   if (write && problems.length === 0)
-    writeFileSync(join(root, resultsPage), withResult(read(resultsPage), group, result))
+    writeMeasurement({ name: group, report, command: `npm run test:kubernetes -- ${group}`, origin })
 }
 console.log(problems.length === 0 ? 'The chaos test has passed.' : `The chaos test has failed: ${problems.join(', ')}.`)
 await postgres.remove()

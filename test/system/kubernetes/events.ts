@@ -152,7 +152,7 @@ const deployEvents: readonly KubernetesEvent[] = [
   seedsFromApiServer,
 ]
 
-/** The events by group. Each group has a table with the same name in docs/internals/kubernetes-results.md. */
+/** The events by group. Each group has a table with the same name in docs/reference/measurements.md. */
 export const groups = { deploys: deployEvents, machines: machineEvents }
 
 /** All events, in the order they run. */

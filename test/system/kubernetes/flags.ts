@@ -20,7 +20,7 @@ export const parseFlags = (argv: readonly string[], program = new Command('npm r
     .addArgument(
       new Argument('[events...]', 'run only these events or event groups').choices([...groupNames, ...allNames]),
     )
-    .option('--write', 'write the results to docs/internals/kubernetes-results.md if all events pass', false)
+    .option('--write', 'write the results to docs/reference/measurements.md if all events pass', false)
     .option('--log <file>', 'write all pod output, failed checks and failed requests to this file')
     .option('--cpu-shares <weight>', "the cluster's CPU weight; try 200000 on a busy machine")
     .option('--no-build', 'reuse the previous build of the package')

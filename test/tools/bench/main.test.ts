@@ -1,5 +1,6 @@
 import { digits, markdown, ratioOfMeans } from '../../../bench/lib/report.js'
-import { benchmarks, parseFlags, withResult } from '../../../bench/main.js'
+import { benchmarks, parseFlags } from '../../../bench/main.js'
+import { measurementsPage, withResult } from '../../../bench/measurements/page.js'
 import { read } from '../../docs/support.js'
 
 test.each([
@@ -21,7 +22,7 @@ test("withResult replaces only the given benchmark's block, and throws if the pa
 
 test.each(Object.entries(benchmarks))(
   'the docs page for the %s benchmark has a block for its result',
-  (name, { page }) => {
+  (name, { illustrates: page = measurementsPage }) => {
     expect(withResult(read(page), name, 'the new result')).toContain('the new result')
   },
 )

@@ -1,4 +1,4 @@
-import { Command } from 'commander'
+import { Command, Option } from 'commander'
 import { positive } from '../../../support/flags.js'
 
 export interface Flags {
@@ -7,6 +7,7 @@ export interface Flags {
   readonly store: boolean
   readonly light: boolean
   readonly leak: boolean
+  readonly write?: boolean
 }
 
 export const parseFlags = (argv: readonly string[], program = new Command('npm run soak --')): Flags =>
@@ -19,6 +20,7 @@ export const parseFlags = (argv: readonly string[], program = new Command('npm r
     .option('--store', 'keep the map and the jobs in a store', false)
     .option('--light', 'use a fifth of the load, as CI does', false)
     .option('--leak', 'make one pod leak 100 bytes per expired key, which should fail a four-hour run', false)
+    .addOption(new Option('--write', 'write the results to the docs if the run passes').conflicts(['light', 'leak']))
     .parse(argv, { from: 'user' })
     .opts<Flags>()
 
