@@ -38,7 +38,7 @@ test("README: two processes share values, the CLI lists them, and one sees the o
   const bob = start(code, ['bob'])
   await bob.prints('ada set mood to happy')
   await ada.prints("bob's activity expired")
-  const span = codeSpans(read('docs/guides/install.md')).find((span) => span.startsWith('npx grapevine-rx'))!
+  const span = codeSpans(read('README.md')).find((span) => span.startsWith('npx grapevine-rx'))!
   const [, , ...args] = span.replace('7820-7829', ports).split(' ')
   const command = [...sourceFlags, 'src/tools/cli/grapevine-rx.ts', ...args]
   const { stdout } = await runNode(command, { cwd: root })
