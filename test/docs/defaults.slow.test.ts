@@ -85,7 +85,7 @@ const failedHandshake = async (): Promise<string> => {
   return (await reported).message
 }
 
-test('every message quoted in the troubleshooting guide is really reported by a node that fails to connect', async () => {
+test('every message quoted under Troubleshooting is really reported by a node that fails to connect', async () => {
   const cluster = new SimulatedCluster()
   const nodes = {
     seed: { cluster: 'b', seeds: ['seed:7000'] },
@@ -105,7 +105,7 @@ test('every message quoted in the troubleshooting guide is really reported by a 
     cluster.run(name)
   }
   cluster.advanceBy(firstReportMs + 5000)
-  const symptoms = rowsUnder(read('docs/guides/troubleshooting.md'), /^Symptom$/)
+  const symptoms = rowsUnder(read('docs/reference/diagnostics.md'), /^Symptom$/)
   const quotes = symptoms.flatMap(([symptom = '']) => /^"(.*?)"/.exec(symptom)?.[1] ?? [])
   expect(quotes.length).toBeGreaterThan(4)
   for (const quote of quotes) expect(messages.join('\n')).toMatch(new RegExp(quote.replaceAll('...', '.*')))

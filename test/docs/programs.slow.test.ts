@@ -51,7 +51,7 @@ test('Docker guide: the server becomes ready, keeps member names out of metrics,
   const port = await reservePorts()
   const env = { GOSSIP_KEY: generateKey(), INSPECTOR_TOKEN: generateKey(), GOSSIP_SEEDS: `127.0.0.1:${port}` }
   const startServer = (name: string, gossipPort: number, httpPort: number) => {
-    const code = blockWith('docs/guides/docker.md', '// server.mjs')
+    const code = blockWith('docs/guides/deploys.md', '// server.mjs')
       .replaceAll('0.0.0.0', '127.0.0.1')
       .replace(/\b(7820|7840)\b/g, (guidePort) => `${guidePort === '7820' ? gossipPort : gossipPort + 1}`)
     return start(`${code}await gossip.ready()\nconsole.log('started')`, [], {

@@ -30,6 +30,10 @@ export interface MessagesOptions {
    * size plus 100 bytes, and 8 more per extra recipient. A peer that stops acknowledging is limited to an eighth of the
    * total. Once the limit is reached, only queues using less than an equal share accept new messages. The same limit
    * applies to the incoming messages that wait while this node starts, and to the incoming calls. Default 64 MiB.
+   *
+   * Beyond the limit, each pending `sendPaced` call or generator stream adds its latest value to a full queue, and
+   * error replies are queued too. A pending request takes about 1 kB, and `requestAny` and `streamAny` also keep a copy
+   * of their value.
    */
   readonly maxUnackedBytes?: number | undefined
 }

@@ -1,5 +1,5 @@
 /**
- * Reads files and commands directly from the Docker, Kubernetes and deploys guides, so the chaos test needs no copies.
+ * Reads files and commands directly from the Kubernetes and deploys guides, so the chaos test needs no copies.
  */
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -8,7 +8,6 @@ import { execaSync } from 'execa'
 import { blocksOf, blockWith, read, root } from '../../docs/support.js'
 import { tools } from './tools.js'
 
-const dockerGuide = 'docs/guides/docker.md'
 const kubernetesGuide = 'docs/guides/kubernetes.md'
 
 /** Returns the code block in the Kubernetes guide that contains this text. */
@@ -30,7 +29,7 @@ export const replace = (code: string, part: string | RegExp, replacement: string
 
 /**
  * The name of a project, which is also its folder. Each project has its own image. `dns` and `api-server` are the
- * Docker guide's server, named for where it gets its seeds. `invoices` is the program from the deploys guide.
+ * deploys guide's Docker server, named for where it gets its seeds. `invoices` is that guide's API and worker.
  */
 export type Project = 'dns' | 'api-server' | 'invoices'
 
@@ -62,25 +61,25 @@ interface Recipe {
   readonly files: Readonly<Record<string, string>>
 }
 
-/** Returns the Docker guide's project, with only the request handler and startup work taken from application.ts. */
+/** Returns the guide's Docker project, with only the request handler and startup work taken from application.ts. */
 const ordersRecipe = (project: Project): Recipe => {
-  let commands = blockWith(dockerGuide, 'npm init')
-  let server = `import * as application from 'application'\n${blockWith(dockerGuide, '// server.mjs')}`
+  let commands = fromDeploysGuide('prom-client')
+  let server = `import * as application from 'application'\n${fromDeploysGuide('// server.mjs')}`
   server = replace(server, /= createServer\(.*/, '= createServer(application.createHandler(gossip))')
   server = replace(server, 'server.listen(', 'await application.connectToDatabase()\n$&')
   if (project === 'api-server') {
     commands += fromGuide('npm install @kubernetes')
     server = compile(fromGuide('const podsOf')) + replace(server, 'process.env.GOSSIP_SEEDS', "podsOf('orders-gossip')")
   }
-  return { commands, files: { 'server.mjs': server, Dockerfile: blockWith(dockerGuide, '# Dockerfile') } }
+  return { commands, files: { 'server.mjs': server, Dockerfile: fromDeploysGuide('# Dockerfile') } }
 }
 
 const invoicesRecipe = (): Recipe => ({
-  commands: replace(fromDeploysGuide('npm init'), /^mkdir invoices\W+cd invoices\n/, ''),
+  commands: replace(fromDeploysGuide('mkdir invoices'), /^mkdir invoices\W+cd invoices\n/, ''),
   files: {
     'app.mjs': fromDeploysGuide('// app.mjs'),
     'invoices.yaml': fromDeploysGuide('# invoices.yaml'),
-    Dockerfile: replace(blockWith(dockerGuide, '# Dockerfile'), /server\.mjs/g, 'app.mjs'),
+    Dockerfile: replace(fromDeploysGuide('# Dockerfile'), /server\.mjs/g, 'app.mjs'),
   },
 })
 
