@@ -66,8 +66,8 @@ describe('the wire format in docs/internals/protocol.md', () => {
     expect([read('x'.repeat(bytes)), read('x'.repeat(bytes + 1)), read('\u2028')]).toEqual(['Right', 'Left', 'Left'])
   })
 
-  it('is followed by the sample frame in how-a-write-travels.md', () => {
-    const line = /```text\n(\["grapevine".*)\n```/.exec(read('docs/concepts/how-a-write-travels.md'))?.[1] ?? ''
+  it('is followed by the sample frame in architecture.md', () => {
+    const line = /```text\n(\["grapevine".*)\n```/.exec(read('docs/internals/architecture.md'))?.[1] ?? ''
     const message = pipe(fromLine(line), chain(jsonCodec().decode))
     expect(message).toMatchObject({ _tag: 'Right', right: { type: 'rumor', deltas: [{ name: 'ada', toVersion: 7 }] } })
   })

@@ -89,6 +89,14 @@ const isIn = (names: readonly string[], name: string): boolean =>
  *
  * If the node has a schema and one of the keys or families matches nothing in it, the application fails to start.
  *
+ * If over 10,000 changes pile up before then, the module may log a warning and pass on only each key's current value
+ * and each peer's last membership event of each kind.
+ *
+ * The method must be an instance method of a singleton provider or controller that's loaded at startup. In a transient
+ * class, it runs on every instance that exists then. A subclass that overrides it must repeat the decorator. If it
+ * throws, the error is logged and it still gets later events. It must not return an endless stream or await
+ * `app.close()`, or shutdown waits until it times out.
+ *
  * @example
  * \@OnUpdate('load')
  * onLoad({ peer, value }: Update<{ load: number }>) {}

@@ -12,7 +12,7 @@ import { blockWith } from '../support.js'
 const { connectionString } = usePostgres()
 let project: WatchedProject
 
-const codeOf = (file: string): string => blockWith('docs/guides/development.md', `// ${file}\n`)
+const codeOf = (file: string): string => blockWith('docs/guides/testing.md', `// ${file}\n`)
 const save = (file: string, code = codeOf(file)): void => writeFileSync(join(project.folder, file), code)
 const saveReply = (reply: string): void => save('offers.mjs', codeOf('offers.mjs').replace("'on offer'", `'${reply}'`))
 const startWithSqlite = (...args: string[]) =>
@@ -57,7 +57,7 @@ describe.each(watchers)('$title', (watcher) => {
   )
 })
 
-test("the development guide's tests pass in parallel while a dev server is running", async () => {
+test("the testing guide's unit tests pass in parallel while a dev server is running", async () => {
   const port = await reservePorts()
   save('main.mjs', codeOf('main.mjs').replace('3000', `${port}`))
   const server = startWithSqlite('main.mjs')
