@@ -3,6 +3,7 @@ import type { Gossip } from 'grapevine-rx'
 import * as messages from 'grapevine-rx/messages'
 import * as operators from 'grapevine-rx/operators'
 import * as sharedMap from 'grapevine-rx/shared-map'
+import type { SimulatedCluster } from 'grapevine-rx/testing'
 import * as t from 'io-ts'
 import * as rxjs from 'rxjs'
 import { SimulatedDeployment } from '../../support/simulated-deployment.js'
@@ -11,6 +12,33 @@ import { blockWith } from '../support.js'
 
 /** Returns the code of the named file in the recipes guide. */
 export const recipe = (file: string): string => blockWith('docs/guides/recipes.md', `// ${file}\n`)
+
+/** Runs a recipe with its timers and dates on a process's virtual clock, and returns its exports. */
+export const loadOn = (time: ReturnType<SimulatedCluster['time']>, code: string, globals: object = {}): unknown => {
+  const imports = {
+    'node:crypto': crypto,
+    'grapevine-rx/messages': messages,
+    'grapevine-rx/operators': operators,
+    'grapevine-rx/shared-map': sharedMap,
+    'io-ts': t,
+    rxjs: {
+      ...rxjs,
+      interval: (periodMs: number) => rxjs.interval(periodMs, time),
+      timer: (dueMs: number, periodMs: number) => rxjs.timer(dueMs, periodMs, time),
+      timeout: (dueMs: number) => rxjs.timeout(dueMs, time),
+      retry: ({ count, delay }: { count: number; delay: number }) =>
+        rxjs.retry({ count, delay: () => rxjs.timer(delay, time) }),
+    },
+  }
+  class ProcessDate extends Date {
+    static override now = (): number => time.clock().wallMs
+
+    constructor() {
+      super(time.clock().wallMs)
+    }
+  }
+  return load(code, imports, { Date: ProcessDate, ...globals })
+}
 
 /**
  * Starts the replicas `a`, `b` and `c`. Each loads its own copy of `code`, with timers and dates on that
@@ -25,26 +53,7 @@ export const startReplicas = async <App>(
   const deployment: SimulatedDeployment<App> = new SimulatedDeployment(
     ({ host, gossip }) => {
       const time = deployment.cluster.time(host)
-      const imports = {
-        'node:crypto': crypto,
-        'grapevine-rx/messages': messages,
-        'grapevine-rx/operators': operators,
-        'grapevine-rx/shared-map': sharedMap,
-        'io-ts': t,
-        rxjs: {
-          ...rxjs,
-          interval: (periodMs: number) => rxjs.interval(periodMs, time),
-          timer: (dueMs: number, periodMs: number) => rxjs.timer(dueMs, periodMs, time),
-          retry: ({ count, delay }: { count: number; delay: number }) =>
-            rxjs.retry({ count, delay: () => rxjs.timer(delay, time) }),
-        },
-      }
-      class ProcessDate extends Date {
-        constructor() {
-          super(time.clock().wallMs)
-        }
-      }
-      return createApp(load(code, imports, { Date: ProcessDate }) as never, gossip, time)
+      return createApp(loadOn(time, code) as never, gossip, time)
     },
     { createsAppFirst: true, link: { latencyMs: 2 } },
   )
