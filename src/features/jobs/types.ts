@@ -30,6 +30,11 @@ export interface Jobs extends AsyncDisposable {
    * Rejects with a `JobError` if the job fails or this release can't read its record, a `ConfigError` if an option is
    * invalid, or a `LifecycleError` if you call `close` or the node stops first.
    *
+   * Work that outlasts the shutdown timeout is interrupted, which counts as an attempt, so with `maxAttempts: 1`, start
+   * long jobs only while `gossip.status` is `ready`. Every run prolongs the shutdown, so stop timers that call `once`
+   * with `delayLeave`. The first `drain({ timeoutMs })` waits up to 5 s for a pending call to start; await later calls
+   * before closing what they need.
+   *
    * @example await jobs.once('import:2027-01', importPrices)
    */
   once(name: string, work: JobWork, options?: OnceOptions): Promise<void>
@@ -136,6 +141,11 @@ export interface JobsOptions {
    * most one process, even during a partition, and records survive a full cluster restart. Runs wait while the database
    * is down, and a crashed process's run is repeated after about 40 s. Can't be combined with `file`.
    *
+   * In a crash loop, a new process may wait 15 s before taking over a run, doubling with each crash up to 16 minutes. A
+   * final attempt that loses its lease may be reported as interrupted, which is corrected if it succeeds before the
+   * next run. On shutdown, `signal` aborts up to a second before the timeout, and work that doesn't stop in time delays
+   * the takeover by up to 45 s.
+   *
    * @defaultValue The nodes decide among themselves, so each side of a partition may run a job.
    * @example createJobs(gossip, { store: postgresStore(pool) })
    */
@@ -219,7 +229,7 @@ export interface ScheduleOptions extends JobOptions {
 export interface OnceOptions extends JobOptions {
   /**
    * How long the cluster remembers that the job has finished. After that, calling `once` runs it again. In
-   * milliseconds, at least 1000.
+   * milliseconds, at least 1000. Set it if you generate names, because the records in memory are limited to 128 MiB.
    *
    * @defaultValue `Infinity`
    */

@@ -32,13 +32,18 @@ import { Table } from './table.js'
 export interface RateLimitOptions {
   /**
    * How long a request waits for its counter's owner, in milliseconds. On timeout, this node reports `rate-limit-local`
-   * and counts locally until the owner responds again. Default `1000`.
+   * and counts locally, starting from the last count it saw, until the owner responds again. Allow for reconnecting: a
+   * connection closes after 10 idle seconds, and reopening it takes about ten round trips. Default `1000`.
    */
   readonly timeoutMs?: number | undefined
   /**
    * How far a client may exceed the limit, as a fraction from 0 to 1. Allowing some excess means that typical requests
    * don't have to wait for another process. With N processes, each process may admit up to
-   * `floor(limit * tolerance / N)` hits per key before the key's owner acknowledges them. Default `0`.
+   * `floor(limit * tolerance / N)` hits per key before the key's owner acknowledges them, and reports them within
+   * 250 ms. Each process that starts during a window adds one such allowance. Default `0`.
+   *
+   * The remaining count in the response headers becomes an estimate. In NestJS, a blocked client can still use the
+   * allowance of a process that hasn't heard about the block.
    */
   readonly tolerance?: number | undefined
 }

@@ -3,7 +3,12 @@ import type { Observable, Unsubscribable } from 'rxjs'
 
 /**
  * The error that ends a subscription that may have missed events. Its `extensions.code` is `MISSED_EVENTS`. It's
- * visible to clients, so it doesn't include peer names. @experimental
+ * visible to clients, so it doesn't include peer names.
+ *
+ * It's normally delivered as a final event that throws when your resolver reads it. If `withFilter` or your own code
+ * consumes that event first, the iterator throws it instead.
+ *
+ * @experimental
  */
 export class MissedEventsError extends GraphQLError {
   constructor() {

@@ -34,6 +34,11 @@ const shared = globalThis as { [nodeKey]?: Instance | undefined }
  * within 5 s. Next.js doesn't serve requests until then. In `next build`, `next dev` and the edge runtime, the handler
  * is returned unchanged.
  *
+ * The build time comes from a timestamp at the end of `.next/BUILD_ID`. Everything is expired if there is none, if the
+ * cluster is unreachable or started after the build, if an instance goes away during the catch-up, or if the cluster
+ * has discarded a revalidation newer than the build (at 10,000, it drops the older half). Clock skew between instances
+ * can shorten a profile's `expire`.
+ *
  * Rejects with a `ConfigError` for invalid options, such as listening on a network without `encryptionKeys`, and if
  * Next.js is older than 16.4. Other problems are emitted as process warnings.
  *

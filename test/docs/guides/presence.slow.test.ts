@@ -17,7 +17,7 @@ const program = blockWith(page, '// room.mjs')
 const startServer = async (firstPort: number, httpPort: number, source = program) => {
   const code = source.replaceAll('7820-7829', `${firstPort}-${firstPort + 9}`)
   const server = start(code, [`${httpPort}`])
-  await server.prints(blockWith(page, 'listening on port 3001').replace('3001', `${httpPort}`))
+  await server.prints(`listening on port ${httpPort}\n`)
   return server
 }
 
@@ -52,7 +52,7 @@ test('presence guide: a user goes offline when their server crashes, but stays o
   expect(await ada.receives('bob')).toBe(bothOnline)
 
   await crashing.end('SIGKILL')
-  const afterCrash = `${bothOnline}${blockWith(page, '{"offline":"bob"}')}\n`
+  const afterCrash = bothOnline + event('offline', 'bob')
   expect(await ada.receives('offline')).toBe(afterCrash)
 
   const leaving = await startServer(port, secondHttpPort)

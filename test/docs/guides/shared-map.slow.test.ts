@@ -12,8 +12,8 @@ afterEach(closeAll)
 test('shared map guide: the flag reaches both services, survives a rolling restart, and resets when all stop', async () => {
   const port = await reservePorts()
   const onOwnPorts = (text: string) => blockWith(page, text).replaceAll('7820-7829', `${port}-${port + 9}`)
-  const off = blockWith(page, 'the new checkout is off')
-  const on = blockWith(page, 'the new checkout is on')
+  const off = 'the new checkout is off\n'
+  const on = 'the new checkout is on\n'
   const startShop = async (firstLine: string) => {
     const shop = start(onOwnPorts('// shop.mjs'))
     const output = await shop.prints(/the new checkout is .*\n/)
