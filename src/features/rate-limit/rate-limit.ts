@@ -32,8 +32,9 @@ import { Table } from './table.js'
 export interface RateLimitOptions {
   /**
    * How long a request waits for its counter's owner, in milliseconds. On timeout, this node reports `rate-limit-local`
-   * and counts locally, starting from the last count it saw, until the owner responds again. Allow for reconnecting: a
-   * connection closes after 10 idle seconds, and reopening it takes about ten round trips. Default `1000`.
+   * and counts locally, starting from the last count it saw, until the owner responds again. Allow 20 round trips,
+   * because a connection closes after 10 idle seconds, reopening it takes about ten, and moving counters to a new owner
+   * can take several connections. Default `1000`.
    */
   readonly timeoutMs?: number | undefined
   /**
