@@ -1,22 +1,26 @@
-// Follows the tutorial from an empty folder with the packed package: generates the NestJS and Angular projects, saves each code
-// block unchanged, runs each command, and uses the app in Chromium. Only the commands' ports and IP addresses are replaced.
-// The last step needs 127.0.0.2 and 127.0.0.3, which Linux provides by default.
+// Follows the short NestJS and Angular guide and the tutorial, each from an empty folder with the packed package:
+// generates the projects, saves each code block unchanged, runs each command, and uses the app in Chromium. Only the
+// commands' ports and IP addresses are replaced. The last step needs 127.0.0.2 and 127.0.0.3, which Linux provides by
+// default.
+//
+// With --picture, it only follows the short guide, and saves that guide's screenshot.
 import assert from 'node:assert/strict'
-import { mkdirSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
 import { defer, firstValueFrom, retry } from 'rxjs'
 import { blocksOf, blockWith } from '../test/docs/support.ts'
-import { pathOf, protocolSpec, saveBlock, tutorialPages } from '../test/docs/tutorial.ts'
+import { pathOf, protocolSpec, saveBlock, shortGuide, tutorialPages } from '../test/docs/tutorial.ts'
 import { startBrowser } from '../test/support/browser.ts'
 import { nodeOf } from '../test/support/node-versions.ts'
 import { reservePorts } from '../test/support/ports.ts'
 import { killProcesses, startProcess } from '../test/support/processes.ts'
 import { root, run, step, temp } from './package/steps.mjs'
+import { screenshotAsWebp } from './pictures.mjs'
 
-const folder = join(temp, 'job-board')
+const takesPicture = process.argv.includes('--picture')
 const gossipPort = await reservePorts()
 const httpPort = gossipPort + 10
-const devServerPort = gossipPort + 11
+const devServerPort = gossipPort + 13
 const commonEnv = {
   PATH: dirname(nodeOf(26)) + delimiter + process.env.PATH,
   PORT: `${httpPort}`,
@@ -29,13 +33,26 @@ const developmentEnv = { ...commonEnv, GOSSIP_PORT: portRange, GOSSIP_SEEDS: `12
 const onLoopback = (text) =>
   text
     .replace(/\b7820\b/g, gossipPort)
-    .replace(/:3000\b/g, `:${httpPort}`)
+    .replace(/(?<=:|PORT=)300(\d)\b/g, (_port, offset) => httpPort + Number(offset))
     .replaceAll('10.0.0.', '127.0.0.')
 
-const unread = tutorialPages.flatMap(blocksOf)
+/** The reader's project folder, and the code blocks that they haven't reached yet. */
+let folder, unread
+
+/** Has `action` read these pages, and checks that it skips none of their files and commands. */
+async function follow(pages, folderName, action) {
+  folder = join(temp, folderName)
+  unread = pages.flatMap(blocksOf)
+  await action()
+  await killProcesses()
+  assert.deepEqual(
+    unread.filter((block) => block.language === 'sh' || pathOf(block) !== undefined),
+    [],
+  )
+}
 
 /**
- * Reads the tutorial up to the next block that contains `text`, saving files along the way. Returns that block's code.
+ * Reads up to the next block that contains `text`, saving files along the way. Returns that block's code.
  */
 function readTo(text) {
   while (unread.length > 0) {
@@ -44,7 +61,7 @@ function readTo(text) {
     if (block.code.includes(text)) return block.code
     assert.notEqual(block.language, 'sh', `this check skips the commands at ${block.page}:${block.line}`)
   }
-  assert.fail(`no remaining code block in the tutorial contains "${text}"`)
+  assert.fail(`no remaining code block contains "${text}"`)
 }
 
 const linesWith = (text) => readTo(text).trim().split('\n')
@@ -52,6 +69,25 @@ const shell = (commands, cwd = folder) =>
   void run('sh', ['-ec', onLoopback(commands)], { cwd, env: commonEnv, timeoutMs: 900_000 })
 const start = (command, env = developmentEnv) =>
   startProcess('sh', ['-c', `exec env ${onLoopback(command)}`], { cwd: folder, env })
+
+/** The last folder that `shellWithNgNew` put Angular's packages in. */
+let angularPackages
+
+/**
+ * Runs commands that include `ng new`. Both guides use the same command, so we run it once and copy its files. We move
+ * its packages along instead of copying them, because deleting a copy takes a minute on a slow disk.
+ */
+function shellWithNgNew(commands, cwd) {
+  const [ngNew] = /^npx .*@angular\/cli.*/m.exec(commands)
+  const generated = join(temp, ngNew.replace(/\W+/g, '-'))
+  if (!existsSync(generated)) {
+    mkdirSync(generated)
+    shell(`${ngNew} && mv page/node_modules .`, generated)
+    angularPackages = join(generated, 'node_modules')
+  }
+  shell(commands.replace(ngNew, `cp -R '${generated}/page' .\nmv '${angularPackages}' page/node_modules`), cwd)
+  angularPackages = join(folder, 'page/node_modules')
+}
 
 /**
  * Starts the dev server in its own process group, because npm can't forward SIGKILL. Resolves to a function that stops
@@ -73,8 +109,8 @@ const browser = await startBrowser()
 const devUrl = `http://localhost:${devServerPort}`
 const shows = (page, text) => page.getByText(text).first().waitFor()
 
-async function open(url) {
-  const page = await browser.newPage()
+async function open(url, options) {
+  const page = await browser.newPage(options)
   page.setDefaultTimeout(90_000)
   await page.goto(url)
   return page
@@ -87,6 +123,53 @@ async function addJob(page) {
   await shows(page, `is running ${job}`)
   const worker = await page.getByRole('article').filter({ hasText: job }).getAttribute('aria-label')
   return { job, worker }
+}
+
+/** Runs the server's tests together with the README's, and type-checks them all. */
+function testWithReadme(test) {
+  mkdirSync(join(folder, 'server/src/readme'))
+  for (const file of ['leases.ts', 'leases.spec.ts', 'feed.controller.ts']) {
+    writeFileSync(join(folder, 'server/src/readme', file), blockWith('README.md', `// ${file}\n`))
+  }
+  shell(test)
+  // In a generated project, the test runner only transpiles the tests, and the build excludes them.
+  shell('npx tsc --noEmit --incremental false', join(folder, 'server'))
+}
+
+const showsRow = (page, name) => page.getByRole('row', { name }).waitFor()
+
+async function crashAndStopInstances() {
+  const commands = linesWith('dist/main.js')
+  const [ada, bob, cleo] = commands.map((command) => start(command))
+  await ada.prints('running as process')
+  const screen = { viewport: { width: 480, height: 310 }, deviceScaleFactor: 1.5 }
+  const page = await open(`http://127.0.0.1:${httpPort}`, screen)
+  for (const name of ['ada', 'bob', 'cleo']) await showsRow(page, new RegExp(`${name} alive \\d+ MB`))
+
+  const [, pid] = /running as process (\d+)\n/.exec(await bob.prints(/running as process \d+\n/))
+  shell(`kill -9 ${pid}`)
+  await showsRow(page, /bob failed \d+ MB/)
+  await showsRow(page, /bob failed no value/)
+  await ada.prints("bob's value expired")
+
+  await cleo.end('SIGINT')
+  await showsRow(page, /cleo left \d+ MB/)
+  if (takesPicture) writeFileSync('docs/images/instances.webp', screenshotAsWebp(await page.screenshot(), 32))
+  await showsRow(page, /cleo left no value/)
+
+  commands.slice(1).forEach((command) => start(command))
+  for (const name of ['bob', 'cleo']) await showsRow(page, new RegExp(`${name} alive \\d+ MB`))
+  await page.context().close()
+  await killProcesses()
+}
+
+async function followShortGuide() {
+  // We've already packed the package. The package check runs these commands in a fresh clone.
+  assert.equal(readTo('npm pack'), blockWith('docs/guides/getting-started.md', 'npm pack'))
+  await step('short guide: nest new and ng new', () => shellWithNgNew(readTo('@nestjs/cli'), temp))
+  await step('short guide: the builds', () => shell(readTo('npm run build')))
+  await step('short guide: a crash and a stop', crashAndStopInstances)
+  await step("short guide: its marble test and the README's, under Vitest", () => testWithReadme(readTo('npm test')))
 }
 
 async function followStreams() {
@@ -123,7 +206,7 @@ async function followNest() {
 }
 
 async function followAngular(restartGateway) {
-  await step('ng new', () => shell(readTo('@angular/cli')))
+  await step('ng new', () => shellWithNgNew(readTo('@angular/cli'), folder))
   const serve = readTo('npm start')
   // Restart the dev server for each section, so that it serves the latest files.
   const browse = async (action) => {
@@ -161,13 +244,7 @@ async function followAngular(restartGateway) {
 function followMarbles() {
   const test = readTo('npm test')
   writeFileSync(join(folder, 'server/src/protocol.spec.ts'), protocolSpec)
-  mkdirSync(join(folder, 'server/src/readme'))
-  for (const file of ['leases.ts', 'leases.spec.ts', 'feed.controller.ts']) {
-    writeFileSync(join(folder, 'server/src/readme', file), blockWith('README.md', `// ${file}\n`))
-  }
-  shell(test)
-  // Type-check the tests separately: in a generated project, ts-jest only transpiles them and the build excludes them.
-  shell('npx tsc --noEmit --incremental false', join(folder, 'server'))
+  testWithReadme(test)
 }
 
 async function followDeploy() {
@@ -190,8 +267,7 @@ async function followDeploy() {
   await survivor.prints(`finished ${job}`)
 }
 
-try {
-  run('npm', ['pack', '--ignore-scripts', '--pack-destination', temp], { cwd: root })
+async function followTutorial() {
   await step('nest new', () => shell(readTo('@nestjs/cli'), temp))
   await step('streams and leases', followStreams)
   let restartGateway
@@ -201,10 +277,12 @@ try {
   await followAngular(restartGateway)
   await step('the marble tests in the guide and the README', followMarbles)
   await step('three hosts and a crash', followDeploy)
-  assert.deepEqual(
-    unread.filter((block) => block.language === 'sh' || pathOf(block) !== undefined),
-    [],
-  )
+}
+
+try {
+  run('npm', ['pack', '--ignore-scripts', '--pack-destination', temp], { cwd: root })
+  await follow([shortGuide], 'instances', followShortGuide)
+  if (!takesPicture) await follow(tutorialPages, 'job-board', followTutorial)
 } catch (error) {
   console.error(`FAILED  ${error.stack}`)
   process.exitCode = 1

@@ -3,6 +3,9 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { type Block, blocksOf } from './support.js'
 
+/** The ten-minute guide, which builds a separate app from the same kind of blocks. */
+export const shortGuide = 'docs/guides/nestjs-and-angular.md'
+
 /** The guides that build the job board, in reading order. */
 export const tutorialPages = ['streams', 'nestjs', 'browsers', 'testing-marbles', 'nestjs-deploys'].map(
   (name) => `docs/guides/${name}.md`,
