@@ -1,4 +1,4 @@
-// Follows docs/guides/install.md as a new user would, using the commands and files from that page and the README.
+// Installs the package and runs the first program as a new user would, using the guide's and the README's commands.
 import { copyFileSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -7,7 +7,7 @@ import { reservePorts } from '../../test/support/ports.ts'
 import { killProcesses, startProcess } from '../../test/support/processes.ts'
 import { createProject, Failed, root, run, step, temp } from './steps.mjs'
 
-const guide = 'docs/guides/install.md'
+const guide = 'docs/guides/getting-started.md'
 const npmSettings = { npm_config_prefer_offline: 'true', npm_config_audit: 'false' }
 
 /**
@@ -26,13 +26,13 @@ export async function checkFirstSteps(tarball) {
   const start = (command) => startProcess('sh', ['-c', `exec ${command}`], { cwd })
 
   try {
-    await step('follow the install guide', () => {
+    await step('install the tarball as the guide says', () => {
       copyFileSync(tarball, join(temp, basename(tarball)))
       runShell(block(guide, 'mkdir hello'), temp)
     })
     await step('run the first README example', async () => {
       save('README.md', 'first-program.mjs')
-      const [ada, bob] = block(guide, 'node first-program.mjs').trim().split('\n').map(start)
+      const [ada, bob] = block('README.md', 'node first-program.mjs').trim().split('\n').map(start)
       await Promise.all([ada.prints('bob set mood to happy'), bob.prints('ada set mood to happy')])
       await bob.end('SIGINT')
       await ada.prints('bob has failed')

@@ -8,7 +8,6 @@ import { bodyOf, fileBlocks, firstVersions, pathOf, saveBlock, tutorialPages } f
 const appFiles = ['server/src', 'page/src/app'].flatMap((folder) =>
   readdirSync(`examples/fleet/${folder}`).map((name) => `${folder}/${name}`),
 )
-const readingOrder = ['docs/guides/install.md', ...tutorialPages]
 
 test.each(appFiles)('the tutorial quotes examples/fleet/%s exactly', (path) => {
   const quotes = firstVersions.filter((block) => pathOf(block) === path).map(bodyOf)
@@ -24,12 +23,13 @@ test('every diff in the tutorial applies cleanly to the files from the earlier s
   }
 })
 
-test('the docs index lists the tutorial first, in reading order', () => {
+test('the docs index lists the tutorial in reading order', () => {
   const listed = links(read('docs/README.md')).map((link) => `docs/${link}`)
-  expect(listed.slice(0, readingOrder.length)).toEqual(readingOrder)
+  const start = listed.indexOf(tutorialPages[0]!)
+  expect(listed.slice(start, start + tutorialPages.length)).toEqual(tutorialPages)
 })
 
-test('the README and the tutorial total at most 11,000 words, including code', () => {
-  const words = ['README.md', ...readingOrder].flatMap((page) => read(page).trim().split(/\s+/))
-  expect(words.length).toBeLessThanOrEqual(11_000)
+test('the README and the tutorial total at most 9,000 words, including code', () => {
+  const words = ['README.md', ...tutorialPages].flatMap((page) => read(page).trim().split(/\s+/))
+  expect(words.length).toBeLessThanOrEqual(9000)
 })

@@ -10,15 +10,19 @@ const slugify = (heading: string): string =>
     .replace(/[^\p{L}\p{N} _-]/gu, '')
     .replaceAll(' ', '-')
 
-/** Matches the README's opening sections, up to and including the row of links. */
+/** Matches the README from its start to the end of the playground's picture. */
 const firstParts =
-  /^(?<summary>[^]*?)(?<program>```js[^]*?)(?<pictureAndDemo><!-- playground -->[^]*?)<!-- links -->(?<links>[^]*?)<!-- end -->/
+  /^(?<summary>[^]*?)(?<before>\n## [^]*?)(?<program>```js[^]*?\n```\n)(?<after>[^]*?)(?<picture><!-- playground -->[^]*?<!-- end -->)/
 
-/** Puts the README's summary and links next to its first program, so the playground also fits above the fold. */
+/**
+ * Puts the README's summary next to its first program, so the playground also fits above the fold. The commands follow
+ * the playground.
+ */
 const arrangeFirstScreen = (md: MarkdownRenderer): void =>
   md.core.ruler.before('block', 'first-screen', (state) => {
-    const columns = '<div class="first-screen"><div>\n\n$<summary>$<links></div><div>\n\n$<program></div></div>'
-    state.src = state.src.replace(firstParts, `${columns}\n\n$<pictureAndDemo>`)
+    if (!state.src.includes('<!-- playground -->')) return
+    const columns = '<div class="first-screen"><div>\n\n$<summary>\n</div><div>\n\n$<program>\n</div></div>'
+    state.src = state.src.replace(firstParts, `${columns}\n\n$<picture>\n$<before>$<after>`)
   })
 
 const replacePictureWithPlayground = (md: MarkdownRenderer): void =>

@@ -15,7 +15,7 @@ export const testSource = (run: Run, simulation: Simulation): string => {
     return stream === 'failures$' ? `'${at}: ${value.peer} has failed',` : []
   })
   return `// playground.test.cjs
-// Install grapevine-rx as docs/guides/install.md says. Then run:
+// Install grapevine-rx as docs/guides/getting-started.md says. Then run:
 // npm install --save-dev jest && npx jest --testMatch '**/playground.test.cjs'
 const { SimulatedCluster } = require('grapevine-rx/testing')${run.hasJob ? jobImports : ''}
 
