@@ -1,3 +1,4 @@
+import { readdirSync } from 'node:fs'
 import { anchors, codeSpans, exists, foldersIn, isGenerated, links, pages, read, rowsUnder, target } from './support.js'
 
 /**
@@ -37,6 +38,34 @@ describe.each(pages)('%s', (page) => {
   })
 })
 
+/** Lists the source and configuration files under a folder, without hidden folders, which hold build caches. */
+const codeIn = (folder: string): string[] =>
+  readdirSync(folder, { withFileTypes: true }).flatMap((entry) => {
+    const path = `${folder}/${entry.name}`
+    if (isGenerated(path)) return []
+    if (entry.isDirectory()) return entry.name.startsWith('.') ? [] : codeIn(path)
+    return /\.([cm]?[jt]s|vue|html|ya?ml|sh)$/.test(path) ? [path] : []
+  })
+
+test('code mentions only pages and anchors that exist in docs', () => {
+  const folders = ['src', 'test', 'scripts', 'bench', 'examples', 'docs', '.github']
+  const files = [...folders.flatMap(codeIn), '.ci/run', '.prettierignore']
+  const madeUp = 'docs/wrong.md' // by compile.slow.test.ts
+  const mentions = files.flatMap((file) =>
+    [...read(file).matchAll(/\b(docs\/[\w./-]+\.md)(?:#([\w-]+))?/g)].map(([text, path = '', anchor]) => ({
+      where: `${file}: ${text}`,
+      path,
+      anchor,
+    })),
+  )
+  const broken = mentions.filter(({ path, anchor }) => {
+    if (isGenerated(path) || path === madeUp) return false
+    return !exists(path) || (anchor !== undefined && !anchors(read(path)).has(anchor))
+  })
+  expect(mentions).not.toEqual([])
+  expect(broken.map(({ where }) => where)).toEqual([])
+})
+
 const linkedFrom = (page: string): string[] => links(read(page)).flatMap((link) => target(page, link)?.path ?? [])
 
 test('every page in docs is listed in the user index or the internals index', () => {
@@ -55,9 +84,9 @@ test('pages shipped in the package link only to files that are also shipped', ()
   expect(pages.filter(isPacked).flatMap(outside)).toEqual([])
 })
 
-test('install commands name the current tarball, and their pages link to the install guide', () => {
-  const guide = 'docs/guides/install.md'
-  const installedBy = (page: string) => read(page).match(/(?<=(?:npm install|cp) [^`\n]*)grapevine-rx[^\s`]*/g) ?? []
+test('install commands name the current tarball, and their pages link to the getting started guide', () => {
+  const guide = 'docs/guides/getting-started.md'
+  const installedBy = (page: string) => read(page).match(/(?<=(?:npm install|cp) [^`\n]*)grapevine-rx[^\s`)]*/g) ?? []
   const installing = pages.filter((page) => page !== guide && installedBy(page).length > 0)
   expect([...new Set(installing.flatMap(installedBy))]).toEqual([`grapevine-rx-${manifest.version}.tgz`])
   expect(installing.filter((page) => !linkedFrom(page).includes(guide))).toEqual([])
