@@ -13,13 +13,13 @@ import { TestScheduler } from 'rxjs/testing'
 
 const newScheduler = (): TestScheduler => new TestScheduler((actual, expected) => expect(actual).toEqual(expected))
 
-// `exchange` stands in for the network. The first round starts at a random time, so we pass a fixed `random`.
+// `exchange$` stands in for the network. The first round starts at a random time, so we pass a fixed `random`.
 test('a node without peers contacts its seed in every round', () => {
   const scheduler = newScheduler()
   scheduler.run(({ expectObservable }) => {
     const state = createNodeState({ cluster: 'orders', port: 7820, seeds: ['10.0.0.2:7820'] }, scheduler, () => 0.5)
-    const exchange = (request: Request) => of<Outcome>({ kind: 'timed-out', request })
-    const outcomes$ = gossipRounds({ prompts$: NEVER, initiators$: NEVER }, exchange, state, scheduler)
+    const exchange$ = (request: Request) => of<Outcome>({ kind: 'timed-out', request })
+    const outcomes$ = gossipRounds({ prompts$: NEVER, initiators$: NEVER }, exchange$, state, scheduler)
     const purposes$ = outcomes$.pipe(map(({ request }) => request.purpose))
     expectObservable(purposes$, '^ 1500ms !').toBe('50ms s 999ms s', { s: 'seed' })
   })
