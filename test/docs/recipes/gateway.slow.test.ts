@@ -147,6 +147,39 @@ describe('gateway recipe: a gateway that is cut off', () => {
     expect([await rotationOf('g1'), on('g1').isCutOff()]).toEqual(['c', true])
   })
 
+  test('its table omits backends that were starting or draining', async () => {
+    const { deployment, cluster, on, rotationOf } = await start()
+    cluster.prepare('d', { options: { roles: ['backend'] } })
+    cluster.gossip('d').delayReady('warm-up', NEVER)
+    deployment.create('d')
+    cluster.run('d')
+    cluster.gossip('a').delayLeave('upload', NEVER)
+    cluster.leave('a')
+    await cluster.advanceByAsync(2000)
+    cluster.network.partition(['g1'])
+    await cluster.advanceByAsync(20_000)
+    expect([await rotationOf('g1'), on('g1').isCutOff()]).toEqual(['bc', true])
+  })
+
+  test('it keeps routing if the only backend that gossip still reaches is unhealthy', async () => {
+    const { cluster, on, checks, rotationOf } = await start()
+    checks.set('b', () => Promise.reject(new Error('unhealthy')))
+    await cluster.advanceByAsync(1500)
+    cluster.network.partition(['g1', 'b'])
+    await cluster.advanceByAsync(20_000)
+    expect([await rotationOf('g1'), on('g1').isCutOff()]).toEqual(['ac', true])
+  })
+
+  test('it drops its table if the backends turn out to be unhealthy when it reconnects', async () => {
+    const { cluster, on, checks, rotationOf } = await start()
+    cluster.network.partition(['g1'])
+    await cluster.advanceByAsync(20_000)
+    for (const backend of backends) checks.set(backend, () => Promise.reject(new Error('unhealthy')))
+    cluster.network.heal()
+    await cluster.advanceByAsync(20_000)
+    expect([await rotationOf('g1'), on('g1').isCutOff()]).toEqual(['', false])
+  })
+
   test('it keeps its table after its node has forgotten every peer', async () => {
     const { deployment, cluster, on, rotationOf } = await start()
     cluster.network.partition(['g1'])
