@@ -229,7 +229,8 @@ export interface ScheduleOptions extends JobOptions {
 export interface OnceOptions extends JobOptions {
   /**
    * How long the cluster remembers that the job has finished. After that, calling `once` runs it again. In
-   * milliseconds, at least 1000. Set it if you generate names, because the records in memory are limited to 128 MiB.
+   * milliseconds, at least 1000. Set it if you generate names, because the records have the same size limit as a
+   * shared map has by default: about 190,000 names in a small heap.
    *
    * @defaultValue `Infinity`
    */
