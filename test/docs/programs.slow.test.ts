@@ -38,7 +38,7 @@ test("README: two processes share values, the CLI lists them, and one sees the o
   const bob = start(code, ['bob'])
   await bob.prints('ada set mood to happy')
   await ada.prints("bob's activity expired")
-  const span = codeSpans(read('docs/guides/install.md')).find((span) => span.startsWith('npx grapevine-rx'))!
+  const span = codeSpans(read('README.md')).find((span) => span.startsWith('npx grapevine-rx'))!
   const [, , ...args] = span.replace('7820-7829', ports).split(' ')
   const command = [...sourceFlags, 'src/tools/cli/grapevine-rx.ts', ...args]
   const { stdout } = await runNode(command, { cwd: root })
@@ -51,7 +51,7 @@ test('Docker guide: the server becomes ready, keeps member names out of metrics,
   const port = await reservePorts()
   const env = { GOSSIP_KEY: generateKey(), INSPECTOR_TOKEN: generateKey(), GOSSIP_SEEDS: `127.0.0.1:${port}` }
   const startServer = (name: string, gossipPort: number, httpPort: number) => {
-    const code = blockWith('docs/guides/docker.md', '// server.mjs')
+    const code = blockWith('docs/guides/deploys.md', '// server.mjs')
       .replaceAll('0.0.0.0', '127.0.0.1')
       .replace(/\b(7820|7840)\b/g, (guidePort) => `${guidePort === '7820' ? gossipPort : gossipPort + 1}`)
     return start(`${code}await gossip.ready()\nconsole.log('started')`, [], {
