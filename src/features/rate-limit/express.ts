@@ -93,7 +93,8 @@ const storeKind = { factory: 'createRateLimitStore', prefix: 'rate-limit', algor
 
 /**
  * Creates a store for a single `express-rate-limit` limiter. Stores with the same name share their counters across the
- * cluster. If you create it before `gossip.start()`, the node isn't ready until the store is.
+ * cluster. If you create it before `gossip.start()`, the node isn't ready until the store is. Otherwise, make your
+ * readiness probe wait for `store.ready()`.
  *
  * @param name 1 to 50 letters, digits, `_`, `.` or `-`.
  * @throws `ConfigError` for an invalid argument; `LifecycleError` if the node has stopped or already has a store with

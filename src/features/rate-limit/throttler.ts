@@ -120,6 +120,9 @@ const storeKind = { factory: 'createThrottlerStorage', prefix: 'throttler', algo
  * Creates the `storage` for all throttlers in `ThrottlerModule`. Instances with the same name share their counters
  * across the cluster. If you create it before `gossip.start()`, the node isn't ready until the storage is.
  *
+ * If a window holds more than 100 requests, each may be counted for up to 1% longer than `ttl`. A new limit, `ttl` or
+ * `blockDuration` applies to existing counters immediately, and raising the limit unblocks clients.
+ *
  * @param name 1 to 50 letters, digits, `_`, `.` or `-`.
  * @throws `ConfigError` for an invalid argument; `LifecycleError` if the node has stopped or already has a storage with
  * this name.
