@@ -9,9 +9,9 @@ import { readFile } from 'node:fs/promises'
 import { setTimeout } from 'node:timers/promises'
 import { ConfigError, createGossip, type Gossip, type GossipOptions } from '../../gossip/index.js'
 import { finished } from '../../lib/awaited.js'
-import { isTooOld, supported } from '../../lib/oldest-versions.js'
+import { outdatedVersionOf } from '../../lib/loaded-packages.js'
+import { supported } from '../../lib/oldest-versions.js'
 import { printable } from '../../lib/printable.js'
-import { parseJson } from '../../lib/pure/json.js'
 import { messageOf } from '../../lib/show.js'
 import { SharedTags, type TagHandler } from './shared-tags.js'
 
@@ -52,7 +52,7 @@ const shared = globalThis as { [nodeKey]?: Instance | undefined }
  */
 export const shareTags = async <H extends TagHandler>(handler: H, options: GossipOptions): Promise<H> => {
   const { NEXT_PHASE, NODE_ENV } = process.env
-  await checkNext()
+  checkNext()
   if (NEXT_PHASE === 'phase-production-build' || NODE_ENV === 'development') return handler
   shared[nodeKey] ??= startNode(options)
   const { gossip, sharedTags } = shared[nodeKey]
@@ -94,11 +94,9 @@ const startNode = (options: GossipOptions): Instance => {
   return { gossip, sharedTags }
 }
 
-/** Refuses an outdated Next.js, if it's installed in the working directory. */
-const checkNext = async (): Promise<void> => {
-  const manifest = await readFile('node_modules/next/package.json', 'utf8').catch(() => '')
-  const { version } = (parseJson(manifest) ?? {}) as { readonly version?: string }
-  if (version === undefined || !isTooOld('next', version)) return
+const checkNext = (): void => {
+  const version = outdatedVersionOf('next')
+  if (version === undefined) return
   throw new ConfigError(
     `shareTags needs ${supported('next')}, because ${version} serves stale pages while an instance starts. Run: npm install next@latest`,
   )

@@ -1,11 +1,11 @@
-import fs from 'node:fs/promises'
 import { shareTags } from 'grapevine-rx/next'
+import { loadFakePackage } from '../../support/fake-packages.js'
 
 const handler = { updateTags: () => Promise.resolve() }
 
 const buildWith = (version: string) => {
   jest.replaceProperty(process, 'env', { ...process.env, NEXT_PHASE: 'phase-production-build' })
-  jest.spyOn(fs, 'readFile').mockResolvedValue(JSON.stringify({ version }))
+  loadFakePackage('next', version)
   return shareTags(handler, { cluster: 'shop' })
 }
 
