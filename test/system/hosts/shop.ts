@@ -1,4 +1,4 @@
-// The application from docs/guides/vms-and-paas.md, with jobs and a shared map. It's configured entirely by environment
+// The application from docs/guides/deploys.md, with jobs and a shared map. It's configured entirely by environment
 // variables.
 import { createServer } from 'node:http'
 import { createGossip, shutDownOnSignal } from 'grapevine-rx'

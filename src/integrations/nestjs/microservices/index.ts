@@ -1,7 +1,7 @@
 /**
  * A transport for NestJS microservices without a broker: `grapevine-rx/nestjs/microservices`.
  *
- * @see docs/guides/nestjs-microservices.md
+ * @see docs/reference/nestjs.md
  * @experimental
  * @module
  */

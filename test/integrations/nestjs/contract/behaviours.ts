@@ -34,7 +34,7 @@ interface Behaviour {
   readonly expected: unknown
   /**
    * Overrides `expected` for individual transports. `null` means that the transport lacks the feature. Our differences
-   * are listed in docs/guides/nestjs-microservices.md.
+   * are listed in docs/reference/nestjs.md.
    */
   readonly except?: Partial<Record<TransportName, unknown>>
 }
