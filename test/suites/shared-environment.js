@@ -3,8 +3,9 @@ import { TestEnvironment } from 'jest-environment-node'
 import { disableStorages } from './async-storages.js'
 import { skipIfUnsupported } from './needs-tag.js'
 
-/** Matches test files that need their own sandbox, because they mock or reload modules or register a global tracer. */
-const changesModules = /\bjest\.(mock|doMock|resetModules|isolateModules|isolateModulesAsync)\(|TracerProvider\(/
+/** Matches test files that need their own sandbox, because they mock, fake or reload modules, or register a tracer. */
+const changesModules =
+  /\bjest\.(mock|doMock|resetModules|isolateModules|isolateModulesAsync)\(|(TracerProvider|loadFakePackage)\(/
 
 /** The sandbox shared by the test files that this worker runs. */
 let sandboxOfWorker

@@ -24,7 +24,7 @@ describe('a lease whose reader stays further behind than its renewal interval', 
   it.each([
     [600, 1000],
     [150, 100],
-  ])("doesn't expire behind %i busy keys if it's renewed every %i ms [slow]", (keys, renewalMs) => {
+  ])("doesn't expire behind %i busy keys if it's renewed every %i ms", (keys, renewalMs) => {
     const { cluster, reader, worker, writes, ends } = outrun(keys, renewalMs)
     cluster.advanceBy(40_000)
     expect(reader.value(worker.name, 'lease')).toBe(1)
@@ -33,7 +33,7 @@ describe('a lease whose reader stays further behind than its renewal interval', 
     expect(ends).toEqual([])
   })
 
-  it("doesn't expire if the reader pauses [slow]", () => {
+  it("doesn't expire if the reader pauses", () => {
     const { cluster, ends } = outrun(600, 1000)
     cluster.advanceBy(20_000)
     cluster.pause('reader')
@@ -43,7 +43,7 @@ describe('a lease whose reader stays further behind than its renewal interval', 
     expect(ends).toEqual([])
   })
 
-  it("expires within 2 s of its deadline once it's abandoned [slow]", () => {
+  it("expires within 2 s of its deadline once it's abandoned", () => {
     const { cluster, worker, renewals, ends } = outrun(600, 1000)
     cluster.advanceBy(20_000)
     renewals.unsubscribe()
@@ -53,7 +53,7 @@ describe('a lease whose reader stays further behind than its renewal interval', 
     expect(ends).toEqual(['expired'])
   })
 
-  it("expires within 5 s of its deadline if it's abandoned and the writer can't be asked [slow]", () => {
+  it("expires within 5 s of its deadline if it's abandoned and the writer can't be asked", () => {
     const { cluster, worker, renewals, ends } = outrun(600, 1000)
     cluster.advanceBy(20_000)
     expect(ends).toEqual([])
@@ -86,7 +86,7 @@ describe('5,000 leases that fall due behind a backlog', () => {
   it.each([
     ['all are abandoned', []],
     ['all but one are abandoned', ['lease']],
-  ])("don't hold up the backlog if %s [slow]", (_, renewed) => {
+  ])("don't hold up the backlog if %s", (_, renewed) => {
     const { cluster, worker, expired, hasCleared } = behindBurst(50_000, 20)
     for (const key of renewed) worker.set(key, 1, { ttlMs: 100_000 })
     expect(cluster.runUntil(hasCleared, 60_000, 200)).toBeLessThan(22_000)
@@ -94,13 +94,13 @@ describe('5,000 leases that fall due behind a backlog', () => {
   })
 
   // The keys take 2 s to cross the link.
-  it("expire within 5 s of their deadline if they're abandoned [slow]", () => {
+  it("expire within 5 s of their deadline if they're abandoned", () => {
     const { cluster, expired, hasCleared } = behindBurst(100_000, 20)
     cluster.advanceBy(8000)
     expect([expired.length, hasCleared()]).toEqual([5001, false])
   })
 
-  it("don't delay an abandoned lease by more than 5 s if they're renewed [slow]", () => {
+  it("don't delay an abandoned lease by more than 5 s if they're renewed", () => {
     const { cluster, worker, expired, hasCleared } = behindBurst(100_000, 20)
     for (const key of sessions) worker.set(key, 1, { ttlMs: 100_000 })
     cluster.advanceBy(8000)
