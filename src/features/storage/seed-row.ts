@@ -1,4 +1,4 @@
-// The row that lists a cluster's seeds, and the rules for updating it. See docs/internals/protocol.md.
+// The row that lists a cluster's seeds, and the rules for updating it. See docs/internals/protocol.md#stored-seeds.
 import * as t from 'io-ts'
 import { formatAddress } from '../../lib/pure/address.js'
 import type { Peer } from '../../gossip/index.js'

@@ -1,7 +1,7 @@
 /**
  * `grapevine-rx/inspector` lets you monitor a node over HTTP. Requires the `prom-client` package.
  *
- * @see docs/guides/operations.md
+ * @see docs/guides/operations.md#the-inspector
  * @experimental
  * @module
  */

@@ -2,7 +2,7 @@
  * Metrics and traces through OpenTelemetry: `grapevine-rx/opentelemetry`. The metrics are the same as in
  * `grapevine-rx/inspector`.
  *
- * @see docs/guides/operations.md
+ * @see docs/guides/operations.md#opentelemetry
  * @experimental
  * @module
  */

@@ -13,7 +13,7 @@ const callTimeoutMs = 30_000
  * `AggregateError` listing the broken rules. It writes about 1,100 rows, under types starting with `check-`, and
  * doesn't clean them up.
  *
- * @see docs/guides/database.md
+ * @see docs/guides/database.md#test-stores-and-custom-stores
  * @example test('my store keeps the rules', () => checkStore(myStore(client)))
  * @experimental
  */

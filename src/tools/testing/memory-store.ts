@@ -3,7 +3,7 @@ import type { Store, StoreRow } from '../../features/storage/store.js'
 /**
  * Creates an in-memory store for tests. Pass the same store to all nodes in a simulated cluster.
  *
- * @see docs/guides/database.md
+ * @see docs/guides/database.md#test-stores-and-custom-stores
  * @experimental
  */
 export const memoryStore = (): Store => {

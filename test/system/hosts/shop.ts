@@ -1,5 +1,5 @@
-// The application from docs/guides/deploys.md, with jobs and a shared map. It's configured entirely by environment
-// variables.
+// The application from docs/guides/deploys.md#vms-and-paas, with jobs and a shared map. It's configured
+// entirely by environment variables.
 import { createServer } from 'node:http'
 import { createGossip, shutDownOnSignal } from 'grapevine-rx'
 import { createJobs } from 'grapevine-rx/jobs'

@@ -1,7 +1,7 @@
 /**
  * A transport for NestJS microservices without a broker: `grapevine-rx/nestjs/microservices`.
  *
- * @see docs/reference/nestjs.md
+ * @see docs/reference/nestjs.md#microservices
  * @experimental
  * @module
  */

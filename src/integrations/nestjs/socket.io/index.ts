@@ -1,7 +1,7 @@
 /**
  * `grapevine-rx/nestjs/socket.io` is a WebSocket adapter that connects your gateways across processes.
  *
- * @see docs/guides/nestjs.md
+ * @see docs/guides/nestjs.md#websocket-gateways
  * @experimental
  * @module
  */

@@ -20,7 +20,7 @@ import { ReplayedNode } from './replayed-node.js'
  * @param recording The output of `record`. A truncated last line is ignored.
  * @param setup Options for the node. Its name, roles and zone default to those of the recorded node.
  * @throws `ConfigError` with the line number if the recording is corrupt or comes from a newer release.
- * @see docs/guides/testing.md
+ * @see docs/guides/testing.md#record-and-replay-an-incident
  * @example
  * const cluster = new SimulatedCluster()
  * const gateway = replay(cluster, readFileSync('incident.jsonl', 'utf8'))

@@ -33,8 +33,8 @@ interface Behaviour {
   readonly observe: (setup: Setup) => Promise<unknown>
   readonly expected: unknown
   /**
-   * Overrides `expected` for individual transports. `null` means that the transport lacks the feature. Our differences
-   * are listed in docs/reference/nestjs.md.
+   * Overrides `expected` for individual transports. `null` means that the transport lacks the feature. Our transport
+   * is described in docs/reference/nestjs.md#microservices.
    */
   readonly except?: Partial<Record<TransportName, unknown>>
 }
