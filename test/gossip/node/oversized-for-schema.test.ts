@@ -85,7 +85,12 @@ describe('an io-ts codec', () => {
   })
 
   test("doesn't list the errors in an invalid value that is far too large", () => {
-    expect(() => setWith(t.array(t.string), Array.from(rows, () => 0))).toThrow(/at least \d+ bytes/)
+    expect(() =>
+      setWith(
+        t.array(t.string),
+        Array.from(rows, () => 0),
+      ),
+    ).toThrow(/at least \d+ bytes/)
   })
 
   test("that returns its input doesn't cost an extra pass over the value", () => {
