@@ -27,6 +27,8 @@ interface Sweep {
   readonly unasked: Entry[]
   /** Limits a question's size, so that it doesn't delay the pulls and probes behind it on a slow link. */
   readonly window: Window
+  /** How many keys the writer's replies have room for, once one has stopped early. */
+  maxKeys: number
 }
 
 /**
@@ -78,7 +80,7 @@ class LeaseQuestions {
     const maxWindowBytes = overdueListBytes(this.state)
     const initialWindowBytes = Math.min(firstQuestionBytes, maxWindowBytes)
     const window = new Window({ probeTimeoutMs, initialWindowBytes, maxWindowBytes })
-    const sweep = { writer, unasked: this.#doubtfulValues(writer), window }
+    const sweep = { writer, unasked: this.#doubtfulValues(writer), window, maxKeys: Infinity }
     return this.#askNext$(sweep).pipe(
       expand((mayContinue) => (mayContinue ? this.#askNext$(sweep) : EMPTY)),
       ignoreElements(),
@@ -129,6 +131,7 @@ class LeaseQuestions {
       map((reply) => {
         question.isAnswered = true
         window.measured(bytes, reply.elapsedMs, writer.liveness.shortestRoundTripMs ?? Infinity)
+        requeueUnanswered(sweep, asked, reply)
         return this.#applyAnswer(writer, asked, askedMs, reply) && this.#latest.get(writer) === question
       }),
     )
@@ -138,26 +141,40 @@ class LeaseQuestions {
   #applyAnswer(writer: Replica, asked: readonly Entry[], askedMs: number, { message }: ExchangeReply): boolean {
     const { sender, remainingMs } = message
     const isFromWriter = this.state.peers.get(sender.name) === writer && sender.generation === writer.generation
-    if (!isFromWriter || remainingMs === undefined) return false
+    if (!isFromWriter || remainingMs === undefined || remainingMs.length === 0) return false
     this.state.holds.answered(writer)
     for (const [index, entry] of asked.entries()) {
       const ms = remainingMs[index]
       if (ms === undefined || !writer.entries.holds(entry)) continue
-      if (ms === 0) expireCopy(this.state, writer, entry)
-      else this.#reportedDeadlinesMs.set(entry, askedMs + ms)
+      if (ms === 0) {
+        expireCopy(this.state, writer, entry)
+      } else {
+        this.#reportedDeadlinesMs.set(entry, askedMs + ms)
+        // A writer reports 1 ms for a value that's overdue but that it has yet to expire.
+        if (ms > 1) this.state.holds.reported(entry, askedMs + ms)
+      }
     }
     return true
   }
 }
 
+/** Returns values to a sweep if the reply had no room for them, because the writer's limits are lower than ours. */
+const requeueUnanswered = (sweep: Sweep, asked: readonly Entry[], { message }: ExchangeReply): void => {
+  const count = message.remainingMs?.length ?? Infinity
+  if (count >= asked.length) return
+  sweep.maxKeys = count
+  for (const entry of asked.slice(count).reverse()) sweep.unasked.push(entry)
+}
+
 /** Takes values from a sweep until their keys fill its window. Skips any that have been replaced since it began. */
-const takeQuestion = (state: LeaseState, { writer, unasked, window }: Sweep): { asked: Entry[]; bytes: number } => {
+const takeQuestion = (state: LeaseState, sweep: Sweep): { asked: Entry[]; bytes: number } => {
+  const { writer, unasked, window, maxKeys } = sweep
   const asked: Entry[] = []
   const maxBytes = overdueListBytes(state)
   let bytes = 0
   for (let entry = unasked.at(-1); entry !== undefined && bytes < window.bytes; entry = unasked.at(-1)) {
     const keyBytes = state.sizes.name(entry.key)
-    if (asked.length > 0 && bytes + keyBytes > maxBytes) break
+    if (asked.length >= maxKeys || (asked.length > 0 && bytes + keyBytes > maxBytes)) break
     unasked.pop()
     if (keyBytes > maxBytes || !writer.entries.holds(entry)) continue
     asked.push(entry)

@@ -13,10 +13,10 @@ import type { State } from '../state/node-state.js'
  * observer.
  */
 export const answerObserver = (
-  state: State<'own' | 'peers' | 'joining' | 'deadlines'>,
+  state: State<'own' | 'peers' | 'joining' | 'deadlines' | 'holds'>,
   digest: DigestMessage,
 ): ReplyMessage => {
-  const { own, peers, joining, deadlines, now, settings, sizes } = state
+  const { own, peers, joining, settings, sizes } = state
   const { cluster, maxMessageBytes } = settings
   const sender = senderOf(own)
   const members = peersFrom(digest.from ?? '', [own, ...peers.all()])
@@ -30,7 +30,7 @@ export const answerObserver = (
   // how long we've been postponing expiry, so it doesn't expire a value whose renewal we're still waiting for.
   const { knowsMembers } = joining
   const isJoining = !knowsMembers || undefined
-  const heldMs = deadlines.earliestMs <= now.monotonicMs ? Math.ceil(now.monotonicMs - deadlines.earliestMs) : undefined
+  const heldMs = heldMsOf(state)
   if (heldMs !== undefined) budget -= sizes.entry('held', heldMs)
   for (const { name } of digest.rows)
     if (knowsMembers && peers.stateOf(name) === undefined) unknown.add(requestRow(name), budget / 2)
@@ -46,6 +46,18 @@ export const answerObserver = (
     rows: unknown.rows,
     ...page,
   }
+}
+
+/**
+ * Returns how long we've been postponing expiry, if we are. Behind a backlog, we only count the time that we have yet
+ * to read. That hold can last indefinitely, and the observer applies the result to every writer's values.
+ */
+const heldMsOf = ({ deadlines, holds, now }: State<'deadlines' | 'holds'>): number | undefined => {
+  const { earliestMs } = deadlines
+  if (earliestMs > now.monotonicMs) return undefined
+  const owners = [...deadlines.ownersEndingBy(now.monotonicMs)]
+  const passedMs = owners.reduce((least, name) => Math.min(least, holds.passedMs(name)), now.monotonicMs)
+  return Math.ceil(now.monotonicMs - Math.max(earliestMs, passedMs))
 }
 
 /** Packs one page, stopping when the message is full or after the last row of a partial digest. */

@@ -4,14 +4,14 @@ import { hosts } from '../support.js'
 
 describe('a lease whose reader stays further behind than its renewal interval', () => {
   /** The worker keeps rewriting `keys` values of 1 kB. It isn't throttled, because a third node keeps up with it. */
-  const outrun = (keys: number, renewalMs: number) => {
+  const outrun = (keys: number, renewalMs: number, ttlMs = 3000, workerLimits = {}) => {
     const cluster = new SimulatedCluster()
-    const [reader, worker] = cluster.startMany(['reader', 'worker', 'fast'])
+    const reader = cluster.start('reader')
+    const worker = cluster.start('worker', { options: { limits: workerLimits } })
+    cluster.start('fast')
     const ends: string[] = []
     reader.updates$.subscribe(({ key, kind }) => key === 'lease' && kind !== 'set' && ends.push(kind))
-    const renewals = timer(0, renewalMs, cluster.time('worker')).subscribe(() =>
-      worker.set('lease', 1, { ttlMs: 3000 }),
-    )
+    const renewals = timer(0, renewalMs, cluster.time('worker')).subscribe(() => worker.set('lease', 1, { ttlMs }))
     for (const host of ['worker', 'fast']) cluster.network.setLink(host, 'reader', { bytesPerSecond: 50_000 })
     cluster.advanceBy(3000)
     const writes = timer(0, 100, cluster.time('worker')).subscribe((turn) => {
@@ -43,6 +43,43 @@ describe('a lease whose reader stays further behind than its renewal interval', 
     expect(ends).toEqual([])
   })
 
+  it.each([100, 500, 900])("doesn't expire if the writer pauses %i ms after a heartbeat [slow]", (offsetMs) => {
+    const { cluster, ends } = outrun(600, 1000, 6000)
+    cluster.advanceBy(30_000 + offsetMs)
+    cluster.pause('worker')
+    cluster.advanceBy(3500)
+    cluster.resume('worker')
+    cluster.advanceBy(5000)
+    expect(ends).toEqual([])
+  })
+
+  it.each([
+    ['an observer', { observer: true }],
+    ["a member that can't reach the writer", {}],
+  ])("doesn't keep the writer's other values from %s [slow]", (_, options) => {
+    const { cluster, worker } = outrun(600, 1000)
+    cluster.advanceBy(20_000)
+    for (const host of ['worker', 'fast']) {
+      cluster.network.setLink(host, 'late', { loss: 1 })
+      cluster.network.setLink('late', host, { loss: 1 })
+    }
+    const late = cluster.start('late', { options })
+    cluster.advanceBy(25_000)
+    expect([late.status, late.entries(worker.name).size > 100]).toEqual(['ready', true])
+  })
+
+  it("doesn't stop the reader's observer from expiring other values [slow]", () => {
+    const { cluster } = outrun(600, 1000)
+    const observer = cluster.start('observer', { options: { observer: true } })
+    cluster.advanceBy(20_000)
+    const fast = cluster.gossip('fast')
+    fast.set('abandoned', 1, { ttlMs: 5000 })
+    cluster.advanceBy(4000)
+    expect(observer.value(fast.name, 'abandoned')).toBe(1)
+    cluster.advanceBy(15_000)
+    expect(observer.value(fast.name, 'abandoned')).toBeUndefined()
+  })
+
   it("expires within 2 s of its deadline once it's abandoned [slow]", () => {
     const { cluster, worker, renewals, ends } = outrun(600, 1000)
     cluster.advanceBy(20_000)
@@ -51,6 +88,19 @@ describe('a lease whose reader stays further behind than its renewal interval', 
     expect(ends).toEqual([])
     cluster.advanceBy(2000)
     expect(ends).toEqual(['expired'])
+  })
+
+  it("expires once it's abandoned if the writer's replies have no room for all its leases [slow]", () => {
+    const { cluster, reader, worker } = outrun(600, 1000, 3000, { maxDigestBytes: 256 })
+    let keys = hosts(100, 'l')
+    timer(0, 1000, cluster.time('worker')).subscribe(() => keys.forEach((key) => worker.set(key, 1, { ttlMs: 3000 })))
+    const expired: string[] = []
+    reader.updates$.subscribe(({ key, kind }) => kind === 'expired' && expired.push(key))
+    cluster.advanceBy(20_000)
+    const abandoned = keys.slice(90)
+    keys = keys.slice(0, 90)
+    cluster.advanceBy(10_000)
+    expect(new Set(expired)).toEqual(new Set(abandoned))
   })
 
   it("expires within 5 s of its deadline if it's abandoned and the writer can't be asked [slow]", () => {

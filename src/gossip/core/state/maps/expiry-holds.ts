@@ -1,6 +1,7 @@
 import type { Environment } from '../environment.js'
 import type { PeerName, Status } from '../messages/message.js'
 import { maxHoldMs, renewalMarginMs } from '../tuning.js'
+import type { Entry } from './entry.js'
 import { type Lag, lagAfter } from './lag.js'
 
 /** The parts of a peer's replica that decide whether its values are held. */
@@ -63,6 +64,8 @@ export class ExpiryHolds {
    */
   #gaps: readonly Gap[] = []
   readonly #readings = new WeakMap<Writer, Reading>()
+  /** Overdue values that their writers have since renewed or deleted. */
+  readonly #replaced = new WeakSet<Entry>()
 
   constructor(
     private readonly environment: Pick<Environment, 'settings' | 'now'>,
@@ -110,6 +113,11 @@ export class ExpiryHolds {
   /** Records that a writer told us which of our overdue values have expired. */
   answered(writer: Writer): void {
     this.#readingOf(writer).answeredMs = this.environment.now.awakeMs
+  }
+
+  /** Records a writer's deadline for an overdue value's key. If it's much later than ours, it's from a later write. */
+  reported(entry: Entry, deadlineMs: number): void {
+    if (deadlineMs > entry.deadlineMs + renewalMarginMs) this.#replaced.add(entry)
   }
 
   // Holds on all writers' values
@@ -170,7 +178,8 @@ export class ExpiryHolds {
     const { now, settings } = this.environment
     const maxStallMs = Math.max(settings.roundIntervalMs, writer.status === 'alive' ? settings.pauseToleranceMs : 0)
     const isAdvancing = now.awakeMs - advancedMs < maxStallMs
-    const silentMs = Math.min(now.monotonicMs - deadlineMs, now.awakeMs - answeredMs)
+    // After an answer, the writer has nothing to say until we ask again on our next heartbeat.
+    const silentMs = Math.min(now.monotonicMs - deadlineMs, now.awakeMs - answeredMs - settings.heartbeatIntervalMs)
     const awaitsWriter = writer.copy.isPartial && writer.status === 'alive' && silentMs < maxStallMs
     return isAdvancing && (backlog.passedMs < deadlineMs || awaitsWriter)
   }
@@ -204,6 +213,20 @@ export class ExpiryHolds {
     const { monotonicMs } = this.environment.now
     if (deadlineMs <= monotonicMs && this.mayHideRenewal(writer, deadlineMs)) return true
     return deadlineMs <= monotonicMs + renewalMarginMs && this.isHoldingAll && this.mayLackRenewals(writer)
+  }
+
+  /**
+   * Whether to skip a held value in our deltas, as its writer does now that it has replaced the value. Withholding it
+   * would block all the writer's later entries for as long as we stay behind.
+   */
+  skips(writer: Writer, entry: Entry): boolean {
+    return writer.copy.isPartial && this.#replaced.has(entry)
+  }
+
+  /** Returns the time up to which we've read a writer's backlog, on the monotonic clock; `-Infinity` without one. */
+  passedMs(name: PeerName): number {
+    const writer = this.writers.get(name)
+    return (writer && this.#readingOf(writer).backlog?.passedMs) ?? -Infinity
   }
 
   /** Whether our copy has everything that the writer had written by `timeMs`, on the monotonic clock. */
