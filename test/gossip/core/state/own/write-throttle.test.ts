@@ -36,6 +36,21 @@ test('a write that expires in the queue emits an own-update, even though nothing
   expect(journal.take()).toContainEqual({ kind: 'own-update', key: 'lease', isSet: false })
 })
 
+// A reader that has caught up with everything published sees no backlog, so it wouldn't hold the old value.
+test('a queued renewal is published 900 ms before the old deadline, when readers start asking for it', () => {
+  const { clock, own, flow, offer } = make()
+  flow.publish({ key: 'lease', value: 1, deadlineMs: 3000, bytes: 10 })
+  offer('earlier')
+  flow.write({ key: 'lease', value: 1, deadlineMs: 6000, bytes: 10 })
+  const deadlineAt = (frame: number) => {
+    clock.frame = frame
+    flow.publishUrgent(10)
+    return own.entries.get('lease')?.deadlineMs
+  }
+  expect(flow.urgentMs).toBe(2100)
+  expect([deadlineAt(2099), deadlineAt(2100)]).toEqual([3000, 6000])
+})
+
 test('pressure is emitted immediately when writes start queuing and when the queue empties', () => {
   const { journal, flow, offer } = make()
   const toldBy = (happens: () => void): (number | undefined)[] => {
