@@ -9,6 +9,8 @@ const stallMs = 1000
 const checkIntervalMs = 150
 /** The longest stall that a reader may sit out. This is the default `pauseToleranceMs`. */
 const toleratedStallMs = 4000
+/** How long a reader may wait for its writer's next answer: a heartbeat until it asks, and then a stall. */
+const maxSilenceMs = 1000 + toleratedStallMs
 /** An abandoned lease may outlive its deadline by this many times its reader's lag. */
 const maxLags = 4
 const roundingMs = 5
@@ -80,8 +82,8 @@ export const isPostponedByBacklog = (
     const untilMs = reads[i + 1]?.atMs ?? nowMs
     return untilMs < dueMs ? 0 : untilMs - unreadSinceMs(read)
   })
-  // A reader with a partial copy also waits for the writer's word, for as long as it would sit out a stall.
-  const allowedMs = Math.max(toleratedStallMs, maxLags * Math.max(...lagsMs))
+  // A reader with a partial copy also waits for the writer's word.
+  const allowedMs = Math.max(maxSilenceMs, maxLags * Math.max(...lagsMs))
   const endedMs = Math.max(dueMs, (writes.at(-1) as Write).endsMs)
   return runningMs(reader, { fromMs: endedMs, toMs: nowMs }) <= heldMs + allowedMs + checkIntervalMs
 }
