@@ -44,7 +44,9 @@ test("README: two processes share values, the CLI lists them, and one sees the o
   const { stdout } = await runNode(command, { cwd: root })
   for (const text of ['ada', 'bob', 'happy']) expect(stdout).toContain(text)
   await bob.end('SIGINT')
-  await ada.prints(blockWith('README.md', 'bob: failed'))
+  const output = await ada.prints('bob has failed\n')
+  // `peers$` also emits when bob becomes ready, unless he already was when ada met him.
+  expect(output.replace(/(bob: alive\n[^]*?)bob: alive\n/, '$1')).toContain(blockWith('README.md', 'bob: failed'))
 })
 
 test('Docker guide: the server becomes ready, keeps member names out of metrics, and drops no requests on SIGTERM', async () => {
