@@ -7,7 +7,7 @@ import type { DeltasMessage, RumorMessage } from '../../../../src/gossip/core/st
 import type { Outgoing } from '../../../../src/gossip/core/state/routing.js'
 import type { Settings } from '../../../../src/gossip/core/state/settings.js'
 import { inVirtualTime, type VirtualTime } from '../../../support/virtual-time.js'
-import { pull, senderOf } from '../support/scene.js'
+import { digest, pull, senderOf } from '../support/scene.js'
 import { row } from '../support/make.js'
 import { meet, stateWith } from '../support/state.js'
 
@@ -19,6 +19,8 @@ interface Setup {
   readonly writes: string
   /** A marble diagram in which each digit is a pull from `p0`, asking for the writes after that version. */
   readonly pulls?: string
+  /** Like `pulls`, but each digit is a digest in which `p0` says that it has that version. */
+  readonly digests?: string
   readonly windowBytes?: number
   readonly peers?: number
   readonly settings?: Partial<Settings>
@@ -27,7 +29,7 @@ interface Setup {
 /** Creates a node that buffers its writes for at most 4 ms. `sent$` emits its pushes and its answers to pulls. */
 const writer = (
   { hot, scheduler }: VirtualTime,
-  { writes, pulls = '', windowBytes = 16_384, peers = 1, settings }: Setup,
+  { writes, pulls = '', digests = '', windowBytes = 16_384, peers = 1, settings }: Setup,
 ) => {
   const state = stateWith(scheduler, { rumorDelayMs: 4, ...settings })
   const { name, generation } = state.own
@@ -38,7 +40,10 @@ const writer = (
   const pulls$ = hot(pulls).pipe(
     map((version) => pull('p0', { windowBytes, rows: [row({ name, generation, maxVersion: Number(version) })] })),
   )
-  const answers$ = answerPulls(incomingDeltas(pulls$, state), state, scheduler).pipe(share())
+  const digests$ = hot(digests).pipe(
+    map((version) => digest('p0', { rows: [row({ name, generation, maxVersion: Number(version) })] })),
+  )
+  const answers$ = answerPulls(incomingDeltas(merge(pulls$, digests$), state), state, scheduler).pipe(share())
   // A real node also runs a step after each timer, so add one step per millisecond.
   const steps$ = merge(writes$, answers$, timer(0, 1, scheduler).pipe(observeOn(scheduler), take(50)))
   return {
@@ -134,6 +139,20 @@ describe('a push target that has run out of credit', () => {
       const pushed = 'A----B----3----4-------5-a-----6'
       const { sent$ } = writer(time, { writes, pulls, windowBytes: 7000 })
       time.expectObservable(sent$.pipe(map(contentOf))).toBe(pushed, { ...contents, a: 'answer A' })
+    }))
+
+  // prettier-ignore
+  it.each([
+    ['hears about the next write at once if it has caught up without pulling',
+      '-------------------------5--------------',
+      'A----B----3----4-------5---6------------'],
+    ['keeps its backoff while its digests lack a write that was announced',
+      '-------------------------4--------------',
+      'A----B----3----4-------5---------------6'],
+  ])('%s', (_, digests, pushed) =>
+    inVirtualTime((time) => {
+      const writes = 'A----B----C----d----e------f------------'
+      time.expectObservable(writer(time, { writes, digests }).sent$.pipe(map(contentOf))).toBe(pushed, contents)
     }))
 
   it('gets new credit and a reset backoff when it pulls the writes', () =>

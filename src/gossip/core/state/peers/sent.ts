@@ -30,6 +30,8 @@ export class SendState {
 
   acknowledged(version: number): void {
     this.ackedVersion = version
+    // A peer that has caught up in a round has nothing to pull, and only a pull would otherwise reset the backoff.
+    if (this.pushed !== undefined && version >= this.pushed.toldVersion) this.pushed.announcements.succeeded()
   }
 
   /** Spends `bytes` of credit and returns true. If there isn't enough credit, spends nothing and returns false. */
