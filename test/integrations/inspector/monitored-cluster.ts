@@ -7,9 +7,16 @@ import { prometheusName } from '../../../src/integrations/inspector/inspect.js'
 import { type Metric, nodeMetrics } from '../../../src/integrations/metrics/node-metrics.js'
 import { type NodeOptions, SimulatedCluster } from '../../../src/tools/testing/index.js'
 
-export const operations = join(__dirname, '../../../docs/operations')
+const operations = join(__dirname, '../../../docs/operations')
 const rulesFile = join(operations, 'alerts.yml')
 const rules = readFileSync(rulesFile, 'utf8')
+
+/** Returns the Grafana dashboard's queries, for the job that a `MonitoredCluster` records. */
+export const dashboardQueries = (): string[] => {
+  const text = readFileSync(join(operations, 'grafana.json'), 'utf8')
+  const { panels } = JSON.parse(text) as { panels: { targets: { expr: string }[] }[] }
+  return panels.flatMap(({ targets }) => targets).map(({ expr }) => expr.replaceAll('$job', 'shop'))
+}
 
 /**
  * Runs promtool, and throws with its output if it fails. An object argument is written to a file as JSON (which is
@@ -41,6 +48,8 @@ interface Monitoring {
   readonly queries?: readonly string[]
   /** Returns a node's `namespace` label. By default, nodes don't have that label. */
   readonly namespaceOf?: (name: string) => string
+  /** Returns a node's metrics in Prometheus's text format. By default, we record what the inspector would serve. */
+  readonly exportOf?: (name: string) => string
 }
 
 interface Target {
@@ -165,7 +174,14 @@ export class MonitoredCluster {
     const labels = `job="shop",instance="${instance}"${namespace === undefined ? '' : `,namespace="${namespace}"`}`
     const isUp = gossip.status !== 'stopped' && !this.cluster.time(instance).paused && missesNextScrape !== true
     const samples = new Map([[`up{${labels}}`, Number(isUp)]])
-    for (const metric of isUp ? metrics : []) {
+    if (!isUp) return samples
+    const exported = this.monitoring.exportOf?.(instance)
+    if (exported !== undefined) {
+      for (const [, name, more = '', value] of exported.matchAll(/^(grapevine_\w+)(?:\{(.*)\})? (\S+)$/gm))
+        samples.set(`${name}{${labels},${more}}`, Number(value))
+      return samples
+    }
+    for (const metric of metrics) {
       for (const { attributes, value } of metric.read()) {
         const more = Object.entries(attributes)
           .map(([name, text]) => `,${name}="${text}"`)
