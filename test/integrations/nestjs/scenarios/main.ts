@@ -1,6 +1,7 @@
 // A child process that runs scenarios for `nestjs.slow.test.ts` and sends back the results, because Jest can't load
 // NestJS 12 itself.
 import * as backlog from './backlog.js'
+import * as failedShutdown from './failed-shutdown.js'
 import * as features from './features.js'
 import * as handlers from './handlers.js'
 import * as inspector from './inspector.js'
@@ -15,6 +16,7 @@ const scenarios = {
   ...startup,
   ...transport,
   ...shutdown,
+  ...failedShutdown,
   ...inspector,
   ...features,
   ...handlers,

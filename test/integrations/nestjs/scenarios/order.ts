@@ -224,8 +224,8 @@ export const brokenPromises = async ({ kind, parts, injectsOptions, initsTwice, 
     if (hasStarted && !isClosing())
       check('decorated methods get one history', story.told.join() === story.reported.join())
     if (hasStarted && !isClosing()) check('early microservice events arrive once', pings.taken === pings.emitted)
-    // Nest doesn't return a context that failed to start, and NestJS 11 abandons the shutdown if a hook throws.
-    if (app === undefined || !(await succeeds(closed ?? app.close()))) return main.gossip.stop()
+    if (app === undefined) return main.gossip.stop() // Nest doesn't return a context that failed to start
+    await succeeds(closed ?? app.close()) // NestJS 11 rejects if a hook has thrown
     await pass(5000)
     check('the node has left when the app has closed', main.gossip.status === 'stopped' && ends.at(-1) === 'left')
   }
