@@ -56,3 +56,67 @@ test('a route matches 1,100 different subjects, and is removed once its crashed 
   cluster.advanceBy(20_000)
   expect(routes.matching('user.0')).toEqual([])
 })
+
+describe('takeStoppedQueues', () => {
+  const billing = { pattern: 'order.*', queue: 'billing' }
+
+  /** Starts a caller, and then a replica of the `billing` queue for each name. */
+  const withReplicas = (...names: string[]) => {
+    const cluster = new SimulatedCluster({ options: { tuning: { failedGraceMs: 30_000 } } })
+    const routes = brokerOf(cluster.start('caller'), {})
+    const startReplica = (name: string, route = billing) => {
+      const withdraw = brokerOf(cluster.start(name), {}).publish({ ...route, takesCalls: false })
+      cluster.advanceBy(3000)
+      return withdraw
+    }
+    const withdrawals = names.map((name) => startReplica(name))
+    const stoppedAfter = (ms: number, subject = 'order.paid') => {
+      cluster.advanceBy(ms)
+      return routes.takeStoppedQueues(subject)
+    }
+    return { cluster, startReplica, withdrawals, stoppedAfter }
+  }
+
+  test('returns a queue once per outage, after its last replica has gone', () => {
+    const { cluster, startReplica, withdrawals, stoppedAfter } = withReplicas('a', 'b')
+    withdrawals[0]!()
+    expect(stoppedAfter(3000)).toEqual([])
+    cluster.leave('b')
+    expect(stoppedAfter(3000, 'user.created')).toEqual([])
+    expect(stoppedAfter(0)).toEqual([billing])
+    expect(stoppedAfter(0, 'order.shipped')).toEqual([])
+    const withdraw = startReplica('b')
+    expect(stoppedAfter(0)).toEqual([])
+    withdraw()
+    expect(stoppedAfter(3000)).toEqual([billing])
+  })
+
+  test('returns a queue whose last replica has restarted, but has not published its routes yet', () => {
+    const { cluster, stoppedAfter } = withReplicas('a')
+    cluster.crash('a')
+    cluster.start('a')
+    expect(stoppedAfter(3000)).toEqual([billing])
+  })
+
+  test("returns a crashed replica's queue only once it's forgotten, since events are still sent until then", () => {
+    const { cluster, stoppedAfter } = withReplicas('a')
+    cluster.crash('a')
+    expect(stoppedAfter(20_000)).toEqual([])
+    expect(stoppedAfter(30_000)).toEqual([billing])
+  })
+
+  test('skips a queue that gets the event through another pattern after a deploy', () => {
+    const { cluster, startReplica, stoppedAfter } = withReplicas('old')
+    startReplica('next', { pattern: 'order.paid', queue: 'billing' })
+    cluster.leave('old')
+    expect(stoppedAfter(3000)).toEqual([])
+    expect(stoppedAfter(0, 'order.shipped')).toEqual([billing])
+  })
+
+  test('returns a queue that the node knew of before its broker was created', () => {
+    const { cluster, routes, withdrawals } = twoNodes({ ...billing, takesCalls: false })
+    withdrawals[0]!()
+    cluster.advanceBy(3000)
+    expect(routes.takeStoppedQueues('order.paid')).toEqual([billing])
+  })
+})

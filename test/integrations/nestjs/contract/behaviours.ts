@@ -1,7 +1,7 @@
 // The behaviors expected of a NestJS transport. Jest can't load NestJS 12, so `main.ts` runs each `observe` function
 // in a child process, and Jest compares the result with `expected`.
 import type { ClientProxy } from '@nestjs/microservices'
-import { firstValueFrom, lastValueFrom, type Observable, take } from 'rxjs'
+import { filter, firstValueFrom, lastValueFrom, type Observable, take } from 'rxjs'
 
 export const transports = ['TCP', 'NATS', 'gossip'] as const
 export type TransportName = (typeof transports)[number]
@@ -227,6 +227,20 @@ export const behaviours: Readonly<Record<string, Behaviour>> = {
       { queue: 'mail', events: 60, replicas: 2 },
     ],
     except: { TCP: null },
+  },
+  "logs once that a queue's last replica has stopped, although another handler still gets the events": {
+    observe: async ({ client, logged, noted, startService, until }) => {
+      const replica = await startService({ queue: 'billing' })
+      await replica.close()
+      // Our client needs a moment to hear about it. NATS's client doesn't track services.
+      const { peers$ } = client.unwrap<{ readonly peers$?: Observable<ReadonlySet<string>> }>()
+      if (peers$ !== undefined) await firstValueFrom(peers$.pipe(filter(({ size }) => size === 1)))
+      for (const i of numbers(10)) client.emit('work', i)
+      await until(() => noted.length >= 10)
+      return logged.filter((line) => line.includes('queue "billing" has no replica')).length
+    },
+    expected: 1,
+    except: { TCP: null, NATS: 0 },
   },
   'lets a handler specify its own queue': {
     observe: async ({ client, noted, startService, until }) => {
