@@ -10,7 +10,8 @@ export const isThenable = (value: unknown): value is PromiseLike<unknown> =>
   typeof (value as Partial<PromiseLike<unknown>> | null | undefined)?.then === 'function'
 
 /**
- * Calls `call` on each subscription and emits whatever its result produces. If it throws, the stream errors.
+ * Calls `call` on each subscription and emits whatever its result produces. If it throws, or returns a lazy value that
+ * we can't start, the stream errors.
  *
  * @param teardownFailed Called if the application's Observable throws during teardown. Without it, the error would be
  * thrown at the code that unsubscribes. By default, it's ignored.
@@ -29,15 +30,50 @@ export const awaited$ = <T>(
   )
 
 /**
- * Like `isObservable`, but rejects the automatic mocks that NestJS tests often use. They have every method, and we'd
- * wait forever for one to complete. To recognize an Observable from another copy of RxJS, we rely on an empty
- * `pipe` returning the Observable itself.
+ * Whether the value's class has the method that Observable libraries use to recognize each other. We check the
+ * prototype because the automatic mocks that NestJS tests often use appear to have every method themselves.
  */
+const isInteroperable = (value: unknown): boolean => {
+  const prototype = Object(Object.getPrototypeOf(Object(value))) as object
+  // `Symbol.observable` only exists once a library has polyfilled it.
+  return '@@observable' in prototype || Symbol.observable in prototype
+}
+
+/** Whether this is an Observable from any copy of RxJS. Rejects automatic mocks, which would never complete. */
 export const isStream = (value: unknown): value is Observable<unknown> =>
-  value instanceof Observable || (isObservable(value) && value.pipe() === value)
+  value instanceof Observable || (isObservable(value) && isInteroperable(value))
+
+/** Wraps an Observable from another copy of RxJS. `from` would reject it if only one copy saw `Symbol.observable`. */
+export const adopted$ = <T>(stream$: Observable<T>): Observable<T> =>
+  stream$ instanceof Observable
+    ? stream$
+    : new Observable((subscriber) => (stream$ as Observable<T>).subscribe(subscriber))
+
+const lazyTypes = new Set<unknown>(['Generator', 'AsyncGenerator', 'Iterator Helper', 'Observable'])
+
+/**
+ * Whether a result is a generator or another library's Observable. Stores and actors are interoperable too, but they're
+ * already running. Unlike streams, they have no operators.
+ */
+export const isLazy = (result: unknown): boolean => {
+  if (typeof result !== 'object' || result === null) return false
+  const type: unknown =
+    Reflect.get(result, Symbol.toStringTag) ?? (result.constructor as { name: string } | undefined)?.name
+  return lazyTypes.has(type) || (isInteroperable(result) && ('map' in result || 'pipe' in result))
+}
+
+/** Throws if a callback's result is lazy. Otherwise, work that never ran would count as finished. */
+export const refuseLazy = <T>(result: T): T => {
+  if (!isLazy(result)) return result
+  throw new TypeError(
+    'the callback returned a lazy value that was never started, such as a generator or a non-RxJS Observable; ' +
+      'run it inside the callback and return a promise that settles when it finishes',
+  )
+}
 
 // `of` would mistake a result with a `schedule` method for a scheduler.
-const valuesOf$ = <T>(result: T | Observable<T>): Observable<T> => (isStream(result) ? result : from([result]))
+const valuesOf$ = <T>(result: T | Observable<T>): Observable<T> =>
+  isStream(result) ? adopted$(result) : from([refuseLazy(result)])
 
 /** Calls `call` immediately, and settles when the work that it returns has finished. */
 export const finished = (call: () => unknown): Promise<void> => awaited$(call).forEach(noop)

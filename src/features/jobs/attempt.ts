@@ -22,7 +22,7 @@ import {
   tap,
   timer,
 } from 'rxjs'
-import { isStream, isThenable } from '../../lib/awaited.js'
+import { adopted$, isLazy, isStream, isThenable } from '../../lib/awaited.js'
 import { inEmptyContext } from '../../lib/async-context.js'
 import { formatDuration } from '../../lib/pure/clock.js'
 import { perform } from '../../lib/pure/operators.js'
@@ -172,7 +172,7 @@ const refuseStall$ = ({ name }: JobRun, scheduler: SchedulerLike): Observable<ne
 const endOf$ = (result: unknown, signal: AbortSignal): Observable<never> => {
   if (isStream(result)) {
     const aborted$ = fromEvent(signal, 'abort').pipe(tap(() => signal.throwIfAborted()))
-    return result.pipe(ignoreElements(), takeUntil(aborted$))
+    return adopted$(result).pipe(ignoreElements(), takeUntil(aborted$))
   }
   if (!isThenable(result)) return from([result]).pipe(tap(refuseLazy), ignoreElements())
   const follow$ = (value: unknown): Observable<never> => {
@@ -182,13 +182,14 @@ const endOf$ = (result: unknown, signal: AbortSignal): Observable<never> => {
   return from(Promise.resolve(result)).pipe(mergeMap(follow$))
 }
 
-/** Throws if the result is lazy, such as a generator. Otherwise, work that never ran would count as completed. */
+/**
+ * Throws if the result is lazy. Otherwise, work that never ran would count as completed. Because that's permanent, jobs
+ * also reject functions and Effects, which other callbacks may return by chance (an unsubscribe function, a fiber).
+ */
 const refuseLazy = (result: unknown): void => {
-  const object = Object(result) as { readonly [Symbol.toStringTag]?: string; readonly constructor?: { name: string } }
-  const type = object[Symbol.toStringTag] ?? object.constructor?.name ?? ''
+  const object = Object(result) as object
   const isEffect = Symbol.for('effect/Effect') in object || '~effect/Effect' in object
-  const isLazy = typeof result === 'function' || isEffect || /^(Observable|(Async)?Generator)$/.test(type)
-  if (!isLazy) return
+  if (typeof result !== 'function' && !isEffect && !isLazy(result)) return
   throw new TypeError(
     'the job returned a lazy value that was never started, such as a function, a generator, an Effect ' +
       'or a non-RxJS Observable; run it inside the job and return a promise that settles when it finishes',

@@ -1,7 +1,11 @@
 // The callbacks of NestJS and Angular. Jest can't load either, so `in-frameworks.ts` observes them in another process.
 import { type Case, notSynchronous } from './row.js'
 
-const logsFailure: Case = { treatment: 'awaited', outcome: ['the handler Listener.handle failed'] }
+const logsFailure: Case = {
+  treatment: 'awaited',
+  only: ['a promise', 'an Observable', 'a promise of an Observable', 'a generator'],
+  outcome: ['the handler Listener.handle failed'],
+}
 const providesOptions: Case = { treatment: 'awaited', outcome: ['GossipModule', 'SharedMapModule', 'JobsModule'] }
 
 export const frameworkRows = {

@@ -13,6 +13,9 @@ export const forms = {
   'a promise of an Observable': (produce: () => unknown) => Promise.resolve(observable(produce)),
   // Jest fails the test if we leave this rejection unhandled.
   'a promise that rejects': () => Promise.reject(new Error('too late')),
+  *'a generator'(produce: () => unknown) {
+    yield produce()
+  },
 }
 
 export type Form = keyof typeof forms
