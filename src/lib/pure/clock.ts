@@ -13,7 +13,7 @@ export interface Instant {
    * Milliseconds that the monotonic clock has missed while the machine was suspended, from an arbitrary origin. This
    * time counts toward the TTLs of the node's own values. Omit it if you can't tell.
    */
-  readonly sleptMs?: number
+  readonly sleptMs?: number | undefined
 }
 
 export interface NodeInstant extends Instant {

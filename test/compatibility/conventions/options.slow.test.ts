@@ -67,6 +67,6 @@ const optionTypesIn = (node: ts.Node, owner = ''): string[] => {
 test('the table covers every options type in the API report', () => {
   const covered = new Set(results.flatMap(({ types }) => types))
   const missing = optionTypesIn(publicApi).filter((name) => !covered.has(name))
-  // The feed and express-rate-limit, not the application, pass these options.
-  expect(missing).toEqual(['PresenceFeedOptions.list', 'RateLimitStore.init'])
+  // express-rate-limit, not the application, passes these options.
+  expect(missing).toEqual(['RateLimitStore.init'])
 })
