@@ -126,7 +126,8 @@ class LeaseQuestions {
     const question = { sentMs: state.now.awakeMs, isAnswered: false }
     this.#latest.set(writer, question)
     const digest = { ...digestOf(state, []), overdue: asked.map(({ key }) => key) }
-    return this.ask({ purpose: 'probe', to: writer.address, digest }).pipe(
+    // After a short outage, a probe's dial can time out just before the answer arrives, and the hold needs that answer.
+    return this.ask({ purpose: 'probe', to: writer.address, digest, ignoresSendFailures: true }).pipe(
       ofKind('replied'),
       map((reply) => {
         question.isAnswered = true

@@ -53,6 +53,19 @@ describe('a lease whose reader stays further behind than its renewal interval', 
     expect(ends).toEqual([])
   })
 
+  // A probe's dial may time out during an outage, just before TCP delivers the reader's pending questions.
+  it("doesn't expire if the link to the writer keeps breaking for 2.8 s", () => {
+    const { cluster, ends } = outrun(600, 1000, 6000)
+    cluster.advanceBy(16_000)
+    for (let outage = 0; outage < 8; outage++) {
+      cluster.network.setLink('reader', 'worker', { loss: 1 })
+      cluster.advanceBy(2800)
+      cluster.network.setLink('reader', 'worker', { loss: 0 })
+      cluster.advanceBy(6330)
+    }
+    expect(ends).toEqual([])
+  })
+
   it.each([
     ['an observer', { observer: true }],
     ["a member that can't reach the writer", {}],
