@@ -99,16 +99,22 @@ class LeaseQuestions {
    */
   #doubtfulValues(writer: Replica): Entry[] {
     const { deadlines, sizes, now, random } = this.state
-    const overdue = deadlines.entriesEndingBy(writer.entries, now.monotonicMs)
-    const isRenewed = (entry: Entry): boolean => (this.#reportedDeadlinesMs.get(entry) ?? -Infinity) > now.monotonicMs
-    const picked = overdue.filter((entry) => !isRenewed(entry))
-    const renewed = overdue.filter(isRenewed)
-    let bytes = picked.reduce((sum, { key }) => sum + sizes.name(key), 0)
+    const picked: Entry[] = []
+    const renewed: Entry[] = []
+    let bytes = 0
+    // Looking up every value would take too long, so `takeQuestion` skips the obsolete ones later. They mustn't count
+    // toward the minimum, or we could be left with nothing to ask.
+    const pick = (entry: Entry): void => {
+      picked.push(entry)
+      if (bytes < minSweepBytes && writer.entries.holds(entry)) bytes += sizes.name(entry.key)
+    }
+    for (const entry of deadlines.entriesEndingBy(writer.entries, now.monotonicMs)) {
+      if ((this.#reportedDeadlinesMs.get(entry) ?? -Infinity) > now.monotonicMs) renewed.push(entry)
+      else pick(entry)
+    }
     for (const index of shuffled(random, renewed.length)) {
       if (bytes >= minSweepBytes) break
-      const entry = renewed[index] as Entry
-      picked.push(entry)
-      bytes += sizes.name(entry.key)
+      pick(renewed[index] as Entry)
     }
     return picked.reverse()
   }
@@ -167,7 +173,7 @@ const requeueUnanswered = (sweep: Sweep, asked: readonly Entry[], { message }: E
   for (const entry of asked.slice(count).reverse()) sweep.unasked.push(entry)
 }
 
-/** Takes values from a sweep until their keys fill its window. Skips any that have been replaced since it began. */
+/** Takes values from a sweep until their keys fill its window. Skips any that have been replaced or expired. */
 const takeQuestion = (state: LeaseState, sweep: Sweep): { asked: Entry[]; bytes: number } => {
   const { writer, unasked, window, maxKeys } = sweep
   const asked: Entry[] = []

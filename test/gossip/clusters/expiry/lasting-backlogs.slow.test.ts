@@ -1,4 +1,5 @@
 import { timer } from 'rxjs'
+import { VersionedMap } from '../../../../src/gossip/core/state/maps/versioned-map.js'
 import { SimulatedCluster } from '../../../../src/tools/testing/simulated-cluster.js'
 import { hosts } from '../support.js'
 
@@ -168,5 +169,17 @@ describe('5,000 leases that fall due behind a backlog', () => {
     for (const key of sessions) worker.set(key, 1, { ttlMs: 100_000 })
     cluster.advanceBy(8000)
     expect([expired, hasCleared()]).toEqual([['lease'], false])
+  })
+
+  it("aren't looked up on every heartbeat once the writer has said that they're renewed", () => {
+    const { cluster, worker, expired, hasCleared } = behindBurst(100_000, 20)
+    for (const key of [...sessions, 'lease']) worker.set(key, 1, { ttlMs: 100_000 })
+    cluster.advanceBy(10_000)
+    const holds = jest.spyOn(VersionedMap.prototype, 'holds')
+    cluster.advanceBy(5000)
+    const lookups = holds.mock.calls.length
+    holds.mockRestore()
+    expect([expired, hasCleared()]).toEqual([[], false])
+    expect(lookups).toBeLessThan(sessions.length)
   })
 })
