@@ -1,4 +1,5 @@
 import { timer } from 'rxjs'
+import { VersionedMap } from '../../../../src/gossip/core/state/maps/versioned-map.js'
 import { SimulatedCluster } from '../../../../src/tools/testing/simulated-cluster.js'
 import { hosts } from '../support.js'
 
@@ -50,6 +51,19 @@ describe('a lease whose reader stays further behind than its renewal interval', 
     cluster.advanceBy(3500)
     cluster.resume('worker')
     cluster.advanceBy(5000)
+    expect(ends).toEqual([])
+  })
+
+  // A probe's dial may time out during an outage, just before TCP delivers the reader's pending questions.
+  it("doesn't expire if the link to the writer keeps breaking for 2.8 s", () => {
+    const { cluster, ends } = outrun(600, 1000, 6000)
+    cluster.advanceBy(16_000)
+    for (let outage = 0; outage < 8; outage++) {
+      cluster.network.setLink('reader', 'worker', { loss: 1 })
+      cluster.advanceBy(2800)
+      cluster.network.setLink('reader', 'worker', { loss: 0 })
+      cluster.advanceBy(6330)
+    }
     expect(ends).toEqual([])
   })
 
@@ -155,5 +169,17 @@ describe('5,000 leases that fall due behind a backlog', () => {
     for (const key of sessions) worker.set(key, 1, { ttlMs: 100_000 })
     cluster.advanceBy(8000)
     expect([expired, hasCleared()]).toEqual([['lease'], false])
+  })
+
+  it("aren't looked up on every heartbeat once the writer has said that they're renewed", () => {
+    const { cluster, worker, expired, hasCleared } = behindBurst(100_000, 20)
+    for (const key of [...sessions, 'lease']) worker.set(key, 1, { ttlMs: 100_000 })
+    cluster.advanceBy(10_000)
+    const holds = jest.spyOn(VersionedMap.prototype, 'holds')
+    cluster.advanceBy(5000)
+    const lookups = holds.mock.calls.length
+    holds.mockRestore()
+    expect([expired, hasCleared()]).toEqual([[], false])
+    expect(lookups).toBeLessThan(sessions.length)
   })
 })
