@@ -36,7 +36,7 @@ export interface RecoverySession {
   offset?: string | undefined
   /** `undefined` while the client is disconnected. */
   socket?: IoSocket | undefined
-  /** Incremented when the client connects to this server or its rooms change. */
+  /** Incremented when the client is about to recover on this server, when it connects, and when its rooms change. */
   version: number
   /** Socket.IO's `maxDisconnectionDuration`. */
   lifetimeMs: number

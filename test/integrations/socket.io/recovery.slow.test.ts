@@ -57,6 +57,25 @@ describe.each([
     },
   )
 
+  test.each([100, 240, 250, 260, 350, 400])(
+    'a client stays connected to server a if it returns there because server b closed %i ms into its recovery',
+    async (closesMs) => {
+      const { client, a, b, c } = await start({ routeByRoom })
+      c.to('room').emit('x', 1)
+      await site.advance(20)
+      site.cluster.network.setLinks({ latencyMs: 50, jitterMs: 0 })
+      client.drop()
+      client.reconnect(b)
+      await site.advance(closesMs)
+      void b.close()
+      client.drop()
+      client.reconnect(a)
+      c.to('room').emit('x', 2)
+      await site.advance(3000)
+      expect([client.socket.connected, client.socket.recovered, client.heard]).toEqual([true, true, [1, 2]])
+    },
+  )
+
   test('a client recovers on a new server after all the original servers have left', async () => {
     const { client, a, b, c } = await start({ routeByRoom })
     client.drop()

@@ -42,6 +42,11 @@ test('an observer obeys the stream laws when it forgets a departed peer and hear
   expect(history.violations.length === 0 ? '' : describeHistory(streams, history)).toBe('')
 })
 
+test('a Socket.IO client stays connected if a server that it has left is still fetching its session', async () => {
+  const history = await runHistory(socketIo, 208_260_024)
+  expect(history.violations.length === 0 ? '' : describeHistory(socketIo, history)).toBe('')
+})
+
 // Both cases fail if a dialler times out and loses its place in a busy peer's queue.
 test.each([
   { cluster: 'with encryption keys', workload: values, seed: 1 },
