@@ -4,11 +4,13 @@
  *
  * No hook runs in that case, and the application can't be injected, so we have to wrap methods of its class.
  */
-import { Logger, type OnApplicationShutdown, type Type } from '@nestjs/common'
+import { Logger, type Type } from '@nestjs/common'
 import { NestApplicationContext } from '@nestjs/core'
 import { stackOf } from '../../lib/show.js'
 
 type Step = (this: NestApplicationContext, ...parameters: unknown[]) => Promise<unknown>
+
+type Finisher = Type<{ finishFailedShutdown(): Promise<void> }>
 
 /** The protected methods that follow `callDestroyHook`. Nest's subclasses override `dispose`. */
 const laterSteps = ['callBeforeShutdownHook', 'dispose', 'callShutdownHook']
@@ -16,10 +18,10 @@ const laterSteps = ['callBeforeShutdownHook', 'dispose', 'callShutdownHook']
 const wrappers = new WeakSet<Step>()
 
 /**
- * Makes a failed shutdown call the provider's `onApplicationShutdown`, in applications that have the provider. The
- * shutdown then fails with its original error. The hook may be called more than once. Idempotent.
+ * Makes a failed shutdown call the provider's `finishFailedShutdown`, possibly more than once, in applications that have
+ * the provider. The shutdown then fails with its original error. Idempotent.
  */
-export const finishFailedShutdownsWith = (provider: Type<OnApplicationShutdown>): void => {
+export const finishFailedShutdownsWith = (provider: Finisher): void => {
   const wrap = (target: object, name: string): void => {
     const step = Reflect.get(target, name) as Step | undefined
     if (step === undefined || wrappers.has(step)) return
@@ -40,13 +42,9 @@ export const finishFailedShutdownsWith = (provider: Type<OnApplicationShutdown>)
   wrap(NestApplicationContext.prototype, 'close')
 }
 
-const finish = async (
-  app: NestApplicationContext,
-  provider: Type<OnApplicationShutdown>,
-  cause: unknown,
-): Promise<void> => {
+const finish = async (app: NestApplicationContext, provider: Finisher, cause: unknown): Promise<void> => {
   try {
-    await instanceIn(app, provider)?.onApplicationShutdown()
+    await instanceIn(app, provider)?.finishFailedShutdown()
   } catch (error) {
     if (error !== cause) new Logger('Gossip').error('the node could not leave its cluster', stackOf(error))
   }

@@ -1,6 +1,7 @@
+import type { ServerResponse } from 'node:http'
 import { until } from '../../../support/polling.js'
 import type { closeHooks } from '../applications.js'
-import { logged, moduleOf, nodeBeside, quiet, startSeed } from './support.js'
+import { gate, logged, moduleOf, nodeBeside, quiet, startSeed } from './support.js'
 import { NestFactory } from '@nestjs/core'
 import { ExpressAdapter } from '@nestjs/platform-express'
 import { GossipModule, GossipService } from 'grapevine-rx/nestjs'
@@ -30,6 +31,33 @@ export const failedShutdown = async (step: (typeof closeHooks)[number] | 'adapte
   adapter.getHttpServer().close()
   await seed.leave()
   return result
+}
+
+/** Fails a shutdown during a request, which is answered afterwards or never. Returns what the client got. */
+export const failedShutdownDuringRequest = async (isAnswered: boolean) => {
+  const arrived = gate()
+  const failed = gate()
+  const close = (): never => {
+    setImmediate(failed.open)
+    throw new Error('adapter failed')
+  }
+  const adapter = Object.assign(new ExpressAdapter(), { close })
+  const shutdown = { timeoutMs: isAnswered ? 25_000 : 1000 }
+  const imports = [GossipModule.forRoot({ cluster: 'nest', shutdown })]
+  const app = await NestFactory.create(moduleOf({ imports }), adapter, quiet)
+  app.use((_: unknown, response: ServerResponse) => {
+    arrived.open()
+    if (isAnswered) void failed.passed.then(() => response.end('answered'))
+  })
+  await app.listen(0, '127.0.0.1')
+  const answer = fetch(await app.getUrl()).then(
+    (response) => response.text(),
+    () => 'cut off',
+  )
+  await arrived.passed
+  const outcome = await app.close().then(() => 'closed', String)
+  adapter.getHttpServer().close()
+  return { outcome, answer: await answer, node: app.get<GossipService>(GossipService).status }
 }
 
 /** Returns the error from closing an application that has no node, in a process where another one has had a node. */
