@@ -49,7 +49,7 @@ export const adopted$ = <T>(stream$: Observable<T>): Observable<T> =>
     ? stream$
     : new Observable((subscriber) => (stream$ as Observable<T>).subscribe(subscriber))
 
-const lazyTypes = new Set<unknown>(['Generator', 'AsyncGenerator', 'Iterator Helper', 'Observable'])
+const lazyTags = new Set<unknown>(['Generator', 'AsyncGenerator', 'Iterator Helper', 'Observable'])
 
 /**
  * Whether a result is a generator or another library's Observable. Stores and actors are interoperable too, but they're
@@ -57,9 +57,9 @@ const lazyTypes = new Set<unknown>(['Generator', 'AsyncGenerator', 'Iterator Hel
  */
 export const isLazy = (result: unknown): boolean => {
   if (typeof result !== 'object' || result === null) return false
-  const type: unknown =
-    Reflect.get(result, Symbol.toStringTag) ?? (result.constructor as { name: string } | undefined)?.name
-  return lazyTypes.has(type) || (isInteroperable(result) && ('map' in result || 'pipe' in result))
+  if (lazyTags.has(Reflect.get(result, Symbol.toStringTag))) return true
+  if ((result.constructor as { name: string } | undefined)?.name === 'Observable') return true
+  return isInteroperable(result) && ('map' in result || 'pipe' in result)
 }
 
 /** Throws if a callback's result is lazy. Otherwise, work that never ran would count as finished. */

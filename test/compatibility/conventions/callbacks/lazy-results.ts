@@ -21,6 +21,11 @@ class Actor {
   }
 }
 
+/** An application's own class, whose fluent methods may return the instance. */
+class Generator {
+  readonly stop = (): this => this
+}
+
 /** An Observable from another copy of RxJS, whose `pipe` returns a new object even without operators. */
 export class OtherCopy {
   constructor(private readonly source$: Observable<unknown>) {}
@@ -60,6 +65,7 @@ export const harmlessResults = {
   'a client with a subscribe method': () => ({ send: noop, emit: noop, subscribe: noop }),
   'a Subscription': () => new Subscription(),
   'an actor': () => new Actor(),
+  'an instance of a class named Generator': () => new Generator(),
   'an array iterator': () => [1].values(),
   'a mock that claims to have every method': () =>
     new Proxy({}, { has: (_, name) => !String(name).includes('effect'), get: (_, name) => name !== 'then' && noop }),
