@@ -75,7 +75,7 @@ export const isPostponedByBacklog = (
   const unreadSinceMs = ({ version }: Progress): number =>
     writer.published.find((write) => write.version > version)?.atMs ?? Infinity
   if (last === undefined || unreadSinceMs(last) > nowMs) return false
-  const latest = reads.at(-1) as Progress
+  const latest = reads.findLast(({ atMs }) => atMs <= nowMs) as Progress
   if (runningMs(reader, { fromMs: latest.atMs, toMs: nowMs }) > toleratedStallMs + checkIntervalMs + roundingMs)
     return false
   const lagsMs = reads.map((read, i) => {
