@@ -125,6 +125,12 @@ test('a small queue may overflow if the relay around a cut link leaves before th
   expect(history.counts.get('broadcasts missed')).toBeGreaterThan(0)
 })
 
+test('a process that waits for a paused peer while it starts may run out of room for broadcasts', async () => {
+  const history = await runHistory(all, 208_260_000)
+  expect(history.violations.length === 0 ? '' : describeHistory(all, history)).toBe('')
+  expect(describeHistory(all, history)).toContain('they arrived while this node was loading')
+})
+
 test.each([
   { durationMs: 179_000, broken: [] },
   { durationMs: 182_000, broken: ['the fault after the deploy ends'] },

@@ -2,6 +2,7 @@ import type { Mutant } from '../fault-simulation/mutants/mutants.js'
 import { runMutant } from '../fault-simulation/mutants/run.js'
 
 interface HistoryMutant extends Mutant {
+  /** The workload's file name, or `together` for all the workloads that can be combined. */
   readonly workload: string
   /** A seed whose history has a fault, because the point is that the fault doesn't excuse the mutant. */
   readonly seed: number
@@ -21,6 +22,13 @@ const repeatsRunAfterSplit: Mutant = {
     context.gossip.membership$.subscribe(({ kind }) => {
       if (kind === 'recovered' && schedule !== undefined) context.namespace.scheduler.schedule(repeat, 20_000)
     })`,
+}
+
+const holdsTooLittle: Mutant = {
+  name: 'starting-node-holds-a-quarter-of-its-limit',
+  file: '../../features/messages/delivery/held-messages.ts',
+  text: 'new EnvelopeStore(context.maxUnackedBytes,',
+  replacement: 'new EnvelopeStore(context.maxUnackedBytes / 4,',
 }
 
 const mutants: readonly HistoryMutant[] = [
@@ -109,15 +117,30 @@ const mutants: readonly HistoryMutant[] = [
     seed: 5,
     rule: 'only a fault loses a broadcast, and a cut link only for 10 s',
   },
+  {
+    ...holdsTooLittle,
+    workload: 'together',
+    seed: 284,
+    rule: 'only a fault loses a broadcast, and a cut link only for 10 s',
+  },
+  { ...holdsTooLittle, workload: 'together', seed: 284, rule: 'no gap appears without a fault' },
 ]
+
+const importOf = (workload: string): string =>
+  workload === 'together'
+    ? `import { together } from './workload.js'
+      import { combinable } from './workloads/index.js'
+      const workload = together(combinable)`
+    : `import * as exported from './workloads/${workload}.js'
+      const [workload] = Object.values(exported)`
 
 test.each(mutants)(
   'a $workload history catches the mutant $name',
   async (mutant) => {
     const contents = `import { brokenRules } from './report.js'
       import { runHistory } from './run.js'
-      import * as workloads from './workloads/${mutant.workload}.js'
-      const history = await runHistory(Object.values(workloads)[0], ${mutant.seed})
+      ${importOf(mutant.workload)}
+      const history = await runHistory(workload, ${mutant.seed})
       process.stdout.write(brokenRules(history).join('\\n'))`
     const broken = await runMutant(mutant, { stdin: { contents, resolveDir: __dirname } })
     expect(broken.split('\n')).toContain(mutant.rule)

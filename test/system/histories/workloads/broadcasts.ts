@@ -11,6 +11,9 @@ import type { Application, Workload } from '../workload.js'
  */
 const gapWithinMs = 40_000
 
+/** The most that one broadcast counts against `maxUnackedBytes`. */
+const broadcastBytes = 220
+
 interface Broadcast {
   /** The sending process's id. */
   readonly sender: string
@@ -23,6 +26,8 @@ interface Log {
   readonly process: Process
   /** When `messages.ready()` resolved. */
   readyMs: number
+  /** When the process had been sent more broadcasts than it can hold while it starts, or `Infinity`. */
+  fullMs: number
   /** When each broadcast was sent, indexed by its number. */
   readonly sentMs: number[]
   readonly seen: Timed<Broadcast | Gap>[]
@@ -52,12 +57,13 @@ export const broadcasts: Workload = {
     const maxUnackedBytes = isSmall && history.plan.fault.kind !== 'peak' ? 24_000 : undefined
     return {
       start: (process) => {
-        const log = { process, readyMs: Infinity, sentMs: [], seen: [] }
+        const log = { process, readyMs: Infinity, fullMs: Infinity, sentMs: [], seen: [] }
         logs.push(log)
         return start(history, log, maxUnackedBytes)
       },
       check: () => {
         for (const receiver of logs) {
+          if (maxUnackedBytes !== undefined) receiver.fullMs = fullMsOf(logs, receiver, maxUnackedBytes)
           for (const sender of logs) if (sender !== receiver) checkPair(history, logs, sender, receiver)
           checkGapsHaveCause(history, receiver)
         }
@@ -169,12 +175,29 @@ const isOwed = (history: History, sender: Log, receiver: Log, number: number, is
 const dueMsOf = (history: History, { sentMs, readyMs }: Log, number: number): number =>
   Math.max(sentMs[number]!, readyMs) + transitMs(history)
 
-const mayBeLost = (history: History, sender: Log, receiver: Log, number: number): boolean =>
-  isDisturbed(history, [sender.process, receiver.process], sender.sentMs[number]!, dueMsOf(history, sender, number))
+/** A process holds its messages until its maps and presence have loaded, but only up to `maxUnackedBytes`. */
+const fullMsOf = (logs: readonly Log[], { process }: Log, maxUnackedBytes: number): number => {
+  const whileStartingMs = logs
+    .filter((sender) => sender.process !== process)
+    .flatMap(({ sentMs, readyMs }) => sentMs.map((ms) => Math.max(ms, readyMs)))
+    .filter((ms) => process.startMs <= ms && ms < process.readyMs)
+    .sort((a, b) => a - b)
+  return whileStartingMs[Math.floor(maxUnackedBytes / broadcastBytes)] ?? Infinity
+}
 
-const checkGapsHaveCause = (history: History, { process, seen }: Log): void => {
-  for (const event of seen) {
-    if (!isBroadcast(event) && event.atMs < calmUntilMs(history))
-      history.violate('no gap appears without a fault', `${process.id} saw ${JSON.stringify(event)}`)
+/** Checks whether a process was still starting, with no room for more messages, at any point in the given period. */
+const isFull = ({ fullMs, process }: Log, fromMs: number, untilMs: number): boolean =>
+  fullMs <= untilMs && fromMs <= process.readyMs
+
+const mayBeLost = (history: History, sender: Log, receiver: Log, number: number): boolean => {
+  const period = [sender.sentMs[number]!, dueMsOf(history, sender, number)] as const
+  return isDisturbed(history, [sender.process, receiver.process], ...period) || isFull(receiver, ...period)
+}
+
+const checkGapsHaveCause = (history: History, log: Log): void => {
+  for (const event of log.seen) {
+    if (isBroadcast(event) || isFull(log, event.atMs - transitMs(history), event.atMs)) continue
+    if (event.atMs < calmUntilMs(history))
+      history.violate('no gap appears without a fault', `${log.process.id} saw ${JSON.stringify(event)}`)
   }
 }
