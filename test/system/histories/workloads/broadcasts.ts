@@ -11,8 +11,8 @@ import type { Application, Workload } from '../workload.js'
  */
 const gapWithinMs = 40_000
 
-/** The most that one broadcast counts against `maxUnackedBytes`. */
-const broadcastBytes = 220
+/** The most that one broadcast counts against `maxUnackedBytes` while a starting process holds it. */
+const broadcastBytes = 170
 
 interface Broadcast {
   /** The sending process's id. */
