@@ -131,6 +131,12 @@ test('a process that waits for a paused peer while it starts may run out of room
   expect(describeHistory(all, history)).toContain('they arrived while this node was loading')
 })
 
+test('a request may time out if the route around a cut link opens too late for its handler to finish', async () => {
+  const history = await runHistory(all, 208_300_028)
+  expect(history.violations.length === 0 ? '' : describeHistory(all, history)).toBe('')
+  expect(history.counts.get('requests with TIMEOUT, retry is safe: false')).toBeGreaterThan(0)
+})
+
 test.each([
   { durationMs: 179_000, broken: [] },
   { durationMs: 182_000, broken: ['the fault after the deploy ends'] },

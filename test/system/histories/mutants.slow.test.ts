@@ -118,6 +118,15 @@ const mutants: readonly HistoryMutant[] = [
     rule: 'only a fault loses a broadcast, and a cut link only for 10 s',
   },
   {
+    name: 'silent-connection-is-kept-for-10-s',
+    file: '../../features/messages/delivery/peer-sender.ts',
+    text: 'const stallTimeoutMs = 2000',
+    replacement: 'const stallTimeoutMs = 10_000',
+    workload: 'calls',
+    seed: 61,
+    rule: 'only a fault fails a call, and a cut link only for 10 s',
+  },
+  {
     ...holdsTooLittle,
     workload: 'together',
     seed: 284,

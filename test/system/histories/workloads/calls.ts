@@ -151,20 +151,20 @@ const checkCall = (history: History, call: Call): void => {
   else expect('only a fault fails a call, and a cut link only for 10 s', hasExcuse(history, call, error))
 }
 
-const hasExcuse = (history: History, { kind, caller, startMs, endMs }: Call, { peer }: RequestError): boolean => {
+const hasExcuse = (history: History, call: Call, { peer, code }: RequestError): boolean => {
+  const { kind, caller, startMs, endMs, periodMs } = call
   const callees = history.processes.filter(
     (callee) => (peer === undefined || callee.name === peer) && callee.startMs <= endMs,
   )
+  // To beat its timeout, a request needs a route early enough for the trip and the handler's work.
+  const neededMs =
+    kind === 'request' && code === 'TIMEOUT' ? Math.max(startMs, endMs - transitMs(history) - periodMs) : endMs
   return callees.some((callee) => {
     // A leaving node waits for requests, but not for streams.
     if (kind === 'stream' && callee.endMs <= endMs && callee.endMs + transitMs(history) > startMs) return true
     // Once traffic is routed around a cut link, the cut no longer excuses a failure, even for a call that started
     // earlier.
-    return isDisturbed(
-      history,
-      [caller, callee],
-      isCut(history.plan) ? Math.min(endMs, callee.leaveMs) : startMs,
-      endMs,
-    )
+    const fromMs = isCut(history.plan) ? Math.min(neededMs, callee.leaveMs) : startMs
+    return isDisturbed(history, [caller, callee], fromMs, endMs)
   })
 }
