@@ -113,6 +113,31 @@ describe('if a sender starts and broadcasts while the receiver is paused,', () =
   })
 })
 
+describe('if a sender starts, broadcasts and crashes while the receiver is cut off,', () => {
+  const receivedAfter = (outageMs: number): unknown[] => {
+    const { cluster, a, b } = startThree({}, { link: { latencyMs: 80 } })
+    cluster.network.partition(['b'])
+    cluster.start('d', { seeds: ['a'] })
+    attach(cluster, 'd').broadcast('x', 0)
+    const sentMs = cluster.runUntil(() => a.received.includes(0), 10_000)!
+    cluster.crash('d')
+    cluster.advanceBy(outageMs - sentMs)
+    b.received.length = 0
+    cluster.network.heal()
+    cluster.advanceBy(35_000)
+    return b.received
+  }
+
+  test('the receiver sees a gap from that sender after a short outage [slow]', () => {
+    expect(receivedAfter(25_000)).toEqual([possibleGap('d:7000')])
+  })
+
+  // The receiver takes 9.5 s to declare its peers failed.
+  test.each([33_000, 45_000])('it sees a gap from each peer that returns after %i ms [slow]', (outageMs) => {
+    expect(receivedAfter(outageMs)).toEqual(expect.arrayContaining([possibleGap('a:7000'), possibleGap('c:7000')]))
+  })
+})
+
 test("a sender that calls close() tells the receiver how many broadcasts it couldn't deliver", () => {
   const { cluster, a, b } = startThree()
   cluster.network.partition(['b'])

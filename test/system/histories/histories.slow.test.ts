@@ -125,6 +125,15 @@ test('a small queue may overflow if the relay around a cut link leaves before th
   expect(history.counts.get('broadcasts missed')).toBeGreaterThan(0)
 })
 
+test.each([918, 208_300_030, 208_300_058])(
+  'a gap covers a sender that comes and goes during a long partition (seed %i)',
+  async (seed) => {
+    const history = await runHistory(broadcasts, seed)
+    expect(history.violations.length === 0 ? '' : describeHistory(broadcasts, history)).toBe('')
+    expect(history.counts.get('gaps without a count')).toBeGreaterThan(0)
+  },
+)
+
 test('a process that waits for a paused peer while it starts may run out of room for broadcasts', async () => {
   const history = await runHistory(all, 208_260_000)
   expect(history.violations.length === 0 ? '' : describeHistory(all, history)).toBe('')

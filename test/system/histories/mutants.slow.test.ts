@@ -118,6 +118,15 @@ const mutants: readonly HistoryMutant[] = [
     rule: 'only a fault loses a broadcast, and a cut link only for 10 s',
   },
   {
+    name: 'returning-peer-causes-no-gap',
+    file: '../../features/messages/delivery/inferred-gaps.ts',
+    text: 'boolean => next.now?.generation === now.generation',
+    replacement: 'boolean => false',
+    workload: 'broadcasts',
+    seed: 918,
+    rule: 'a broadcast arrives, or the receiver sees a gap before the next one',
+  },
+  {
     name: 'silent-connection-is-kept-for-10-s',
     file: '../../features/messages/delivery/peer-sender.ts',
     text: 'const stallTimeoutMs = 2000',

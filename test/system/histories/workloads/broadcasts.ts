@@ -1,6 +1,6 @@
 import { createMessages, type Gap } from 'grapevine-rx/messages'
 import { takeUntil } from 'rxjs'
-import { calmUntilMs, isDisturbed, transitMs } from '../disturbance.js'
+import { calmUntilMs, isDisturbed, recoveryMs, transitMs } from '../disturbance.js'
 import type { History, Process, Timed } from '../history.js'
 import { seconds } from '../report.js'
 import type { Application, Workload } from '../workload.js'
@@ -10,6 +10,9 @@ import type { Application, Workload } from '../workload.js'
  * then has to come back.
  */
 const gapWithinMs = 40_000
+
+/** How long nodes gossip about a process after it exits. */
+const goneGossipMs = 30_000
 
 /** The most that one broadcast counts against `maxUnackedBytes` while a starting process holds it. */
 const broadcastBytes = 170
@@ -36,7 +39,7 @@ interface Log {
 /** A run of consecutive broadcasts from one sender that a receiver missed. */
 interface Hole {
   readonly missing: readonly number[]
-  /** The gaps that the receiver saw at this point, either for this sender or with no peer specified. */
+  /** The gaps that the receiver saw at this point, and that cover this sender. */
   readonly gaps: readonly Timed<Gap>[]
   readonly isLast: boolean
 }
@@ -114,7 +117,7 @@ const checkPair = (history: History, logs: readonly Log[], sender: Log, receiver
     .filter((log) => log !== sender && log.process.name === from.name)
     .reduce((sum, log) => sum + log.sentMs.length - numbersOf(log, receiver).length, 0)
 
-  for (const { missing, gaps, isLast } of holesOf(sender, receiver)) {
+  for (const { missing, gaps, isLast } of holesOf(history, sender, receiver)) {
     const owed = missing.filter((number) => isOwed(history, sender, receiver, number, isLast))
     const counted = gaps.reduce((sum, { count = 0 }) => sum + count, 0)
     const lastSentMs = sender.sentMs[owed.at(-1) ?? 0]!
@@ -137,7 +140,20 @@ const rangeOf = (numbers: readonly number[]): string =>
 const numbersOf = ({ process }: Log, { seen }: Log): number[] =>
   seen.flatMap((event) => (isBroadcast(event) && event.sender === process.id ? [event.number] : []))
 
-const holesOf = ({ process, sentMs }: Log, { seen }: Log): Hole[] => {
+/**
+ * Checks whether a gap covers a sender's broadcasts. If the sender came and went during a partition, and was forgotten
+ * before it healed, the receiver can't name it. The gap for a returning peer then covers it.
+ */
+const covers = (history: History, { peer, count, atMs }: Timed<Gap>, { name, startMs, endMs }: Process): boolean => {
+  if (peer === undefined || peer === name) return true
+  const { fault } = history
+  if (fault?.kind !== 'partition' || count !== undefined) return false
+  const reconnectedMs = Math.min(atMs, fault.untilMs + recoveryMs)
+  const isForgotten = endMs + goneGossipMs <= reconnectedMs + transitMs(history)
+  return startMs + transitMs(history) >= fault.fromMs && isForgotten && atMs >= fault.untilMs
+}
+
+const holesOf = (history: History, { process, sentMs }: Log, { seen }: Log): Hole[] => {
   const holes: Hole[] = []
   let next = 0
   let gaps: Timed<Gap>[] = []
@@ -148,7 +164,7 @@ const holesOf = ({ process, sentMs }: Log, { seen }: Log): Hole[] => {
     gaps = []
   }
   for (const event of seen) {
-    if (!isBroadcast(event)) gaps.push(...(event.peer === undefined || event.peer === process.name ? [event] : []))
+    if (!isBroadcast(event)) gaps.push(...(covers(history, event, process) ? [event] : []))
     else if (event.sender === process.id) endHoleAt(event.number)
   }
   endHoleAt(sentMs.length)
