@@ -134,6 +134,12 @@ test.each([918, 208_300_030, 208_300_058])(
   },
 )
 
+test('a user who comes and goes during a short partition may be announced once it heals', async () => {
+  const history = await runHistory(all, 208_310_040)
+  expect(history.violations.length === 0 ? '' : describeHistory(all, history)).toBe('')
+  expect(history.lines).toContainEqual(expect.objectContaining({ text: 'n1 sees user-20 joined on n0:7000' }))
+})
+
 test('a process that waits for a paused peer while it starts may run out of room for broadcasts', async () => {
   const history = await runHistory(all, 208_260_000)
   expect(history.violations.length === 0 ? '' : describeHistory(all, history)).toBe('')

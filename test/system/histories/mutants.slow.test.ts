@@ -127,6 +127,15 @@ const mutants: readonly HistoryMutant[] = [
     rule: 'a broadcast arrives, or the receiver sees a gap before the next one',
   },
   {
+    name: 'recovered-peer-is-listed-before-a-catch-up',
+    file: '../../features/presence/peers.ts',
+    text: 'switchMap(() => namespace.isCurrent$(peer)),',
+    replacement: 'switchMap(() => (hasRecovered ? [true] : namespace.isCurrent$(peer))),',
+    workload: 'presence',
+    seed: 50,
+    rule: 'nobody is announced who has gone',
+  },
+  {
     name: 'silent-connection-is-kept-for-10-s',
     file: '../../features/messages/delivery/peer-sender.ts',
     text: 'const stallTimeoutMs = 2000',

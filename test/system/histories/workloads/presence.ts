@@ -24,6 +24,7 @@ interface Connection {
   readonly user: string
   readonly server: Process
   readonly tracked: Tracked<Meta>
+  readonly openedMs: number
   meta: Meta
   closedMs: number
   /**
@@ -96,7 +97,7 @@ const connect = ({ history, servers, connections }: Room, server: Process, user:
   history.trace(server, `tracks ${user}`)
   const meta = { connection: connections.length, revision: 0 }
   // `track` announces the entry synchronously, so record the connection first.
-  const connection = { user, server, meta, closedMs: Infinity, graceOverMs: Infinity }
+  const connection = { user, server, meta, openedMs: history.nowMs, closedMs: Infinity, graceOverMs: Infinity }
   connections.push(connection as Connection)
   Object.assign(connection, { tracked: servers.get(server)!.track(topic, user, meta) })
 }
@@ -153,12 +154,17 @@ const checkTruth = (
   change: PresenceChange<Meta>,
 ): void => {
   const { nowMs } = history
-  const { user, server, closedMs, graceOverMs } = connections[change.meta.connection]!
+  const { user, server, openedMs, closedMs, graceOverMs } = connections[change.meta.connection]!
   const serverGoneMs = server.endMs + (server.wasKilled ? detectionMs : 0)
   const goneMs = Math.min(closedMs, serverGoneMs)
   const withdrawnMs = Math.min(graceOverMs, serverGoneMs + graceMs)
   const detail = `${observer.id} sees ${user} ${change.kind} on ${server.id} at ${seconds(nowMs)}; closed at ${seconds(goneMs)}`
-  if (change.kind === 'joined' && nowMs > withdrawnMs + spreadMs + transitMs(history))
+  // TCP delivers what was written during a short partition once it heals, and nothing shows that it's out of date.
+  const isHeldUp =
+    history.fault?.kind === 'partition' &&
+    history.fault.fromMs <= openedMs + transitMs(history) &&
+    isDisturbed(history, [observer, server], nowMs)
+  if (change.kind === 'joined' && !isHeldUp && nowMs > withdrawnMs + spreadMs + transitMs(history))
     history.violate('nobody is announced who has gone', detail)
   if (change.kind !== 'left' || observer.gossip.status === 'stopped') return
   // No protocol can tell an unreachable server from a crashed one, so either fault may remove a user after `graceMs`.
