@@ -189,11 +189,11 @@ describe('a new map beside a frozen peer', () => {
 })
 
 describe('messages for a node that is loading a map', () => {
-  const start = (maxUnackedBytes?: number) => {
+  const start = (maxUnackedBytes?: number, senderOptions = {}) => {
     const cluster = new SimulatedCluster({ link: { latencyMs: 5 } })
     const [holder, other] = cluster.startMany(['holder', 'sender'])
     createSharedMap(holder, 'flags').set('beta', true)
-    const sender = createMessages(other)
+    const sender = createMessages(other, senderOptions)
     cluster.advanceBy(4000)
     cluster.pause('holder')
     const gossip = cluster.prepare('new', { seeds: ['sender'] })
@@ -229,6 +229,47 @@ describe('messages for a node that is loading a map', () => {
     for (let i = 0; i < 5; i++) sender.send('new:7000', 'order', value)
     load()
     expect(log).toEqual([[value, true], [value, true], 'missed 3'])
+  })
+
+  describe('and that the sender drops', () => {
+    const large = 'x'.repeat(3000)
+    const sendTwoBursts = () => {
+      const { cluster, sender, log, load } = start(undefined, { maxUnackedBytes: 4096 })
+      const lost: unknown[] = []
+      sender.lost$.subscribe((message) => lost.push(message))
+      for (const length of [4, 5]) {
+        for (let i = 0; i < length; i++) sender.send('new:7000', 'order', large)
+        cluster.advanceBy(300)
+      }
+      sender.send('new:7000', 'order', 'last')
+      expect(lost).toHaveLength(5)
+      return { cluster, log, load }
+    }
+
+    it('are reported as gaps in their place among the waiting messages', () => {
+      const { log, load } = sendTwoBursts()
+      load()
+      const kept = [large, true]
+      expect(log).toEqual([kept, kept, 'missed 2', kept, kept, 'missed 3', ['last', true]])
+    })
+
+    it('are still reported if the node stops first', () => {
+      const { cluster, log } = sendTwoBursts()
+      cluster.advanceBy(500)
+      void cluster.gossip('new').stop()
+      cluster.advanceBy(1000)
+      expect(log).toEqual(['missed 2', 'missed 3', 'missed 5'])
+    })
+  })
+
+  it('come before the gap for a sender that has restarted', () => {
+    const { cluster, sender, log, load } = start()
+    sender.send('new:7000', 'order', 1)
+    cluster.advanceBy(100)
+    cluster.restart('sender')
+    cluster.advanceBy(3500)
+    load()
+    expect(log).toEqual([[1, true], 'missed undefined'])
   })
 
   it('are reported as a gap if the node stops first', () => {
