@@ -140,6 +140,11 @@ test('a user who comes and goes during a short partition may be announced once i
   expect(history.lines).toContainEqual(expect.objectContaining({ text: 'n1 sees user-20 joined on n0:7000' }))
 })
 
+test("a connection that a partition interrupted doesn't delay calls once it heals", async () => {
+  const history = await runHistory(calls, 208_340_000)
+  expect(history.violations.length === 0 ? '' : describeHistory(calls, history)).toBe('')
+})
+
 test('a process that waits for a paused peer while it starts may run out of room for broadcasts', async () => {
   const history = await runHistory(all, 208_260_000)
   expect(history.violations.length === 0 ? '' : describeHistory(all, history)).toBe('')

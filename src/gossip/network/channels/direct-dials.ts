@@ -26,7 +26,8 @@ interface DialContext extends Pick<ChannelContext, 'keyring' | 'clock'> {
 
 interface DialledPeer {
   readonly at: Address
-  readonly isAlive: () => boolean
+  /** When the peer last joined, recovered or restarted, or `undefined` if it isn't alive. */
+  readonly aliveSinceMs: () => number | undefined
   /** Called when the peer answers a connection, even if no attempt is waiting for it. */
   readonly answered: () => void
   /** Called when no attempts or connections remain. */
@@ -40,6 +41,8 @@ interface Attempt {
 
 interface Dial {
   readonly elapsedMs: () => number
+  /** The peer's `aliveSinceMs` when we dialled. */
+  readonly aliveSinceMs: number | undefined
   readonly running: Subscription
   /** Whether the peer's machine has accepted the connection. */
   isAccepted: boolean
@@ -78,12 +81,9 @@ export class DirectDials {
     return new Observable((subscriber) => {
       const attempt = { subscriber, accepted }
       this.#attempts.add(attempt)
-      const dials = [...this.#dials]
-      const redialMs = backoffMs(dials.length, redialBackoff)
-      if (dials.some(({ isAccepted }) => isAccepted)) accepted()
+      if ([...this.#dials].some(({ isAccepted }) => isAccepted)) accepted()
       if (this.#spares.size > 0) subscriber.add(this.#after(0, () => this.#handOver()))
-      // Don't redial a failed peer: gossip will detect when it's back.
-      else if (this.peer.isAlive() && dials.every(({ elapsedMs }) => elapsedMs() >= redialMs)) this.#dial()
+      else if (this.#isRedialDue) this.#dial()
       this.#adjust()
       return () => {
         this.#attempts.delete(attempt)
@@ -100,6 +100,17 @@ export class DirectDials {
   }
 
   /**
+   * We don't redial a failed peer, because gossip will detect when it's back. Once it is, we don't wait for the
+   * connections from before, which a partition may have left half open.
+   */
+  get #isRedialDue(): boolean {
+    const aliveSinceMs = this.peer.aliveSinceMs()
+    const recent = [...this.#dials].filter((dial) => dial.aliveSinceMs === aliveSinceMs)
+    const redialMs = backoffMs(this.#dials.size, redialBackoff)
+    return aliveSinceMs !== undefined && recent.every(({ elapsedMs }) => elapsedMs() >= redialMs)
+  }
+
+  /**
    * Opens one connection per attempt, unless it would just queue behind an overdue one. Once no attempts remain,
    * cancels connections that haven't reached the peer's accept queue.
    */
@@ -113,7 +124,12 @@ export class DirectDials {
 
   #dial(): void {
     const { connections, keyring, clock } = this.context
-    const dial: Dial = { elapsedMs: clock.stopwatch(), running: new Subscription(), isAccepted: false }
+    const dial: Dial = {
+      elapsedMs: clock.stopwatch(),
+      aliveSinceMs: this.peer.aliveSinceMs(),
+      running: new Subscription(),
+      isAccepted: false,
+    }
     const records = new RecordLayer(keyring, 'channel', true)
     const accept = (): void => {
       dial.isAccepted = true

@@ -2,6 +2,8 @@ import { filter, map } from 'rxjs'
 import { type Address, formatAddress } from '../../../lib/pure/address.js'
 import { pickSome } from '../../../lib/pure/random.js'
 import type { GossipNode } from '../../core/node.js'
+import type { PeerName } from '../../core/state/messages/message.js'
+import type { Replica } from '../../core/state/peers/replica.js'
 import { ConfigError, LifecycleError } from '../../../lib/errors.js'
 import { reasonOf } from '../../../lib/show.js'
 import {
@@ -137,6 +139,10 @@ const contextOf = (owner: ChannelOwner, connections: Connections): RoutingContex
   const { config, environment } = driver
   const namespace = gossip.namespace('relay')
   const load = { awakeMs: () => node.awakeMsAt(environment.clock()), roundTripMs: () => node.roundTrips.longMs }
+  const ifAlive = (peer: PeerName): Replica | undefined => {
+    const replica = node.peers.get(peer)
+    return replica?.status === 'alive' ? replica : undefined
+  }
   return {
     connections,
     cluster: config.settings.cluster,
@@ -149,10 +155,8 @@ const contextOf = (owner: ChannelOwner, connections: Connections): RoutingContex
       certificate?.fault ?? admissionFault(peer, remote, certificate?.names, config.admit)?.detail,
     count: owner.trafficCounter.count,
     report: driver.report,
-    addressOf: (peer) => {
-      const replica = node.peers.get(peer)
-      return replica?.status === 'alive' ? replica.address : undefined
-    },
+    addressOf: (peer) => ifAlive(peer)?.address,
+    aliveSinceMs: (peer) => ifAlive(peer)?.statusSinceMs,
     gone$: gossip.membership$.pipe(
       filter(({ kind }) => kind !== 'joined' && kind !== 'recovered'),
       map(({ peer }) => peer),

@@ -25,7 +25,7 @@ const make = async () => {
     queue.push(entry)
   })
   const clock = new LoadAwareClock({ awakeMs: () => scheduler.now(), roundTripMs: () => 0 }, scheduler)
-  const peer = { at, isAlive: jest.fn(() => true), answered: jest.fn(), emptied: jest.fn() }
+  const peer = { at, aliveSinceMs: jest.fn((): number | undefined => 0), answered: jest.fn(), emptied: jest.fn() }
   const dials = new DirectDials({ connections: a.connections!, keyring: undefined, clock }, peer)
 
   /** Starts an attempt. `results` receives the queue index of the connection that it gets, or its error message. */
@@ -116,12 +116,23 @@ test('DirectDials redials a live peer after 10, 20 and 40 s, and closes older co
 
 test('DirectDials opens only one connection to a failed peer, and closes it after 120 s', async () => {
   const { scheduler, peer, timeOut, states } = await make()
-  peer.isAlive.mockReturnValue(false)
+  peer.aliveSinceMs.mockReturnValue(undefined)
   timeOut(23)
   expect(states()).toEqual(['open'])
   scheduler.advanceBy(5010)
   expect(states()).toEqual(['closed'])
   expect(peer.emptied).toHaveBeenCalled()
+})
+
+test('DirectDials redials at once, but only once, when the peer has recovered or restarted', async () => {
+  const { scheduler, peer, attempt, timeOut, answer, states } = await make()
+  timeOut(1)
+  peer.aliveSinceMs.mockReturnValue(scheduler.now())
+  timeOut(1)
+  const { results } = attempt()
+  scheduler.advanceBy(10)
+  answer(1)
+  expect({ gotConnection: results, states: states() }).toEqual({ gotConnection: [1], states: ['closed', 'open'] })
 })
 
 test('if the peer answers a connection between two dial attempts, the next attempt gets it asynchronously', async () => {
