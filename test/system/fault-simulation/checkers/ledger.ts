@@ -12,9 +12,11 @@ interface Run {
 /** Records every write by name, generation and version, along with the highest heartbeat of each generation. */
 export class Ledger {
   readonly #runs = new Map<string, Map<number, Run>>()
+  readonly #watched = new WeakSet<GossipNode['own']>()
 
   /** Records the node's new writes, heartbeat and status. Call it after each step, before the checkers run. */
   record({ own }: Pick<GossipNode, 'own'>): void {
+    if (!this.#watched.has(own)) this.#watch(own)
     const run = this.#run(own.name, own.generation)
     if (own.maxVersion > run.recorded) {
       for (const entry of own.entries.since(run.recorded)) run.writes.set(entry.version, entry)
@@ -32,6 +34,17 @@ export class Ledger {
   /** Returns what was recorded for this generation of a node, or `undefined` if it never ran. */
   run(name: string, generation: number): Pick<Run, 'heartbeat' | 'left'> | undefined {
     return this.#runs.get(name)?.get(generation)
+  }
+
+  /** Records each write as it's made, because a step can write an entry, send it and then overwrite it. */
+  #watch(own: GossipNode['own']): void {
+    this.#watched.add(own)
+    const put = own.entries.put.bind(own.entries)
+    own.entries.put = (entry) => {
+      const { writes } = this.#run(own.name, own.generation)
+      if (!writes.has(entry.version)) writes.set(entry.version, entry)
+      return put(entry)
+    }
   }
 
   #run(name: string, generation: number): Run {
