@@ -42,6 +42,11 @@ test('an observer obeys the stream laws when it forgets a departed peer and hear
   expect(history.violations.length === 0 ? '' : describeHistory(streams, history)).toBe('')
 })
 
+test('a Gossiper obeys the stream laws when a short pause on a slow core delays an `expire` event', async () => {
+  const history = await runHistory(streams, 208_280_169)
+  expect(history.violations.length === 0 ? '' : describeHistory(streams, history)).toBe('')
+})
+
 test('a Socket.IO client stays connected if a server that it has left is still fetching its session', async () => {
   const history = await runHistory(socketIo, 208_260_024)
   expect(history.violations.length === 0 ? '' : describeHistory(socketIo, history)).toBe('')

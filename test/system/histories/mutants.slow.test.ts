@@ -151,6 +151,15 @@ const mutants: readonly HistoryMutant[] = [
     rule: 'only a fault loses a broadcast, and a cut link only for 10 s',
   },
   { ...holdsTooLittle, workload: 'together', seed: 284, rule: 'no gap appears without a fault' },
+  {
+    name: 'lost-lease-expires-2-s-late',
+    file: '../../integrations/gossiper/lost-leases.ts',
+    text: 'checkIntervalMs = 250',
+    replacement: 'checkIntervalMs = 2250',
+    workload: 'streams/index',
+    seed: 208_280_169,
+    rule: 'Gossiper: each change continues from the one before',
+  },
 ]
 
 const importOf = (workload: string): string =>

@@ -26,6 +26,25 @@ export const createGossiper = (host: string, time: NodeTime, createNode: () => G
     { createNode, nowMs: () => time.clock().wallMs, startTimer: (run, delayMs) => time.schedule(run, delayMs) },
   )
 
+/**
+ * Returns a function that tells when the process last resumed or had its clock stepped, in Unix ms. A value can pass
+ * its expiry during a pause or a step, before any timer can emit `expire`.
+ */
+const watchDisturbances = (time: NodeTime): (() => number) => {
+  let disturbedAt = -Infinity
+  const resume = time.resume.bind(time)
+  const step = time.step.bind(time)
+  time.resume = () => {
+    disturbedAt = time.clock().wallMs
+    resume()
+  }
+  time.step = (byMs) => {
+    step(byMs)
+    disturbedAt = time.clock().wallMs
+  }
+  return () => disturbedAt
+}
+
 interface GossiperContext {
   readonly history: History
   readonly time: NodeTime
@@ -61,18 +80,14 @@ export const gossiperSource = (gossiper: Gossiper, context: GossiperContext): So
     }),
   )
   events$('expire').subscribe(({ key }) => announced.delete(key))
-  // A process that is paused when a value expires can't emit `expire` until it resumes.
-  let resumedAt = -Infinity
-  gossiper.gossip.diagnostics$.pipe(filter(({ kind }) => kind === 'own-pause')).subscribe(() => {
-    resumedAt = nowMs()
-  })
+  const disturbedAt = watchDisturbances(time)
   // An exception to the laws, for compatibility with the old package. When a peer restarts or is forgotten, its values
   // vanish from `peerValue` immediately, but `expire` is only emitted at their original expiry, and never for values
   // without one. If the reader restarts, this applies to all its peers.
   const outlastsItsProcess = ({ peer, reader, generation, expiresAt = Infinity }: Announced): boolean => {
     const current = reader.peers.get(peer)
     // After a clock step, the expiry may already have passed by the time the peer restarts.
-    const dueAt = Math.max(expiresAt, resumedAt, rejoinedAt(), current?.since ?? -Infinity)
+    const dueAt = Math.max(expiresAt, disturbedAt(), rejoinedAt(), current?.since ?? -Infinity)
     const isDropped = reader !== gossiper.gossip || current?.generation !== generation
     // On a slow core, the `expire` timer has to wait for the CPU like any other work.
     return isDropped && nowMs() < dueAt + expireWithinMs + history.longestCpuWaitMs
