@@ -114,9 +114,13 @@ describe('if a sender starts and broadcasts while the receiver is paused,', () =
 })
 
 describe('if a sender starts, broadcasts and crashes while the receiver is cut off,', () => {
-  const receivedAfter = (outageMs: number): unknown[] => {
+  const receivedAfter = (outageMs: number, pauseMs = 0): unknown[] => {
     const { cluster, a, b } = startThree({}, { link: { latencyMs: 80 } })
     cluster.network.partition(['b'])
+    if (pauseMs > 0) {
+      cluster.pause('b')
+      cluster.scheduler.schedule(() => cluster.resume('b'), pauseMs)
+    }
     cluster.start('d', { seeds: ['a'] })
     attach(cluster, 'd').broadcast('x', 0)
     const sentMs = cluster.runUntil(() => a.received.includes(0), 10_000)!
@@ -135,6 +139,12 @@ describe('if a sender starts, broadcasts and crashes while the receiver is cut o
   // The receiver takes 9.5 s to declare its peers failed.
   test.each([33_000, 45_000])('it sees a gap from each peer that returns after %i ms [slow]', (outageMs) => {
     expect(receivedAfter(outageMs)).toEqual(expect.arrayContaining([possibleGap('a:7000'), possibleGap('c:7000')]))
+  })
+
+  test.each([10_000, 20_000])('a pause of %i ms counts as part of the outage [slow]', (pauseMs) => {
+    expect(receivedAfter(36_000, pauseMs)).toEqual(
+      expect.arrayContaining([possibleGap('a:7000'), possibleGap('c:7000')]),
+    )
   })
 })
 
