@@ -18,7 +18,7 @@ writeFileSync(join(outdir, 'package.json'), '{"type":"module"}\n')
 buildSync({
   entryPoints: ['bench/**/*.ts', 'src/**/*.ts', 'test/**/certificates.ts', 'test/support/*.ts'],
   outdir,
-  target: 'node20',
+  target: 'node26',
 })
 const { main } = await import(pathToFileURL(join(outdir, 'bench/main.js')).href)
 await main(process.argv.slice(2))

@@ -9,7 +9,6 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { exampleFolder as cwd, installExample } from '../test/system/chaos/example.ts'
 import { startFullBrowser } from '../test/support/browser.ts'
-import { nodeWithSqlite } from '../test/support/node-versions.ts'
 
 installExample()
 execFileSync('npm', ['run', 'build'], { cwd, stdio: 'inherit' })
@@ -22,7 +21,7 @@ let closed
 
 /** Starts the example, and resolves to its four processes, keyed by name. */
 const start = async () => {
-  example = spawn(nodeWithSqlite(), ['start.mjs'], { cwd, env, stdio: ['ignore', 'pipe', 'inherit'], timeout: 180_000 })
+  example = spawn(process.execPath, ['start.mjs'], { cwd, env, stdio: ['ignore', 'pipe', 'inherit'], timeout: 180_000 })
   closed = once(example, 'close')
   const servers = new Map()
   for await (const line of createInterface({ input: example.stdout })) {

@@ -7,8 +7,8 @@ import { chmodSync, cpSync, existsSync, mkdirSync, readdirSync, symlinkSync } fr
 import { delimiter, dirname, join } from 'node:path'
 import { execaSync } from 'execa'
 import { install } from '../test/support/install.ts'
-import { nodeOf, oldestNode } from '../test/support/node-versions.ts'
-import { oldestBuilds, oldestRelease } from '../test/support/oldest-versions.ts'
+import { oldestNode } from '../test/support/node-versions.ts'
+import { oldestBuilds } from '../test/support/oldest-versions.ts'
 import { project, root, run, temp } from './package/steps.mjs'
 
 /** Leaves out tests that compare us with a framework's own store or transport, whose details vary by release. */
@@ -48,7 +48,6 @@ run('micromamba', ['create', '-qy', '-p', postgres, ...fromCondaForge, `postgres
 const node = oldestNode()
 const env = {
   PATH: dirname(node) + delimiter + process.env.PATH,
-  NODE_22: nodeOf(oldestRelease('node:sqlite')),
   POSTGRES_BIN: join(postgres, 'bin'),
   OLDEST_VERSIONS: 'true',
   PACKAGE_IS_BUILT: 'true',

@@ -11,7 +11,6 @@ import { defer, firstValueFrom, retry } from 'rxjs'
 import { blocksOf, blockWith } from '../test/docs/support.ts'
 import { pathOf, protocolSpec, saveBlock, shortGuide, tutorialPages } from '../test/docs/tutorial.ts'
 import { startBrowser } from '../test/support/browser.ts'
-import { nodeOf } from '../test/support/node-versions.ts'
 import { reservePorts } from '../test/support/ports.ts'
 import { killProcesses, startProcess } from '../test/support/processes.ts'
 import { root, run, step, temp } from './package/steps.mjs'
@@ -22,7 +21,6 @@ const gossipPort = await reservePorts()
 const httpPort = gossipPort + 10
 const devServerPort = gossipPort + 13
 const commonEnv = {
-  PATH: dirname(nodeOf(26)) + delimiter + process.env.PATH,
   PORT: `${httpPort}`,
   NG_CLI_ANALYTICS: 'false',
   npm_config_prefer_offline: 'true',

@@ -37,7 +37,7 @@ function look(gossip: Node): Record<string, View> {
 async function leave(gossip: Node): Promise<void> {
   await gossip.leave()
   report({ kind: 'gone' })
-  process.disconnect() // the library has no open handles left, so the process exits naturally
+  process.disconnect?.() // the library has no open handles left, so the process exits naturally
 }
 
 async function obey(order: Order): Promise<void> {

@@ -20,7 +20,7 @@ export const podsOf = (service: string, graceMs = 30_000): SeedFunction => {
       const port = ports?.find(({ name }) => name === 'gossip')?.port
       if (port === undefined) return []
       const seedOf = (host: string): string => (addressType === 'IPv6' ? `[${host}]:${port}` : `${host}:${port}`)
-      return endpoints.flatMap(({ addresses, conditions }) =>
+      return (endpoints ?? []).flatMap(({ addresses, conditions }) =>
         addresses.map((host) => ({ seed: seedOf(host), isTerminating: conditions?.terminating === true })),
       )
     })

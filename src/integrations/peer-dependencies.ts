@@ -75,7 +75,7 @@ export const loadError = (name: Name, cause: unknown): ConfigError => {
   const { entryPoint } = peerDependencies[name]
   if (reason.includes('require() of ES Module')) {
     const problem = `grapevine-rx/${entryPoint} can't load ${name}, because Node's support for requiring ES modules is turned off`
-    return new ConfigError(`${problem}. Run Node with --experimental-require-module`, { cause })
+    return new ConfigError(`${problem}. Run Node with --require-module`, { cause })
   }
   if (!/Cannot require\(\) ES Module .* in a cycle/.test(reason))
     return unusable(name, `it could not be loaded (${reason})`, { cause })

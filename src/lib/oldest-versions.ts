@@ -4,10 +4,7 @@
  * `package.json` and the lock files against them.
  */
 export const oldestVersions = {
-  Node: '20.19',
-  /** Node 21 to 22.11 can't `require` an ES module, such as NestJS 12. */
-  'Node 22': '22.12',
-  'node:sqlite': '22.13',
+  Node: '26',
   PostgreSQL: '12',
   rxjs: '7.8',
   '@angular/common': '20',

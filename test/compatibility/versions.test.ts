@@ -4,7 +4,7 @@ import { type Dependency, isTooOld, oldestVersions } from '../../src/lib/oldest-
 import { foldersIn, pages, read } from '../docs/support.js'
 import { oldestBuilds, oldestRelease } from '../support/oldest-versions.js'
 
-const programs: Dependency[] = ['Node', 'Node 22', 'node:sqlite', 'PostgreSQL']
+const programs: Dependency[] = ['Node', 'PostgreSQL']
 const packages = (Object.keys(oldestVersions) as Dependency[]).filter((name) => !programs.includes(name))
 const caches: Dependency[] = ['bentocache', 'cache-manager', 'cacheable']
 
@@ -15,7 +15,7 @@ const lockedIn = (project: string, name: string): string | undefined => {
 
 test('package.json has the oldest Node and RxJS, and no peer dependency that the table lacks', () => {
   const { engines, peerDependencies } = JSON.parse(read('package.json')) as Record<string, Record<string, string>>
-  expect(engines).toEqual({ node: `^${oldestVersions.Node} || >=${oldestVersions['Node 22']}` })
+  expect(engines).toEqual({ node: `>=${oldestVersions.Node}` })
   expect(peerDependencies!['rxjs']).toBe(`^${oldestRelease('rxjs')}`)
   expect(packages).toEqual(expect.arrayContaining(Object.keys(peerDependencies!)))
 })
@@ -38,8 +38,7 @@ test.each(foldersIn('test/support/projects'))('%s locks no unsupported version',
 })
 
 test('CI runs the oldest Node and PostgreSQL', () => {
-  for (const name of ['Node', 'Node 22'] as const)
-    expect(read('.github/workflows/ci.yml')).toContain(`node-version: ${oldestRelease(name)},`)
+  expect(read('.github/workflows/ci.yml')).toContain(`node-version: ${oldestRelease('Node')},`)
   for (const name of ['Node', 'PostgreSQL'] as const) expect(oldestBuilds[name]).toMatch(`${oldestVersions[name]}.`)
 })
 
@@ -62,7 +61,7 @@ test('each "X or later" in the docs names the oldest version', () => {
     Angular: ['@angular/core'],
     NestJS: ['@nestjs/core', '@nestjs/microservices'],
     'Next.js': ['next'],
-    Node: ['Node', 'Node 22', 'node:sqlite'],
+    Node: ['Node'],
     PostgreSQL: ['PostgreSQL'],
     RxJS: ['rxjs'],
     'Socket.IO': ['socket.io'],
@@ -81,18 +80,14 @@ test('each "X or later" in the docs names the oldest version', () => {
   expect(wrong).toEqual([])
 })
 
-test.each(['18.20.8', '20.9.0', '20.18.3'])('checkPlatform refuses Node %s', (version) =>
-  expect(() => checkPlatform({ node: version })).toThrow(`needs Node 20.19 or later, not ${version}`),
-)
-
-test.each(['21.0.0', '21.7.3', '22.0.0', '22.11.0'])('checkPlatform refuses Node %s', (version) =>
-  expect(() => checkPlatform({ node: version })).toThrow(`Node ${version}. Upgrade to Node 22.12 or later`),
+test.each(['20.19.0', '22.12.0', '24.15.0', '25.9.0'])('checkPlatform refuses Node %s', (version) =>
+  expect(() => checkPlatform({ node: version })).toThrow(`needs Node 26 or later, not ${version}`),
 )
 
 test.each([{ bun: '1.2.0' }, { deno: '2.2.0' }])('checkPlatform accepts %j, which claims to be Node 22.6', (runtime) =>
   expect(() => checkPlatform({ node: '22.6.0', ...runtime })).not.toThrow(),
 )
 
-test.each(['20.19.0', '22.12.0', '23.0.0', '26.0.0-nightly'])('checkPlatform accepts Node %s', (version) =>
+test.each(['26.0.0', '26.15.1', '27.0.0-nightly'])('checkPlatform accepts Node %s', (version) =>
   expect(() => checkPlatform({ node: version })).not.toThrow(),
 )

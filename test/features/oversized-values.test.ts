@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { type Json, ValueError } from 'grapevine-rx'
 import { createPresence } from 'grapevine-rx/presence'
 import { SimulatedCluster } from 'grapevine-rx/testing'
@@ -72,8 +72,8 @@ test('show only reads the start of a huge value', () => {
   expect(show(graph())).toMatch(/^\{"build":.{68}\.\.\.$/)
 })
 
-test('a budget of exactly the JSON size is enough for any value, and show prints the start of that JSON', () => {
-  fc.assert(
+test('a budget of exactly the JSON size is enough for any value, and show prints the start of that JSON', async () => {
+  await fc.assert(
     fc.property(fc.jsonValue(), (value) => {
       const json = JSON.stringify(value)
       const bytes = Buffer.byteLength(json)

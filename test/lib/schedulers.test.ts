@@ -24,7 +24,7 @@ test("processScheduler doesn't round short delays", () => {
   expect(times['at once']![0]).toBeLessThanOrEqual(1)
 })
 
-test('toSlot clamps a negative delay to 0, because newer Node versions would print a warning', () => {
+test('toSlot clamps a negative delay to 0, because Node would print a warning', () => {
   expect(toSlot(-2)).toBe(0)
 })
 

@@ -1,10 +1,10 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { SortedMap } from '../../src/lib/sorted-map.js'
 
 describe('SortedMap', () => {
-  test('matches a sorted Map at every version, for any sequence of changes', () => {
+  test('matches a sorted Map at every version, for any sequence of changes', async () => {
     const changes = fc.array(fc.tuple(fc.nat(40).map(String), fc.option(fc.nat(), { freq: 3 })), { size: 'medium' })
-    fc.assert(
+    await fc.assert(
       fc.property(changes, (list) => {
         const model = new Map<string, number>()
         let sorted = SortedMap.empty<number>()
@@ -38,9 +38,9 @@ describe('SortedMap', () => {
     },
   )
 
-  test('matches a Map while a multi-level tree grows, shrinks and grows again', () => {
+  test('matches a Map while a multi-level tree grows, shrinks and grows again', async () => {
     const phase = fc.tuple(fc.boolean(), fc.nat(3000), fc.nat(3000), fc.constantFrom(1, -1, 7, 1009))
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(phase, { minLength: 4 }), (phases) => {
         const model = new Map<string, number>()
         let sorted = SortedMap.empty<number>()

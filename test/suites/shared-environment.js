@@ -1,6 +1,5 @@
 import { readFileSync } from 'node:fs'
 import { TestEnvironment } from 'jest-environment-node'
-import { disableStorages } from './async-storages.js'
 import { skipIfUnsupported } from './needs-tag.js'
 
 /** Matches test files that need their own sandbox, because they mock, fake or reload modules, or register a tracer. */
@@ -48,7 +47,6 @@ export default class SharedEnvironment {
 
   /** Cleans up after a test file. Spies are left alone, because Jest restores them. */
   async teardown() {
-    disableStorages()
     if (!this.isShared) return this.#sandbox.teardown()
     this.fakeTimersModern.useRealTimers()
     // Jest stores a file's result listeners here, and would otherwise send them the next file's results too.

@@ -1,6 +1,5 @@
 import { relative } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { disableStorages } from './async-storages.js'
 import { keepSuite } from './slow-tag.js'
 
 /** How long Jest waits for a worker to exit by default. */
@@ -38,7 +37,6 @@ export const forSlowTests = (Environment) =>
     }
 
     async teardown() {
-      disableStorages()
       await super.teardown()
       for (let waitedMs = 0; waitedMs < exitTimeoutMs; waitedMs += pollMs) {
         if (resourcesBeyond(this.#earlierResources).length === 0) return

@@ -1,4 +1,4 @@
-// Compiles TypeScript for Jest. Types are checked separately, by `npm run typecheck`.
+// Compiles TypeScript and ES modules for Jest. Types are checked separately, by `npm run typecheck`.
 const { join, sep } = require('node:path')
 
 const swc = require('@swc/jest').createTransformer({

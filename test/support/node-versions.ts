@@ -1,6 +1,5 @@
 // Finds the other Node versions that some slow tests and checks need. CONTRIBUTING.md says where they come from.
 import { existsSync, rmSync, symlinkSync } from 'node:fs'
-import { isBuiltin } from 'node:module'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { execaSync } from 'execa'
@@ -13,7 +12,7 @@ import { succeeds } from './processes.js'
  */
 export const cache = join(homedir(), '.cache/grapevine-rx')
 
-/** A major version such as `22`, or an exact one such as `'22.12.0'`. */
+/** A major version such as `26`, or an exact one such as `'26.0.0'`. */
 type Version = number | string
 
 const variableOf = (version: Version): string => `NODE_${String(version).replaceAll('.', '_')}`
@@ -56,6 +55,3 @@ export const nodeOf = (version: Version): string => {
 /** Returns the oldest Node that we support if its variable is set, and otherwise the closest one on conda-forge. */
 export const oldestNode = (): string =>
   nodeOf(variableOf(oldestRelease('Node')) in process.env ? oldestRelease('Node') : oldestBuilds.Node)
-
-/** Returns the path of a Node executable that has `node:sqlite`, which Node 20 lacks. */
-export const nodeWithSqlite = (): string => (isBuiltin('node:sqlite') ? process.execPath : nodeOf(22))

@@ -4,5 +4,5 @@ import { type Dependency, oldestVersions } from '../../src/lib/oldest-versions.j
 export const oldestRelease = (name: Dependency): string =>
   [...oldestVersions[name].split('.'), '0', '0'].slice(0, 3).join('.')
 
-/** The first builds on conda-forge, which has neither Node 20.19.0 nor PostgreSQL 12.0. */
-export const oldestBuilds = { Node: '20.19.3', PostgreSQL: '12.2' } as const
+/** The first builds on conda-forge, which has neither Node 26.0.0 nor PostgreSQL 12.0. */
+export const oldestBuilds = { Node: '26.1.0', PostgreSQL: '12.2' } as const

@@ -1,8 +1,9 @@
 // Helpers on top of execa for processes that run alongside a test or benchmark.
+import type { ChildProcess } from 'node:child_process'
 import { on } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { stripVTControlCharacters } from 'node:util'
-import { execa, execaSync, type Options, type Subprocess } from 'execa'
+import { execa, execaSync, type Options } from 'execa'
 import { BehaviorSubject, filter, firstValueFrom, timeout } from 'rxjs'
 
 /** How a process exited. Both fields are `undefined` if it failed to start. */
@@ -18,8 +19,8 @@ type Message = object | string | number
  * it.
  */
 export class RunningProcess {
-  /** The underlying subprocess, for its streams, events and pid. */
-  readonly child: Subprocess
+  /** The underlying process, for its streams, events and pid. */
+  readonly child: ChildProcess
   /** Resolves once the process has exited and all its output has been read. Never rejects. */
   readonly exited: Promise<Exit>
   readonly #output = new BehaviorSubject('')
@@ -28,12 +29,15 @@ export class RunningProcess {
   constructor(program: string, args: readonly string[], options: Options = {}) {
     // By default, execa would kill a process that takes more than 5 s to shut down.
     const allOptions: Options = { ...options, buffer: false, reject: false, forceKillAfterDelay: false }
-    const child = execa(program, args, allOptions)
+    const subprocess = execa(program, args, allOptions)
+    const child = subprocess.nodeChildProcess
     this.child = child
     const append = (chunk: unknown): void => this.#output.next(this.output + stripVTControlCharacters(String(chunk)))
     if (options.buffer !== false) for (const stream of [child.stdout, child.stderr]) stream?.on('data', append)
     child.on('error', append)
-    this.exited = child.then(({ exitCode, signal }) => ({ exitCode, signal })).finally(() => this.#output.complete())
+    this.exited = subprocess
+      .then(({ exitCode, signal }) => ({ exitCode, signal }))
+      .finally(() => this.#output.complete())
   }
 
   /** The combined stdout and stderr so far, without color codes. */

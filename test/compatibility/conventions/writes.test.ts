@@ -1,5 +1,5 @@
 // A write that a store accepts is one that the writer can read back. Otherwise, the write throws and the old value stays.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { type Gossip, type Json, type Schema, ValueError } from 'grapevine-rx'
 import { Gossiper } from 'grapevine-rx/gossiper'
 import { createPresence } from 'grapevine-rx/presence'
@@ -124,7 +124,7 @@ describe.each<[string, string, () => Slot]>([
   ['Namespace.set', 'a namespace', () => slotIn(nodeWith().namespace('app'))],
   ['Gossiper.setLocalState', 'a key', gossiperSlot],
 ])('%s, for %s without a schema,', (_method, _kind, open) => {
-  test('reads back the JSON of any value that it accepts, and otherwise keeps the old value', () => {
+  test('reads back the JSON of any value that it accepts, and otherwise keeps the old value', async () => {
     const slot = open()
     const check = (value: unknown): void => {
       slot.write('old')
@@ -135,7 +135,7 @@ describe.each<[string, string, () => Slot]>([
       }
       expect(slot.read()).toEqual(JSON.parse(JSON.stringify(value)) as Json)
     }
-    fc.assert(
+    await fc.assert(
       fc.property(
         anyValue.filter((value) => value !== undefined),
         check,

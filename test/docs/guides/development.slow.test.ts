@@ -2,7 +2,6 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { buildSync } from 'esbuild'
 import { watchers, watchRestarts } from '../../../bench/restart/watchers.js'
-import { nodeWithSqlite } from '../../support/node-versions.js'
 import { reservePorts } from '../../support/ports.js'
 import { usePostgres } from '../../support/postgres.js'
 import { killProcesses, runNode, startProcess } from '../../support/processes.js'
@@ -15,8 +14,7 @@ let project: WatchedProject
 const codeOf = (file: string): string => blockWith('docs/guides/testing.md', `// ${file}\n`)
 const save = (file: string, code = codeOf(file)): void => writeFileSync(join(project.folder, file), code)
 const saveReply = (reply: string): void => save('offers.mjs', codeOf('offers.mjs').replace("'on offer'", `'${reply}'`))
-const startWithSqlite = (...args: string[]) =>
-  startProcess(nodeWithSqlite(), ['--disable-warning=ExperimentalWarning', ...args], { cwd: project.folder })
+const startWithSqlite = (...args: string[]) => startProcess(process.execPath, args, { cwd: project.folder })
 
 /** Bundles the sources into a package, because the slow tests run without a build. */
 const installLibrary = (outdir: string): void => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Schedule } from '../../../src/features/jobs/schedule.js'
 
 const hourMs = 3_600_000
@@ -56,14 +56,14 @@ test('catchUp() skips to the newest run that is more than catchUpMs late', () =>
   expect(starts).toEqual([10_000, 10_000, 20_000, 980_000])
 })
 
-test("after() and catchUp() agree on the run times no matter when they're called [slow]", () => {
+test("after() and catchUp() agree on the run times no matter when they're called [slow]", async () => {
   const someOf = (...values: number[]) => fc.subarray(values, { minLength: 1 })
   const offsets = fc.oneof(
     fc.nat(14 * hourMs),
     fc.nat(28).map((halfHours) => (halfHours * hourMs) / 2),
   )
   const day = fc.constantFrom(...Object.values(days))
-  fc.assert(
+  await fc.assert(
     fc.property(day, someOf(0, 30), someOf(0, 2, 3, 23), offsets, ([timezone, from], minutes, hours, offsetMs) => {
       const schedule = new Schedule(`${minutes.join()} ${hours.join()} * * *`, timezone, 0)
       const firstMs = schedule.after(Date.parse(from) - 24 * hourMs - 1)

@@ -1,14 +1,14 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { VirtualTimeScheduler } from 'rxjs'
 import { Deadlines } from '../../../src/features/messages/calls/deadlines.js'
 
-test("each item expires exactly once and on time, unless it's cancelled first", () => {
+test("each item expires exactly once and on time, unless it's cancelled first", async () => {
   const item = fc.record({
     addedMs: fc.nat(30),
     delayMs: fc.constantFrom(0, 10, 20),
     cancelsAfterMs: fc.option(fc.constantFrom(5, 15, 25), { nil: undefined }),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(item), (items) => {
       const scheduler = new VirtualTimeScheduler()
       const expiredMs = items.map((): number[] => [])

@@ -1,7 +1,7 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { encode, envelopesIn, frameOf, payloadOf } from '../../../src/features/messages/delivery/frame.js'
 
-test('arbitrary text and binary values survive a round trip through a frame', () => {
+test('arbitrary text and binary values survive a round trip through a frame', async () => {
   const leaf = fc.oneof(
     // Avoids `fc.string({ unit: 'binary' })`, which takes a second to set up.
     fc.array(fc.oneof(fc.nat(0x7f), fc.nat(0xffff), fc.nat(0x10ffff))).map((codes) => String.fromCodePoint(...codes)),
@@ -9,7 +9,7 @@ test('arbitrary text and binary values survive a round trip through a frame', ()
     fc.constantFrom(null, '\0', '\ud800', 'é'.repeat(10_000)),
   )
   const values = fc.array(fc.oneof(leaf, fc.record({ fields: leaf, places: fc.tuple(leaf, leaf) })))
-  fc.assert(
+  await fc.assert(
     fc.property(values, (sent) => {
       const payloads = sent.map((value) => payloadOf(value))
       const frame = frameOf(

@@ -1,5 +1,5 @@
 // Tests the counters and algorithms in isolation, without a cluster.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   type Command,
   type Counter,
@@ -28,7 +28,7 @@ const after = (before: Counter, writer: Writer, kind: Command['kind'], nowMs = 0
 }
 
 describe('merging counters', () => {
-  test('counts each hit once, regardless of merge order or repetition', () => {
+  test('counts each hit once, regardless of merge order or repetition', async () => {
     const steps = fc.array(fc.record({ at: fc.nat(2), mergesFrom: fc.nat(2) }), { maxLength: 20 })
     const property = fc.property(steps, (steps) => {
       const writers = [0, 1, 2].map(writerOf)
@@ -40,7 +40,7 @@ describe('merging counters', () => {
         steps.length,
       ])
     })
-    fc.assert(property)
+    await fc.assert(property)
   })
 
   test("doesn't let a stale copy undo a reset, even if that copy has since changed", () => {

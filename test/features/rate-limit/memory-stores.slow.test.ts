@@ -1,7 +1,7 @@
 // Makes the same random calls, at the same times, to each of our stores and to its library's own memory store.
 import { ThrottlerStorageService } from '@nestjs/throttler/dist/throttler.service.js'
 import { MemoryStore, type Options, type Store } from 'express-rate-limit'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { createRateLimitStore, createThrottlerStorage } from 'grapevine-rx/rate-limit'
 import { SimulatedCluster } from 'grapevine-rx/testing'
 
@@ -33,7 +33,7 @@ test("the express-rate-limit store gives the same results as the library's Memor
   cluster.advanceBy(5000)
   const methods = fc.constantFrom('increment', 'increment', 'increment', 'decrement', 'get', 'resetKey')
   const calls = fc.array(fc.tuple(pausesMs, methods, fc.constantFrom('a', 'b')), { minLength: 10, maxLength: 20 })
-  const property = fc.asyncProperty(calls, async (calls) => {
+  const property = fc.property(calls, async (calls) => {
     runs += 1
     for (const [pauseMs, method, client] of calls) {
       const key = `${runs} ${client}`
@@ -58,7 +58,7 @@ describe('the @nestjs/throttler storage', () => {
     const limits = fc.constantFrom(-Infinity, 0, 1, 2.5, 3, Infinity)
     const blocksMs = fc.constantFrom(-Infinity, 0, 1000, 2000, 3500, Infinity)
     const ttlsMs = fc.constantFrom(0, 1500.5, 2000, 2000, Infinity)
-    const property = fc.asyncProperty(pauses, limits, blocksMs, ttlsMs, async (pauses, limit, blockMs, ttlMs) => {
+    const property = fc.property(pauses, limits, blocksMs, ttlsMs, async (pauses, limit, blockMs, ttlMs) => {
       const call = [`client ${++runs}`, ttlMs, limit, blockMs, 'default'] as const
       for (const pauseMs of pauses) {
         cluster.advanceBy(pauseMs)

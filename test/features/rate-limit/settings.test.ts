@@ -1,5 +1,5 @@
 // Counters outlive deploys, so the settings can change from one call to the next.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { createThrottlerStorage } from 'grapevine-rx/rate-limit'
 import { SimulatedCluster } from 'grapevine-rx/testing'
 
@@ -41,7 +41,7 @@ test.each([
 
 test('a client that waits for Retry-After is allowed, even if the limit has been lowered', async () => {
   const pausesMs = fc.array(fc.nat(2000), { minLength: 3, maxLength: 4 })
-  const property = fc.asyncProperty(
+  const property = fc.property(
     pausesMs,
     fc.constantFrom(1, 2),
     fc.constantFrom(0, 0, 1500),

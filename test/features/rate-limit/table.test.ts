@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { SimulatedCluster } from 'grapevine-rx/testing'
 import { from } from 'rxjs'
 import { Cluster, type Member } from '../../../src/features/rate-limit/cluster.js'
@@ -13,7 +13,7 @@ const member = fc.record({
   isLive: fc.constantFrom(true, true, true, false),
 })
 
-test('slot placement depends only on the current members, not on the order of membership changes', () => {
+test('slot placement depends only on the current members, not on the order of membership changes', async () => {
   const cluster = new Cluster(new SimulatedCluster().start('a'), 'rate-limit.api', 'api', 100)
   const placementAfter = (views: readonly Member[][]): string[] => {
     const { slots } = new Table(Object.assign(cluster, { members$: from(views) }))
@@ -28,5 +28,5 @@ test('slot placement depends only on the current members, not on the order of me
     }
     expect(placementAfter(views)).toEqual(placementAfter(views.slice(-1)))
   })
-  fc.assert(isOrderless, { numRuns: 25 })
+  await fc.assert(isOrderless, { numRuns: 25 })
 })

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { ConfigError } from 'grapevine-rx'
 import { createRateLimitStore } from 'grapevine-rx/rate-limit'
 import { SimulatedCluster } from 'grapevine-rx/testing'
@@ -65,7 +65,7 @@ describe.each(kinds)('the %s store with a tolerance', (kind) => {
   )
 
   test('allows a client between limit and limit * (1 + tolerance) requests per window [slow]', async () => {
-    const property = fc.asyncProperty(
+    const property = fc.property(
       bursts,
       fc.constantFrom(1, 20),
       fc.constantFrom(0.1, 0.3, 1),
@@ -85,7 +85,7 @@ describe.each(kinds)('the %s store with a tolerance', (kind) => {
     const windowMs = 1000
     // A window-length span can overlap two fixed windows.
     const bound = kind === 'express' ? 2 * 39 : 39
-    const property = fc.asyncProperty(bursts, async (bursts) => {
+    const property = fc.property(bursts, async (bursts) => {
       const limited = new LimitedCluster(kind, { ...thirty, windowMs })
       for (const { hosts, times, pauseMs } of bursts) await limited.send(hosts.repeat(times), 'ada', pauseMs)
       await limited.send('', 'ada', 1000)

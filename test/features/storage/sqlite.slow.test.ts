@@ -2,16 +2,14 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { execaSync } from 'execa'
-import { nodeOf } from '../../support/node-versions.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-sqlite-'))
 
 afterAll(() => rmSync(folder, { recursive: true }))
 
-// Runs in a child process, because Node 20 doesn't have node:sqlite.
-test('sqliteStore passes the checks in sqlite-program.mjs on Node 22', () => {
+test('sqliteStore passes the checks in sqlite-program.mjs', () => {
   const program = ['--import=tsx', 'test/features/storage/sqlite-program.mjs', 'check', join(folder, 'app.db')]
-  const { stdout: output } = execaSync(nodeOf(22), ['--no-warnings', ...program])
+  const { stdout: output } = execaSync(process.execPath, program)
   expect(output.split('\n')).toEqual([
     'several processes can create the table concurrently',
     'the store passes checkStore',

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { UnknownValues, Update } from 'grapevine-rx'
 import { SimulatedCluster } from 'grapevine-rx/testing'
 import * as t from 'io-ts'
@@ -32,7 +32,7 @@ const step = fc.record({
   waitMs: fc.constantFrom(0, 40, 300, 600, 8000),
 })
 
-test("a browser's state and its replayed updates$ match the server's entries, no matter when it subscribes", () => {
+test("a browser's state and its replayed updates$ match the server's entries, no matter when it subscribes", async () => {
   const property = fc.property(fc.array(step, { minLength: 10, maxLength: 16 }), (steps) => {
     const cluster = new SimulatedCluster({ options: { tuning: { failedGraceMs: 5000 } } })
     const server = cluster.start('a', { options: { schema: { x: t.number, ['__proto__']: t.number } } })
@@ -85,5 +85,5 @@ test("a browser's state and its replayed updates$ match the server's entries, no
     for (const peer of peers)
       for (const updates of subscribers) expect(valuesIn(updates, peer)).toEqual(server.entries(peer))
   })
-  fc.assert(property, { numRuns: 40 })
+  await fc.assert(property, { numRuns: 40 })
 })

@@ -1,5 +1,5 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { clusterFeed, type ClusterFeedMessage, type Gossip } from 'grapevine-rx'
 import { createPresence, type Tracked } from 'grapevine-rx/presence'
 import { createSharedMap } from 'grapevine-rx/shared-map'
@@ -67,14 +67,14 @@ describe('a feed for a busy presence topic', () => {
     return { ...page, timesMs, list: presence.list('hall') }
   }
 
-  test("converges on the server's list, and hidden changes don't affect its messages or timing [slow]", () => {
+  test("converges on the server's list, and hidden changes don't affect its messages or timing [slow]", async () => {
     const isUnaffected = (bursts: Burst[]): void => {
       const alone = play(bursts, { hasSecrets: false })
       const shown = alone.states.at(-1)?.presence.get('hall') ?? []
       expect([...shown]).toEqual(alone.list.items.map(({ id, metas }) => [id, metas]))
       expect(play(bursts, { hasSecrets: true })).toMatchObject({ messages: alone.messages, timesMs: alone.timesMs })
     }
-    fc.assert(fc.property(fc.array(burst, { minLength: 1 }), isUnaffected), { numRuns: 40 })
+    await fc.assert(fc.property(fc.array(burst, { minLength: 1 }), isUnaffected), { numRuns: 40 })
   })
 
   test.each(['a presence instance', 'a wrapper with its own lists'])(

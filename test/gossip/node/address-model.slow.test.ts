@@ -1,5 +1,5 @@
 // Checks the address rule's guarantees on modelled machines, with random layouts, outages and permanent changes.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { isPrivate, type Link, listed, type Model, startModel } from './modelled-machines.js'
 
 jest.mock('node:os')
@@ -118,7 +118,7 @@ const canFollow = ({ lan, uplink, spares, sparesStartLate, seed }: Layout, { kin
 const followedChanges = fc.tuple(layouts, changes).filter(([layout, change]) => canFollow(layout, change))
 
 test('when the network returns to its starting state, every node returns to its original address', async () => {
-  const returns = fc.asyncProperty(layouts, events, async (layout, series) => {
+  const returns = fc.property(layouts, events, async (layout, series) => {
     const model = await start(layout)
     await play(model, series)
     model.restore()
@@ -129,7 +129,7 @@ test('when the network returns to its starting state, every node returns to its 
 })
 
 test('a node never leaves its original address while the machine has it', async () => {
-  const stays = fc.asyncProperty(layouts, events, async (layout, series) => {
+  const stays = fc.property(layouts, events, async (layout, series) => {
     const model = await start(layout)
     await play(model, series)
     expect(model.moves.filter(({ hadOriginal, isToOriginal }) => hadOriginal && !isToOriginal)).toEqual([])
@@ -138,7 +138,7 @@ test('a node never leaves its original address while the machine has it', async 
 })
 
 test('after a permanent change, each node is reachable or has warned, unless its machine has no address', async () => {
-  const isReachableOrWarns = fc.asyncProperty(layouts, changes, async (layout, change) => {
+  const isReachableOrWarns = fc.property(layouts, changes, async (layout, change) => {
     const model = await start(layout)
     await applyChange(model, change)
     await model.run(7) // one check to notice, then 30 s
@@ -149,7 +149,7 @@ test('after a permanent change, each node is reachable or has warned, unless its
 })
 
 test("a node follows a new address on its subnet, or on the route to its seed, within one check and doesn't warn", async () => {
-  const follows = fc.asyncProperty(followedChanges, async ([layout, change]) => {
+  const follows = fc.property(followedChanges, async ([layout, change]) => {
     const model = await start(layout)
     await applyChange(model, change)
     await model.run(1)
@@ -164,7 +164,7 @@ test("a node follows a new address on its subnet, or on the route to its seed, w
 
 test('a node that has moved returns to its new address after an outage, without trying a bridge, tunnel or public one', async () => {
   const series = fc.array(outages, { minLength: 1, maxLength: 3 })
-  const leavesNoTrace = fc.asyncProperty(followedChanges, series, async ([layout, change], series) => {
+  const leavesNoTrace = fc.property(followedChanges, series, async ([layout, change], series) => {
     const model = await start(layout)
     await play(model, [change])
     const before = hostsOf(model.nodes)

@@ -115,7 +115,7 @@ const actions = {
   drainWatcher: (cluster) => void cluster.gossip('watcher').drain(),
 } satisfies Record<string, (cluster: SimulatedCluster, name: string, n: number) => void>
 
-test('withLatestFrom on a state stream matches its getter, for any sequence of writes and faults [slow]', () => {
+test('withLatestFrom on a state stream matches its getter, for any sequence of writes and faults [slow]', async () => {
   const step = fc.tuple(
     fc.constantFrom(...(Object.keys(actions) as (keyof typeof actions)[])),
     fc.constantFrom(...others),
@@ -123,7 +123,7 @@ test('withLatestFrom on a state stream matches its getter, for any sequence of w
   )
   // With `maxPeers` at 2, a departed peer is forgotten as soon as a third one joins.
   const histories = [fc.array(step, { minLength: 4, maxLength: 10 }), fc.constantFrom(2, 10), fc.nat()] as const
-  fc.assert(
+  await fc.assert(
     fc.property(...histories, (history, maxPeers, seed) => {
       const cluster = new SimulatedCluster({ seed })
       for (const node of cluster.startMany(others)) node.set('url', 0)

@@ -12,16 +12,16 @@ const keys = Array.from({ length: 200 }, (_, i) => `job-${i}`)
 describe('rendezvous hashing', () => {
   const names = fc.uniqueArray(fc.string({ minLength: 1 }), { minLength: 1, maxLength: 30 })
 
-  test('picks the same owner regardless of the order of the names', () => {
-    fc.assert(
+  test('picks the same owner regardless of the order of the names', async () => {
+    await fc.assert(
       fc.property(fc.string(), names, (key, some) => {
         expect(highestScoring(key, [...some].reverse())).toBe(highestScoring(key, some))
       }),
     )
   })
 
-  test('ranks names in the order in which they would take over a key', () => {
-    fc.assert(
+  test('ranks names in the order in which they would take over a key', async () => {
+    await fc.assert(
       fc.property(fc.string(), names, (key, some) => {
         const ranked = rankedByScore(key, some)
         expect(some.map((_, rank) => highestScoring(key, ranked.slice(rank)))).toEqual(ranked)

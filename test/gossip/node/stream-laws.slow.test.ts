@@ -91,7 +91,7 @@ const steps: fc.Arbitrary<Step> = fc.record({
 })
 
 /** Returns a test body that checks `law` after every step of several random histories. */
-const always = (law: (history: History) => void) => (): void => {
+const always = (law: (history: History) => void) => async (): Promise<void> => {
   const holds = (seed: number, script: readonly Step[]): void => {
     const history = new History(seed)
     for (const step of script) {
@@ -99,7 +99,7 @@ const always = (law: (history: History) => void) => (): void => {
       law(history)
     }
   }
-  fc.assert(fc.property(fc.nat(), fc.array(steps, { minLength: 6, maxLength: 12 }), holds), { numRuns: 10 })
+  await fc.assert(fc.property(fc.nat(), fc.array(steps, { minLength: 6, maxLength: 12 }), holds), { numRuns: 10 })
 }
 
 const fold = (updates: readonly Seen[], peer: string): Map<string, unknown> => {

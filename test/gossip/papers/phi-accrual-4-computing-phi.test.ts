@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   type AssumedIntervals,
   exponentialPhi,
@@ -35,9 +35,9 @@ describe('normalPhi', () => {
     expect(Math.abs(normalPhi(silentMs, 1000, 100) - expected)).toBeLessThanOrEqual(0.1)
   })
 
-  it('never decreases as the silence grows, and is never negative or NaN', () => {
+  it('never decreases as the silence grows, and is never negative or NaN', async () => {
     const ms = fc.double({ min: 0, max: 1e9, noNaN: true })
-    fc.assert(
+    await fc.assert(
       fc.property(ms, ms, fc.integer({ min: 1, max: 100_000 }), fc.integer({ min: 1, max: 100_000 }), (...args) => {
         const [a, b, mean, deviation] = args
         const shorter = normalPhi(Math.min(a, b), mean, deviation)

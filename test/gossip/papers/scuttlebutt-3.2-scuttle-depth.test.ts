@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { Delta } from '../../../src/gossip/core/state/messages/message.js'
 import type { MissingDelta } from '../../../src/gossip/core/state/digests/comparison.js'
 import { packDepthFirst } from '../../../src/gossip/core/state/digests/scuttle-depth.js'
@@ -145,8 +145,8 @@ describe('scuttle-depth: with random input, packDepthFirst', () => {
     { maxLength: 6 },
   )
 
-  it('stays within the budget and sends versions in order, without gaps', () => {
-    fc.assert(
+  it('stays within the budget and sends versions in order, without gaps', async () => {
+    await fc.assert(
       fc.property(lacks, fc.nat(6000), (all, budget) => {
         const made = all.map(({ keys, from, whole, isUnknown }, i) =>
           isUnknown ? unknown(`p${i}`, keys) : lack(`p${i}`, keys, { from: whole ? 0 : Math.min(from, keys), whole }),
@@ -162,8 +162,8 @@ describe('scuttle-depth: with random input, packDepthFirst', () => {
     )
   })
 
-  it('makes progress whenever one entry fits in the budget', () => {
-    fc.assert(
+  it('makes progress whenever one entry fits in the budget', async () => {
+    await fc.assert(
       fc.property(lacks, (all) => {
         const made = all.map(({ keys, whole }, i) => lack(`p${i}`, keys + 1, { whole }))
         fc.pre(made.length > 0)

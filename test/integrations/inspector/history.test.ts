@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import * as t from 'io-ts'
 import { NEVER, take, throwError } from 'rxjs'
 import { labelsOf } from '../../../src/integrations/inspector/dashboard/labels.js'
@@ -325,7 +325,7 @@ describe('labelsOf', () => {
     expect([...labelsOf(['10.0.3.17:9000', '10.0.3.18:9000']).values()]).toEqual(['10.0.3.17', '10.0.3.18'])
   })
 
-  it('gives every node a unique label', () => {
+  it('gives every node a unique label', async () => {
     const parts = fc.constantFrom(
       'web',
       '-0',
@@ -337,6 +337,6 @@ describe('labelsOf', () => {
       ':9000',
     )
     const names = fc.uniqueArray(fc.array(parts, { minLength: 1, maxLength: 5 }).map((each) => each.join('')))
-    fc.assert(fc.property(names, (all) => new Set(labelsOf(all).values()).size === all.length))
+    await fc.assert(fc.property(names, (all) => new Set(labelsOf(all).values()).size === all.length))
   })
 })

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { firstEntries, shortened, textOf } from '../../../src/integrations/inspector/dashboard/value-text.js'
 
 test.each(['2.14.0', 'eu west', 'say "hi"', '<b>bold</b>', 'größe 😀'])('textOf shows %p without quotes', (text) => {
@@ -12,8 +12,8 @@ test.each(['0.5', '1e3', 'true', 'null', '', ' a', 'a ', 'a  b', 'a\nb', 'a\tb',
   },
 )
 
-test('textOf never shows a value and its JSON text alike', () => {
-  fc.assert(fc.property(fc.jsonValue(), (value) => textOf(value) !== textOf(JSON.stringify(value))))
+test('textOf never shows a value and its JSON text alike', async () => {
+  await fc.assert(fc.property(fc.jsonValue(), (value) => textOf(value) !== textOf(JSON.stringify(value))))
 })
 
 test('shortened keeps both ends, and no half of a character', () => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 
 export const startHooks = ['onModuleInit', 'onApplicationBootstrap'] as const
 export const closeHooks = ['onModuleDestroy', 'beforeApplicationShutdown', 'onApplicationShutdown'] as const

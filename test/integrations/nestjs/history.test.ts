@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Subject } from 'rxjs'
 import { type ClusterEvent, History, maxChanges } from '../../../src/integrations/nestjs/history.js'
 
@@ -51,7 +51,7 @@ const eventsOf = (choices: Iterator<number>, count: number): ClusterEvent[] => {
 }
 
 const someEvents = (count: number) =>
-  fc.infiniteStream(fc.noBias(fc.nat(299))).map((choices) => eventsOf(choices, count))
+  fc.iterator(fc.noBias(fc.nat(299)), { minLength: Infinity }).map((choices) => eventsOf(choices, count))
 
 const recording = (isWatched = (_: ClusterEvent) => true) => {
   const history = new History<ClusterEvent>(() => isWatched)
@@ -62,7 +62,7 @@ const recording = (isWatched = (_: ClusterEvent) => true) => {
 }
 
 describe('History', () => {
-  it('plays each event once and in order, and does not grow while it plays', () => {
+  it('plays each event once and in order, and does not grow while it plays', async () => {
     const property = fc.property(someEvents(60), fc.nat(60), fc.nat(5), (events, early, slice) => {
       const { history, source, played, play } = recording()
       for (const event of events.slice(0, early)) source.next(event)
@@ -74,10 +74,10 @@ describe('History', () => {
       expect(play(Infinity)).toBe(false)
       expect(played).toEqual(events)
     })
-    fc.assert(property)
+    await fc.assert(property)
   })
 
-  it('stays bounded during a long wait, and still leads to the current state', () => {
+  it('stays bounded during a long wait, and still leads to the current state', async () => {
     const property = fc.property(someEvents(6 * maxChanges), (events) => {
       const { history, source, played, play } = recording()
       for (const event of events) source.next(event)
@@ -86,10 +86,10 @@ describe('History', () => {
       expect(played.length).toBeLessThan(4 * maxChanges)
       expect(fold(played)).toEqual(fold(events))
     })
-    fc.assert(property, { numRuns: 4 })
+    await fc.assert(property, { numRuns: 4 })
   })
 
-  it('summarizes the keys that nobody watches first', () => {
+  it('summarizes the keys that nobody watches first', async () => {
     const isWatched = (event: ClusterEvent): boolean => 'key' in event && event.key === 'key-0'
     const property = fc.property(someEvents(3 * maxChanges), (events) => {
       const { history, source, played, play } = recording(isWatched)
@@ -100,7 +100,7 @@ describe('History', () => {
       expect(played.filter(isWatched)).toEqual(events.filter(isWatched))
       expect(fold(played)).toEqual(fold(events))
     })
-    fc.assert(property, { numRuns: 2 })
+    await fc.assert(property, { numRuns: 2 })
   })
 
   it('plays nothing once a listener has closed it', () => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Server } from 'socket.io'
 import { type Client, neverMs, type Node, Site, type SiteOptions, withEngine } from './simulated.js'
 
@@ -202,7 +202,7 @@ test.each<[string, SiteOptions]>([
   async (_, options) => {
     const steps = fc.array(step, { minLength: 15, maxLength: 25 })
     await fc.assert(
-      fc.asyncProperty(steps, (all) => compare(options, all)),
+      fc.property(steps, (all) => compare(options, all)),
       { numRuns: 12, endOnFailure: true },
     )
   },

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   type Address,
   formatAddress,
@@ -40,9 +40,9 @@ describe('an address', () => {
     expect(parseAddress(text)).toBeUndefined()
   })
 
-  it('round-trips through formatAddress and parseAddress for any host and port', () => {
+  it('round-trips through formatAddress and parseAddress for any host and port', async () => {
     const host = fc.oneof(fc.domain(), fc.ipV4(), fc.ipV6())
-    fc.assert(
+    await fc.assert(
       fc.property(fc.record({ host, port: fc.nat(65_535) }), (address) => {
         expect(parseAddress(formatAddress(address))).toEqual(address)
       }),

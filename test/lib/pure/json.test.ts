@@ -1,5 +1,5 @@
 import { runInNewContext } from 'node:vm'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { copyJson, isWithinDepth, type Json, jsonEqual } from '../../../src/lib/pure/json.js'
 
 const cycle: Record<string, unknown> = {}
@@ -64,7 +64,7 @@ describe('copyJson', () => {
     expect(jsonFault([[[]]], 2)).toContain('deeper than 2')
   })
 
-  it('only accepts values that survive a JSON round trip unchanged', () => {
+  it('only accepts values that survive a JSON round trip unchanged', async () => {
     const anything = fc.anything({
       withDate: true,
       withMap: true,
@@ -72,7 +72,7 @@ describe('copyJson', () => {
       withNullPrototype: true,
       maxDepth: 3,
     })
-    fc.assert(
+    await fc.assert(
       fc.property(anything, (value) => {
         if (jsonFault(value, 10) !== undefined) return
         // JSON doesn't preserve negative zero or prototypes.
@@ -107,8 +107,8 @@ describe('isWithinDepth', () => {
     expect(isWithinDepth(value, depth)).toBe(within)
   })
 
-  it('agrees with copyJson', () => {
-    fc.assert(
+  it('agrees with copyJson', async () => {
+    await fc.assert(
       fc.property(fc.jsonValue({ maxDepth: 6 }), fc.nat(6), (value, depth) => {
         expect(isWithinDepth(value, depth)).toBe(jsonFault(value, depth) === undefined)
       }),
@@ -151,7 +151,7 @@ describe('jsonEqual', () => {
     expect(jsonEqual(Object.assign(Object.create(null) as object, { a: 1 }), { a: 1 })).toBe(true)
   })
 
-  it('agrees with comparing the values as JSON strings with sorted keys', () => {
+  it('agrees with comparing the values as JSON strings with sorted keys', async () => {
     const value = fc.jsonValue({ maxDepth: 2 }) as fc.Arbitrary<Json>
     const sorted = (part: unknown): unknown => {
       if (typeof part !== 'object' || part === null) return part
@@ -162,7 +162,7 @@ describe('jsonEqual', () => {
         .concat({ key: '', child: 'object' })
     }
     const travelled = (part: Json): string => JSON.stringify(sorted(JSON.parse(JSON.stringify(part))))
-    fc.assert(
+    await fc.assert(
       fc.property(value, value, (a, b) => {
         expect(jsonEqual(a, b)).toBe(travelled(a) === travelled(b))
         expect(jsonEqual(a, JSON.parse(JSON.stringify(a)) as Json)).toBe(true)

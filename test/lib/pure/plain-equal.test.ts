@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from 'node:util'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { isPlainEqual } from '../../../src/lib/pure/plain-equal.js'
 
 describe('isPlainEqual', () => {
-  test('agrees with isDeepStrictEqual on plain values', () => {
+  test('agrees with isDeepStrictEqual on plain values', async () => {
     // With so few keys and leaves, many pairs are equal or nearly so.
     const { value } = fc.letrec((tie) => ({
       value: fc.oneof(
@@ -13,7 +13,7 @@ describe('isPlainEqual', () => {
         fc.dictionary(fc.constantFrom('0', 'toString'), tie('value'), { maxKeys: 2, noNullPrototype: true }),
       ),
     }))
-    fc.assert(
+    await fc.assert(
       fc.property(fc.clone(value, 2), value, ([one, copy], other) => {
         expect(isPlainEqual(one, copy)).toBe(true)
         expect(isPlainEqual(one, other)).toBe(isDeepStrictEqual(one, other))

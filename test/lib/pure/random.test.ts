@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { pickOne, pickSome, randomBelow } from '../../../src/lib/pure/random.js'
 import { seededRandom } from '../../../src/lib/random.js'
 
@@ -19,8 +19,8 @@ describe('pickOne', () => {
 })
 
 describe('pickSome', () => {
-  it('returns up to `count` distinct items, and does not change its input', () => {
-    fc.assert(
+  it('returns up to `count` distinct items, and does not change its input', async () => {
+    await fc.assert(
       fc.property(
         fc.uniqueArray(fc.nat(), { maxLength: 20 }),
         fc.integer({ min: -1, max: 25 }),

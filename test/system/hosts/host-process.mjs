@@ -41,7 +41,7 @@ export class HostProcess {
   }
 
   get hasExited() {
-    return this.process.exitCode === 0
+    return this.process.nodeChildProcess.exitCode === 0
   }
 
   command(command) {

@@ -25,7 +25,7 @@ buildSync({
   packages: 'external',
   platform: 'node',
   format: 'esm',
-  target: 'node20',
+  target: 'node26',
 })
 
 checkRequirements()

@@ -53,7 +53,7 @@ const answersDuringRollouts = async (): Promise<string[]> => {
       progress(`rolling out ${deployment}`)
       await restart(deployment)
     }
-    assert.equal(users.exitCode, null, 'the users have ended early')
+    assert.equal(users.nodeChildProcess.exitCode, null, 'the users have ended early')
     return answers
   } finally {
     users.kill()

@@ -11,7 +11,7 @@ const quietly = '--quiet --signature-policy policy.json'
 /** Builds the pause image, which holds a pod's namespaces, and the base image for the guide's Dockerfile. */
 export const buildBaseImages = async (): Promise<void> => {
   writeFileSync('policy.json', JSON.stringify({ default: [{ type: 'insecureAcceptAnything' }] }))
-  await commitFolder(tools.nodeImage, 'docker.io/library/node:22-slim', 'node')
+  await commitFolder(tools.nodeImage, 'docker.io/library/node:26-slim', 'node')
   await commitFolder(tools.pauseImage, pauseImage, 'sleep 1000000')
   await load(pauseImage)
 }

@@ -12,7 +12,7 @@ const fromCondaForge = [
   ...['etcd', 'coredns', 'runc', 'cni-plugins'],
 ]
 const fromDebian = ['containerd', 'buildah', 'busybox-static', 'prometheus', 'nftables', 'iproute2']
-const nodeOfImage = 'nodejs=22'
+const nodeOfImage = 'nodejs=26'
 
 const cache = join(homedir(), '.cache/grapevine-rx-kubernetes')
 
@@ -96,7 +96,7 @@ const addBusybox = (root: string): void => {
   for (const path of ['bin/sh', 'bin/sleep', 'usr/bin/env']) symlinkSync('/bin/busybox', join(root, path))
 }
 
-/** Creates a stand-in for `node:22-slim` with Node, npm, this machine's C library, a shell and the `node` user. */
+/** Creates a stand-in for `node:26-slim` with Node, npm, this machine's C library, a shell and the `node` user. */
 const createNodeImage = (root: string): void => {
   const prefix = join(root, 'usr/local')
   createEnvironment(prefix, nodeOfImage)

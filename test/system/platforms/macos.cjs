@@ -1,5 +1,4 @@
-// Preload this file with `--require` to make Node on Linux follow macOS's networking rules. It needs Node 22.12 or
-// later.
+// Preload this file with `--require` to make Node on Linux follow macOS's networking rules.
 const { syncBuiltinESMExports } = require('node:module')
 const { createServer } = require('node:net')
 const os = require('node:os')

@@ -2,7 +2,7 @@
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { execa } from 'execa'
-import { cache, installNode, nodeOf } from '../../support/node-versions.js'
+import { cache, installNode } from '../../support/node-versions.js'
 import { succeeds } from '../../support/processes.js'
 import { type Defect, wineDefects } from './wine-defects.js'
 
@@ -20,10 +20,12 @@ const root = join(import.meta.dirname, '../../..')
 const run = execa({ stdio: 'inherit' })
 
 export const macos = (): System => {
-  const node = nodeOf(22)
   // Clear `CI`, because no tests are skipped on Linux when it's set.
   const env = { NODE_OPTIONS: `--require "${join(import.meta.dirname, 'macos.cjs')}"`, CI: '' }
-  return { runNode: async (args) => !(await run(node, args, { cwd: root, env, reject: false })).failed, defects: [] }
+  return {
+    runNode: async (args) => !(await run(process.execPath, args, { cwd: root, env, reject: false })).failed,
+    defects: [],
+  }
 }
 
 const wineEnv = { WINEPREFIX: join(cache, 'wine'), WINEDEBUG: '-all', WINEDLLOVERRIDES: 'mscoree,mshtml=' }
@@ -33,7 +35,7 @@ export const wine = async (): Promise<System> => {
   if (!succeeds('wine', '--version') || !succeeds('x86_64-w64-mingw32-ld', '--version')) {
     throw new Error('Run: apt-get install --no-install-recommends wine wine64 binutils-mingw-w64-x86-64')
   }
-  const node = installNode(22, 'win-64')
+  const node = installNode(26, 'win-64')
   await configureWine()
   const cwd = await copyForWindows()
   const env = { ...wineEnv, NODE_OPTIONS: '--require C:/no-keep-alive.cjs' }

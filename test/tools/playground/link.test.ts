@@ -1,15 +1,15 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { DamagedLinkError, formatRun, parseRun } from '../../../docs/site/playground/run/link.js'
 import { runs } from './runs.js'
 
-test('a playground run round-trips through its link', () => {
-  fc.assert(fc.property(runs, (run) => expect(parseRun(formatRun(run))).toEqual(run)))
+test('a playground run round-trips through its link', async () => {
+  await fc.assert(fc.property(runs, (run) => expect(parseRun(formatRun(run))).toEqual(run)))
 })
 
-test('parseRun rejects a truncated link', () => {
+test('parseRun rejects a truncated link', async () => {
   const isRefused = (link: string, length: number) =>
     expect(() => parseRun(link.slice(0, length % link.length))).toThrow(DamagedLinkError)
-  fc.assert(fc.property(runs.map(formatRun), fc.nat(), isRefused))
+  await fc.assert(fc.property(runs.map(formatRun), fc.nat(), isRefused))
 })
 
 test.each([

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import * as jobs from 'grapevine-rx/jobs'
 import * as testing from 'grapevine-rx/testing'
 import { compileFunction } from 'node:vm'
@@ -84,7 +84,7 @@ test("a playground run doesn't depend on the frame rate [slow]", async () => {
     await simulation.play(run)
     expect(simulation.frame(run.watched)).toEqual(await lastFrame(run))
   }
-  await fc.assert(fc.asyncProperty(runs, fc.integer({ min: 16, max: 250 }), isSame), { numRuns: 10 })
+  await fc.assert(fc.property(runs, fc.integer({ min: 16, max: 250 }), isSame), { numRuns: 10 })
 })
 
 describe('the test generated from a playground run', () => {
@@ -109,7 +109,7 @@ describe('the test generated from a playground run', () => {
 
   it('passes for any run [slow]', async () => {
     await fc.assert(
-      fc.asyncProperty(runs, async (run) => execute(await sourceOf(run))),
+      fc.property(runs, async (run) => execute(await sourceOf(run))),
       { numRuns: 40 },
     )
   })

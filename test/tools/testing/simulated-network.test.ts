@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { Message } from '../../../src/gossip/core/state/messages/message.js'
 import { pushCheckMs } from '../../../src/gossip/core/failure-detection/probes.js'
 import { seededRandom } from '../../../src/lib/random.js'
@@ -164,7 +164,7 @@ describe('a lost packet in the simulated network', () => {
     expect(told).toEqual(['1003 a>b 1'])
   })
 
-  it("doesn't cause a connection's messages to be lost, duplicated or reordered", () => {
+  it("doesn't cause a connection's messages to be lost, duplicated or reordered", async () => {
     const link = fc.record({
       loss: fc.constantFrom(0.05, 0.3),
       jitterMs: fc.nat(50),
@@ -183,7 +183,7 @@ describe('a lost packet in the simulated network', () => {
       scheduler.advanceBy(60_000)
       expect(told.map((line) => Number(line.split(' ')[2]))).toEqual([...sends.keys()])
     })
-    fc.assert(property)
+    await fc.assert(property)
   })
 })
 

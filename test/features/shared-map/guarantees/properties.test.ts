@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { properties } from './properties.js'
 
 describe.each(Object.entries(properties))('%s', (_, property) => {

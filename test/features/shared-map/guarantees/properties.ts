@@ -1,6 +1,6 @@
 // The shared map's guarantees, as properties of generated histories. `mutants.slow.test.ts` shows that each can fail.
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { interval, takeUntil, tap, timer } from 'rxjs'
 import { createMessages } from '../../../../src/features/messages/index.js'
 import { createPresence } from '../../../../src/features/presence/index.js'
@@ -34,7 +34,7 @@ const orRefused = <T>(call: () => T): T | typeof refused => {
 }
 
 /** A timer, a message subscriber and a handover all write while their node leaves. */
-const lateWrites = fc.asyncProperty(
+const lateWrites = fc.property(
   fc.record({
     ...network,
     peers: fc.constantFrom(['b'], ['b', 'c']),
@@ -95,7 +95,7 @@ const lateWrites = fc.asyncProperty(
 )
 
 /** A process keeps confirming writes while the other holders come, go and become unreachable. */
-const confirmations = fc.asyncProperty(
+const confirmations = fc.property(
   fc.record({
     ...network,
     steps: fc.array(
@@ -134,7 +134,7 @@ const confirmations = fc.asyncProperty(
 )
 
 /** New processes read all the time, while the only holder becomes unreachable at a random point in their copy. */
-const earlyReads = fc.asyncProperty(
+const earlyReads = fc.property(
   fc.record({ ...network, cutAtMs: between(0, 2500), cutMs: between(0, 15_000), secondAtMs: between(0, 15_000) }),
   async (history) => {
     const { latencyMs, cutAtMs, cutMs, secondAtMs } = history
@@ -188,4 +188,4 @@ export const properties = {
   'a leaving node hands over every write that it accepts, or reports the loss': lateWrites,
   'replicated() never confirms the only copy while another holder is running': confirmations,
   'neither a map nor presence claims that something is absent before it has loaded': earlyReads,
-} as Record<string, fc.IAsyncPropertyWithHooks<[unknown]>>
+} as Record<string, fc.Property<[unknown]>>

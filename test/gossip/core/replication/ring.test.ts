@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Ring } from '../../../../src/gossip/core/state/peers/ring.js'
 
 const runs = { numRuns: 15 }
@@ -66,7 +66,7 @@ describe('when all nodes know the same members,', () => {
 
 test('a broadcast reaches all nodes despite differing views, if each view has the successor and at most one dead node', () =>
   fc.assert(
-    fc.property(clusters, fc.infiniteStream(fc.boolean()), (members, coins) => {
+    fc.property(clusters, fc.iterator(fc.boolean(), { minLength: Infinity }), (members, coins) => {
       const [root = ''] = members
       const reached = new Set([root])
       for (const own of reached) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   farFutureMs,
   generationStartMs,
@@ -21,8 +21,8 @@ describe('a generation', () => {
     expect(makeGeneration(-5000, () => 0)).toBeGreaterThan(0)
   })
 
-  it('can be raised above any other generation, and gets new random bits', () => {
-    fc.assert(
+  it('can be raised above any other generation, and gets new random bits', async () => {
+    await fc.assert(
       fc.property(fc.nat(2 ** 40), fc.nat(1023), fc.nat(2 ** 40), (otherMs, bits, wallMs) => {
         const other = Math.max(1, otherMs) * 1024 + bits
         expect(generationAfter(other, wallMs, () => 0)).toBeGreaterThan(other)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { generateKey } from '../../../../src/gossip/network/security/keyring.js'
 import { nameOf, names, Scene } from './scene.js'
 
@@ -21,10 +21,10 @@ describe('an attacker who replays recorded connections', () => {
     expect([scene.intrusions, scene.isUnharmed]).toEqual([[], true])
   })
 
-  test("never reaches a node's state machine, even after restarts with skewed clocks [slow]", () => {
+  test("never reaches a node's state machine, even after restarts with skewed clocks [slow]", async () => {
     const clockOffsetMs = fc.constantFrom(-3_600_000, -5000, 0, 3_600_000)
     const restarts = fc.array(fc.tuple(fc.constantFrom(...names), clockOffsetMs), { minLength: 1, maxLength: 3 })
-    fc.assert(
+    await fc.assert(
       fc.property(restarts, (chosen) => {
         const scene = new Scene([key])
         for (const [host, offsetMs] of chosen) {

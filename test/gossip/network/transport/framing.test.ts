@@ -1,5 +1,5 @@
 import { execaSync } from 'execa'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { right } from 'fp-ts/lib/Either.js'
 import nssocket from 'nssocket'
 import { binaryFrame, FrameReader } from '../../../../src/gossip/network/transport/tcp/frame.js'
@@ -74,19 +74,21 @@ test('child processes started by tests also load the patched nssocket [slow]', (
 
 const bytes = fc.uint8Array({ maxLength: 12 }).map((array) => Buffer.from(array))
 
-test('fromLine reverses toLine for both text and bytes', () => {
+test('fromLine reverses toLine for both text and bytes', async () => {
   const text = fc.json().map((json) => `{"a":${json}}`)
-  fc.assert(fc.property(fc.oneof(text, bytes), (encoded) => expect(fromLine(toLine(encoded))).toEqual(right(encoded))))
+  await fc.assert(
+    fc.property(fc.oneof(text, bytes), (encoded) => expect(fromLine(toLine(encoded))).toEqual(right(encoded))),
+  )
 })
 
 describe('FrameReader', () => {
-  test('returns lines and binary frames up to the first oversized one, however the stream is chunked', () => {
+  test('returns lines and binary frames up to the first oversized one, however the stream is chunked', async () => {
     const line = fc.stringMatching(/^[a-c]{0,17}$/).map((text) => Buffer.from(`${text}\n`))
     const frame = fc.oneof(
       line,
       bytes.map((content) => binaryFrame([content])),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(frame),
         fc.integer({ min: 1, max: 20 }),

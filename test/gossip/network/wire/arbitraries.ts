@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { Address } from '../../../../src/lib/pure/address.js'
 import type { Json } from '../../../../src/lib/pure/json.js'
 import type {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { Message, DigestRow, SuspicionReport } from '../../../../src/gossip/core/state/messages/message.js'
 import { jsonCodec } from '../../../../src/gossip/network/wire/codec.js'
 import { jsonSizes } from '../../../../src/gossip/network/wire/peer-state.js'
@@ -36,12 +36,12 @@ describe('jsonBytes returns the encoded size', () => {
     expect(jsonBytes(text.repeat(50))).toBe(encodedBytes(text.repeat(50)))
   })
 
-  it('of any string', () => {
-    fc.assert(fc.property(anyText(100), (text) => jsonBytes(text) === encodedBytes(text)))
+  it('of any string', async () => {
+    await fc.assert(fc.property(anyText(100), (text) => jsonBytes(text) === encodedBytes(text)))
   })
 
-  it('of any value', () => {
-    fc.assert(fc.property(value, (json) => jsonBytes(json) === encodedBytes(json)))
+  it('of any value', async () => {
+    await fc.assert(fc.property(value, (json) => jsonBytes(json) === encodedBytes(json)))
   })
 
   it.each([0, 9, 10, 99, 100, 999_999, 1e15, Number.MAX_SAFE_INTEGER, 2 ** 53, 1e21, -1, 0.5, -0])(
@@ -58,21 +58,21 @@ describe('jsonSizes', () => {
     return { type: 'digest', cluster: 'c', sender: by, exchange: 1, to: 'a:1', complete: true, rows }
   }
 
-  it('gives the exact size of a row and its comma, if it shares no prefix and the base generation is 1', () => {
+  it('gives the exact size of a row and its comma, if it shares no prefix and the base generation is 1', async () => {
     const first: DigestRow = {
       ...{ name: '\u0080', generation: 1, heartbeat: 0, maxVersion: 0, gcVersion: 0 },
       ...{ status: 'alive', ageMs: 0 },
     }
-    fc.assert(
+    await fc.assert(
       fc.property(row, (r) => {
         expect(jsonSizes.row(r)).toBe(wireBytes(digest([first, r])) - wireBytes(digest([first])))
       }),
     )
   })
 
-  it('gives an upper bound for any list of rows, including the base generation', () => {
+  it('gives an upper bound for any list of rows, including the base generation', async () => {
     const rows = fc.array(row, { minLength: 1, maxLength: 20 })
-    fc.assert(
+    await fc.assert(
       fc.property(rows, message, (some, { sender: by }) => {
         const reserved = jsonSizes.envelope('c', by, 'a:1') + sum(some.map(jsonSizes.row))
         expect(wireBytes(digest(some, by))).toBeLessThanOrEqual(reserved)
@@ -82,8 +82,8 @@ describe('jsonSizes', () => {
     )
   })
 
-  it('gives part sizes that add up to a tight upper bound for the whole message', () => {
-    fc.assert(
+  it('gives part sizes that add up to a tight upper bound for the whole message', async () => {
+    await fc.assert(
       fc.property(message, (m) => {
         if (m.type === 'refusal') return
         const deltas = deltasOf(m)
@@ -113,12 +113,12 @@ describe('jsonSizes', () => {
     )
   })
 
-  it('gives the exact size of a suspicion and its comma, for any number of reporters', () => {
+  it('gives the exact size of a suspicion and its comma, for any number of reporters', async () => {
     const rumor = (...suspicions: SuspicionReport[]): Message => {
       return { type: 'rumor', cluster: 'c', sender, deltas: [], suspicions }
     }
     const first = { name: 'a', generation: 1, heartbeat: 0, unansweredBy: [], unreachableFrom: [] }
-    fc.assert(
+    await fc.assert(
       fc.property(suspicion, (s) => {
         expect(jsonSizes.suspicion(s)).toBe(wireBytes(rumor(first, s)) - wireBytes(rumor(first)))
       }),

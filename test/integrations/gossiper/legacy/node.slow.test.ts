@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { type Emit, Peers } from '../../../../src/integrations/gossiper/peers.js'
 import { decode, encode, type Message } from '../../../../src/integrations/gossiper/legacy/messages.js'
 import { LegacyNode } from '../../../../src/integrations/gossiper/legacy/node.js'
@@ -72,14 +72,14 @@ const shape = (message: Message): unknown => {
   return { type: message.type, keys: Object.keys(message).sort(), updates: [...new Set(updates)], requests }
 }
 
-test('an old node and a LegacyNode converge after two exchanges, for any mix of writes and exchanges', () => {
+test('an old node and a LegacyNode converge after two exchanges, for any mix of writes and exchanges', async () => {
   const write = fc.record({
     atOld: fc.boolean(),
     key: fc.constantFrom('a', 'b', 'c'),
     value: fc.jsonValue({ maxDepth: 2 }),
     exchange: fc.constantFrom('none', 'by old', 'by new'),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(write, { maxLength: 20 }), (writes) => {
       const old = new OldGossiper({ port: 7300 })
       const our = node()

@@ -386,7 +386,7 @@ export const rejectingHook = async () => {
   const app = await NestFactory.createMicroservice(module, { ...gossipTransport(), ...quiet })
   let calls = 0
   const { serverInstance } = app as unknown as { serverInstance: Server }
-  const hook = (_: unknown, __: unknown, done: () => Promise<unknown>): unknown =>
+  const hook = (_: unknown, __: unknown, done: () => Promise<unknown>): Promise<unknown> =>
     ++calls === 1 ? Promise.reject(new Error('no tenant')) : done()
   serverInstance.setOnProcessingStartHook(hook)
   await app.listen()

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { elementAt, EMPTY, first, last } from 'rxjs'
 import { List } from '../../../../src/lib/presence-list.js'
 import { SortedMap } from '../../../../src/lib/sorted-map.js'
@@ -75,9 +75,9 @@ failures of b: expected "g" but received { peer: 'a:7000' } at 0s
     expect(message).toContain('Choose a smaller columnMs')
   })
 
-  test('contains diagrams that parse back to the expected and received events', () => {
+  test('contains diagrams that parse back to the expected and received events', async () => {
     const diagrams = fc.array(fc.constantFrom('-', '---', 'x', 'y', '(xy)', ' 100s ')).map((parts) => parts.join(''))
-    fc.assert(
+    await fc.assert(
       fc.property(diagrams, diagrams, fc.constantFrom(1, 250, 1000), (expected, received, columnMs) => {
         const read = (marbles = '') => readDiagram(marbles, columnMs).moments
         const message = messageFor(`${expected}|`, read(received), columnMs)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   type AssumedIntervals,
   HeartbeatIntervals,
@@ -70,9 +70,9 @@ describe('HeartbeatIntervals', () => {
     expect(window.meanMs).toBe(1500)
   })
 
-  it('matches the exact mean and variance until the window is full', () => {
+  it('matches the exact mean and variance until the window is full', async () => {
     const gap = fc.record({ afterMs: fc.double({ min: 0, max: 3000, noNaN: true }), taint: fc.nat(9) })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(gap, { maxLength: 60 }), (gaps) => {
         const window = met({ phiWindow: 60, maxIntervalMs: 2000 })
         const model: number[] = []

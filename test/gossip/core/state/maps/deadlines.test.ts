@@ -1,6 +1,6 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { ExpiryDeadlines } from '../../../../../src/gossip/core/state/maps/deadlines.js'
 import type { Entry } from '../../../../../src/gossip/core/state/maps/entry.js'
 
@@ -127,10 +127,10 @@ describe('ExpiryDeadlines', () => {
     expect(dueAt(deadlines, 1e9)).toEqual([30_000])
   })
 
-  it('behaves like a plain list across cleanups [slow]', () => {
+  it('behaves like a plain list across cleanups [slow]', async () => {
     const deadline = fc.oneof({ arbitrary: fc.nat(1000), weight: 9 }, fc.constant(Infinity))
     const write = fc.record({ owner: fc.nat(3), key: fc.nat(9), deadlineMs: deadline })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(write, { minLength: 2000, maxLength: 3000 }), fc.nat(1000), (writes, nowMs) => {
         const deadlines = whileCopying((owner) => owner === '0')
         const maps = ['0', '1', '2', '3'].map((owner) => deadlines.newMap(owner))

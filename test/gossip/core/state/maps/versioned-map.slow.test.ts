@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { type Entry, expired } from '../../../../../src/gossip/core/state/maps/entry.js'
 import { VersionedMap } from '../../../../../src/gossip/core/state/maps/versioned-map.js'
 import { jsonSizes } from '../../../../../src/gossip/network/wire/peer-state.js'
@@ -92,12 +92,12 @@ describe('VersionedMap', () => {
     expect(map.depthSince(0)).toBeLessThanOrEqual(2 * 30 + 17)
   })
 
-  it.each([4, 12])('behaves like a plain list with up to %d keys', (keys) => {
+  it.each([4, 12])('behaves like a plain list with up to %d keys', async (keys) => {
     const step = fc.record({
       key: fc.constantFrom(...Array.from({ length: keys }, (_, i) => `k${i}`)),
       kind: fc.constantFrom('set', 'deleted', 'expire', 'gc'),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 2 * keys, maxLength: 60 }), (steps) => {
         const map = new VersionedMap()
         let model: Entry[] = []

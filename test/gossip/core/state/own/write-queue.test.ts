@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { WriteQueue } from '../../../../../src/gossip/core/state/own/write-queue.js'
 
 const write = (key: string, value: number) => ({ key, value, deadlineMs: Infinity, bytes: 10 })
@@ -75,13 +75,13 @@ describe('WriteQueue', () => {
     expect(drained(queue).map((taken) => (taken as [string])[0])).toEqual(['soon', 'between', 'late'])
   })
 
-  it("returns each key's latest write exactly once, for any sequence of operations", () => {
+  it("returns each key's latest write exactly once, for any sequence of operations", async () => {
     const step = fc.record({
       key: fc.constantFrom('a', 'b', 'c', 'd'),
       until: fc.constantFrom(undefined, 10, 20),
       take: fc.boolean(),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 50 }), (steps) => {
         const queue = new WriteQueue()
         const model = new Map<string, number>()

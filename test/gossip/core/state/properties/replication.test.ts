@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { ReplicaMap } from '../../../../../src/gossip/core/state/maps/copy.js'
 import { liveMap } from '../../support/make.js'
 import { step, Story, type Step } from './story.js'
@@ -6,7 +6,7 @@ import { step, Story, type Step } from './story.js'
 const steps = fc.array(step, { minLength: 40, maxLength: 120, size: 'max' })
 
 /** Runs random sequences of steps, calling `check` on each story once it has finished. */
-const forAllStories = (check: (story: Story) => void, parameters = {}): void =>
+const forAllStories = (check: (story: Story) => void, parameters = {}): Promise<void> =>
   fc.assert(
     fc.property(steps, (all) => {
       const story = new Story()
@@ -17,8 +17,8 @@ const forAllStories = (check: (story: Story) => void, parameters = {}): void =>
   )
 
 describe('under any mix of writes, expiry, GC, truncation, loss, duplication and reordering,', () => {
-  it('versions never decrease', () => {
-    fc.assert(
+  it('versions never decrease', async () => {
+    await fc.assert(
       fc.property(steps, (all) => {
         const story = new Story()
         const positions = new WeakMap<object, number>()
@@ -37,13 +37,13 @@ describe('under any mix of writes, expiry, GC, truncation, loss, duplication and
     )
   })
 
-  it("a replica's version invariants hold, even at its key limit or after it stops waiting to catch up", () => {
+  it("a replica's version invariants hold, even at its key limit or after it stops waiting to catch up", async () => {
     const isOrdered = ({ wholeVersion, gcVersion, maxVersion, resync }: Readonly<ReplicaMap>): boolean => {
       if (wholeVersion > maxVersion) return false
       if (resync === undefined) return gcVersion <= maxVersion
       return resync.maxVersion <= maxVersion && maxVersion <= resync.goal && gcVersion <= resync.goal
     }
-    fc.assert(
+    await fc.assert(
       fc.property(steps, fc.constantFrom(Infinity, 2), fc.constantFrom(0, 60_000), (all, maxEntries, waitMs) => {
         const story = new Story(maxEntries)
         return all.every((each) => {
@@ -56,9 +56,9 @@ describe('under any mix of writes, expiry, GC, truncation, loss, duplication and
     )
   })
 
-  it("every replica converges on the writer's values once exchanges are reliable", () => {
+  it("every replica converges on the writer's values once exchanges are reliable", async () => {
     const syncs = [1, 2, 3].flatMap((to) => Array<Step>(8).fill({ kind: 'sync', from: 0, to }))
-    forAllStories((story) => {
+    await forAllStories((story) => {
       // Advance past every deadline, because a value that arrived late also expires late.
       for (const each of [...syncs, { kind: 'advance', ms: 100_000 } as const]) story.take(each)
       const { generation, maxVersion, gcVersion, entries } = story.owner
@@ -69,8 +69,8 @@ describe('under any mix of writes, expiry, GC, truncation, loss, duplication and
     })
   })
 
-  it('updates are emitted once each, in version order, and replaying them rebuilds the map [slow]', () => {
-    forAllStories(({ copies }) => {
+  it('updates are emitted once each, in version order, and replaying them rebuilds the map [slow]', async () => {
+    await forAllStories(({ copies }) => {
       for (const { replica, changes } of copies.values()) {
         const versions = changes.filter(({ kind }) => kind !== 'expired').map(({ version }) => version)
         expect(versions).toEqual(versions.toSorted((a, b) => a - b))
@@ -81,8 +81,8 @@ describe('under any mix of writes, expiry, GC, truncation, loss, duplication and
     })
   })
 
-  it('replicas only show values that were really written, and a removed key only returns with a newer write', () => {
-    forAllStories(({ copies, written }) => {
+  it('replicas only show values that were really written, and a removed key only returns with a newer write', async () => {
+    await forAllStories(({ copies, written }) => {
       for (const { replica, changes } of copies.values()) {
         const writes = changes.filter(({ kind }) => kind === 'set')
         expect(writes).toMatchObject(writes.map(({ version }) => written.get(`${replica.generation} ${version}`)))
@@ -91,9 +91,9 @@ describe('under any mix of writes, expiry, GC, truncation, loss, duplication and
     })
   })
 
-  it('the generated stories include resyncs, truncation, deletions, expiries and restarts', () => {
+  it('the generated stories include resyncs, truncation, deletions, expiries and restarts', async () => {
     const seen = { resync: 0, cut: 0, deleted: 0, expired: 0, restarted: 0 }
-    forAllStories(
+    await forAllStories(
       ({ copies, sent }) => {
         const kinds = [...copies.values()].flatMap(({ changes }) => changes.map(({ kind }) => kind))
         const cut = sent.filter(({ toVersion, senderMaxVersion }) => toVersion < senderMaxVersion)

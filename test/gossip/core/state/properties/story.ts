@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { missingDelta } from '../../../../../src/gossip/core/state/digests/comparison.js'
 import { packDelta } from '../../../../../src/gossip/core/state/digests/scuttle-depth.js'
 import type { Delta } from '../../../../../src/gossip/core/state/messages/message.js'
