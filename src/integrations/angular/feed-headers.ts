@@ -52,7 +52,6 @@ const maxEchoes = 2
  * Emits on subscription, and then whenever the headers differ from those of the current connection. We learn of new
  * headers from the signals that `read` uses, and from its Observable's later values.
  */
-// eslint-disable-next-line rxjs-x/finnish -- `read` usually doesn't return a stream
 export const headersChanges$ = (read: () => Awaitable<HeaderValues>, injector: Injector): Observable<HeadersChange> =>
   defer(() => {
     const given$ = awaited$(() => runInInjectionContext(injector, read))

@@ -33,6 +33,9 @@ const nextTask = () =>
 const tasks = new MessageChannel()
 tasks.port1.start()
 
+// Not every browser has this yet.
+Error.isError ??= (value) => value instanceof Error
+
 module.exports = {
   AsyncResource,
   Duplex: class {},
@@ -49,7 +52,6 @@ module.exports = {
   types: {
     isArrayBuffer: (value) => value instanceof ArrayBuffer,
     isDate: (value) => value instanceof Date,
-    isNativeError: (value) => value instanceof Error,
     isPromise: (value) => value instanceof Promise,
   },
 }

@@ -48,7 +48,7 @@ const unixMsOf = (time: unknown): number => {
   return typeof time === 'number' ? time : NaN
 }
 
-export const isTtl = (expiry: Expiry): expiry is Exclude<Expiry, number | Date> => 'ttlMs' in Object(expiry)
+export const isTtl = (expiry: Expiry): expiry is Exclude<Expiry, number | Date> => 'ttlMs' in (Object(expiry) as object)
 
 /** Detects a simulated clock by how far it is from `Date.now()`. */
 const isSimulated = (wallMs: number): boolean => Math.abs(Date.now() - wallMs) > 30 * dayMs

@@ -98,7 +98,7 @@ export const withFilters = (command: Command): Command =>
 
 /** Compiles a pattern with `*` wildcards into a predicate. */
 const matching = (pattern: string): ((text: string) => boolean) => {
-  const parts = pattern.split('*').map((part) => part.replace(/\W/g, '\\$&'))
+  const parts = pattern.split('*').map((part) => RegExp.escape(part))
   const expression = new RegExp(`^${parts.join('.*')}$`, 's')
   return (text) => expression.test(text)
 }
