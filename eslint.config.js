@@ -82,6 +82,10 @@ export default defineConfig(
         'error',
         { allowConstantLoopConditions: 'only-allowed-literals' },
       ],
+      // We annotate types even where TypeScript could infer them.
+      '@typescript-eslint/no-unnecessary-type-annotations': 'off',
+      // We handle and test input that the types rule out, because JavaScript callers can pass anything.
+      '@typescript-eslint/no-unsafe-never': 'off',
       '@typescript-eslint/no-unused-vars': ['error', { argsIgnorePattern: '^_', varsIgnorePattern: '^_' }],
       '@typescript-eslint/restrict-template-expressions': ['error', { allowNumber: true, allowBoolean: true }],
       '@typescript-eslint/switch-exhaustiveness-check': ['error', { considerDefaultExhaustiveForUnions: true }],

@@ -6,7 +6,7 @@
 // With --picture, it only follows the short guide, and saves that guide's screenshot.
 import assert from 'node:assert/strict'
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
-import { delimiter, dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { defer, firstValueFrom, retry } from 'rxjs'
 import { blocksOf, blockWith } from '../test/docs/support.ts'
 import { pathOf, protocolSpec, saveBlock, shortGuide, tutorialPages } from '../test/docs/tutorial.ts'

@@ -54,7 +54,7 @@ export interface WatchResult {
   readonly warnings: readonly string[]
 }
 
-const usualLine = /^\W*c?$|Restarting|Starting (incremental )?compilation|Found 0 errors/
+const usualLine = /^\W*c?$|Change detected in|Restarting|Starting (incremental )?compilation|Found 0 errors/
 
 /**
  * Runs the application under a watcher, and saves its file `count` times. `project` is a folder from

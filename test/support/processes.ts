@@ -1,9 +1,8 @@
 // Helpers on top of execa for processes that run alongside a test or benchmark.
-import type { ChildProcess } from 'node:child_process'
 import { on } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { stripVTControlCharacters } from 'node:util'
-import { execa, execaSync, type Options } from 'execa'
+import { execa, execaSync, type Options, type Subprocess } from 'execa'
 import { BehaviorSubject, filter, firstValueFrom, timeout } from 'rxjs'
 
 /** How a process exited. Both fields are `undefined` if it failed to start. */
@@ -20,7 +19,7 @@ type Message = object | string | number
  */
 export class RunningProcess {
   /** The underlying process, for its streams, events and pid. */
-  readonly child: ChildProcess
+  readonly child: Subprocess['nodeChildProcess']
   /** Resolves once the process has exited and all its output has been read. Never rejects. */
   readonly exited: Promise<Exit>
   readonly #output = new BehaviorSubject('')

@@ -13,7 +13,7 @@ import { reservePorts } from '../../support/ports.js'
 import { type RunningProcess, startNode } from '../../support/processes.js'
 
 const root = join(__dirname, '../../..')
-const version = usesOldestVersions ? oldestRelease('next') : '16.5.2'
+const version = usesOldestVersions ? oldestRelease('next') : '16.5.3'
 /**
  * The directory where we install Next.js and build the app. Next.js isn't a dev dependency because it would slow down
  * `npm ci`, and it can't build an app inside `node_modules`.

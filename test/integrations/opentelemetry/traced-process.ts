@@ -21,7 +21,7 @@ const summaryOf = (span: ReadableSpan) => ({
   parentId: span.parentSpanContext?.spanId,
   line: [
     `${name} ${SpanKind[span.kind]} ${span.name}`,
-    ...(span.status.code === SpanStatusCode.ERROR ? [`failed: ${String(span.attributes['error.type'])}`] : []),
+    ...(SpanStatusCode[span.status.code] === 'ERROR' ? [`failed: ${String(span.attributes['error.type'])}`] : []),
     ...span.events.map((event) => event.name),
   ].join(', '),
   attributes: span.attributes,

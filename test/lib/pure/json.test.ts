@@ -133,6 +133,7 @@ describe('jsonEqual', () => {
     ['equal valueOf properties', { valueOf: 1 }, { valueOf: 1 }, true],
     ['different valueOf properties', { valueOf: 1 }, { valueOf: 2 }, false],
     ['different toString properties', { toString: 'a' }, { toString: 'b' }, false],
+    // eslint-disable-next-line @typescript-eslint/no-base-to-string -- this `constructor` is plain data
     ['equal constructor properties', { constructor: { name: 'x' } }, { constructor: { name: 'x' } }, true],
     ['equal __proto__ keys', JSON.parse('{"__proto__":1}') as Json, JSON.parse('{"__proto__":1}') as Json, true],
     ['different __proto__ values', JSON.parse('{"__proto__":1}') as Json, JSON.parse('{"__proto__":2}') as Json, false],

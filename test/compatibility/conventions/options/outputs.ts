@@ -132,7 +132,8 @@ const shutDownWith = async (optionsFor: (usual: ShutdownOptions, note: () => Pro
   const request = get({ host: '127.0.0.1', port: (server.address() as AddressInfo).port }).on('error', noop)
   await once(request, 'response')
   const hasListener = process.emit('SIGURG')
-  while (process.listenerCount('SIGURG') > listeners) await once(process, 'removeListener')
+  while (process.listenerCount('SIGURG') > listeners)
+    await new Promise((resolve) => process.once('removeListener', resolve))
   const [delayMs, timeout, eventStreamsMs] = [drain, leave, finish].map(({ mock }) => mock.calls[0]?.arguments.at(-1))
   const effects = { hasListener, isOpen: server.listening, notes: note.mock.callCount(), exits: exit.mock.callCount() }
   mock.restoreAll()

@@ -1,6 +1,6 @@
 // Runs typical user tests under Jest, Vitest and node:test.
 import { buildSync } from 'esbuild'
-import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { execaSync } from 'execa'
@@ -28,12 +28,14 @@ const fromJson = (output: string): Results => {
 const fromTap = (output: string): Results =>
   [...output.matchAll(/^(not )?ok \d+ - (.*)\n((?: .*\n)*)/gm)].map(([, not, title = '', text]) => [title, not && text])
 
+const report = 'report.txt'
+
 const runners = {
   jest: {
     file: 'jest.test.js',
     code: `require('./users-tests.cjs').register({
       test, expectEqual: (a, b) => expect(a).toEqual(b), mockTimers: () => jest.useFakeTimers(), restoreTimers: () => jest.useRealTimers() })`,
-    command: ['node_modules/jest/bin/jest.js', '--json', '--testTimeout=60000'],
+    command: ['node_modules/jest/bin/jest.js', '--json', `--outputFile=${report}`, '--testTimeout=60000'],
     read: fromJson,
   },
   vitest: {
@@ -42,7 +44,14 @@ const runners = {
       import { expect, test, vi } from 'vitest'
       createRequire(import.meta.url)('./users-tests.cjs').register({
         test, expectEqual: (a, b) => expect(a).toEqual(b), mockTimers: () => vi.useFakeTimers(), restoreTimers: () => vi.useRealTimers() })`,
-    command: ['node_modules/vitest/vitest.mjs', 'run', '--reporter=json', '--testTimeout=60000', '--no-cache'],
+    command: [
+      'node_modules/vitest/vitest.mjs',
+      'run',
+      '--reporter=json',
+      `--outputFile=${report}`,
+      '--testTimeout=60000',
+      '--no-cache',
+    ],
     read: fromJson,
   },
   'node:test': {
@@ -50,7 +59,7 @@ const runners = {
     code: `const { mock, test } = require('node:test')
       require('./users-tests.cjs').register({
         test, expectEqual: require('node:assert').deepStrictEqual, mockTimers: () => mock.timers.enable(), restoreTimers: () => mock.timers.reset() })`,
-    command: ['--test', '--test-reporter=tap'],
+    command: ['--test', '--test-reporter=tap', `--test-reporter-destination=${report}`],
     read: fromTap,
   },
 }
@@ -59,12 +68,9 @@ test.each(Object.entries(runners))(
   'under %s, valid user tests pass and those with wrong expectations fail',
   (_, { file, code, command, read }) => {
     writeFileSync(join(folder, file), code)
-    const { stdout } = execaSync(process.execPath, [...command, file], {
-      cwd: folder,
-      reject: false,
-      timeout: 120_000,
-    })
-    const results = read(stdout)
+    rmSync(join(folder, report), { force: true })
+    execaSync(process.execPath, [...command, file], { cwd: folder, reject: false, timeout: 120_000 })
+    const results = read(readFileSync(join(folder, report), 'utf8'))
     expect(results).toHaveLength(20)
     expect(results.filter(([title, error]) => title.startsWith('wrong') === (error === undefined))).toEqual([])
     // A "wrong" test must fail because of its expectation, not because it hangs or has a bug.

@@ -53,6 +53,7 @@ describe('OwnPeer', () => {
   it.each<[string, Json, Json]>([
     ['valueOf', { valueOf: 1 }, { valueOf: 2 }],
     ['toString', { toString: 'a' }, { toString: 'b' }],
+    // eslint-disable-next-line @typescript-eslint/no-base-to-string -- this `constructor` is plain data
     ['constructor', { constructor: { name: 'a' } }, { constructor: { name: 'b' } }],
   ])('correctly compares objects that have a property named %s', (_, before, after) => {
     const { own, write } = make()
