@@ -43,16 +43,31 @@ const followStable = (stable, experimental, declarationsOf) => {
   return { members, leaks }
 }
 
+const parse = (code) => ts.createSourceFile('api.d.ts', code, ts.ScriptTarget.Latest, true).statements
+
+/** Returns the tagged members of the named constants. The report omits these tags, so we read the published files. */
+const markedInConstants = (published, names) =>
+  published
+    .flatMap(parse)
+    .filter((node) => ts.isVariableStatement(node) && names.includes(nameOf(node)))
+    .flatMap((node) =>
+      (node.declarationList.declarations[0].type?.members ?? [])
+        .filter(isMarked)
+        .map((member) => `${nameOf(node)}.${nameOf(member)}`),
+    )
+
 /** Returns the inline code spans in each list item under a heading. */
 const itemsUnder = (page, heading) => {
   const section = page.split(/^## /m).find((text) => text.startsWith(heading)) ?? ''
   return [...section.matchAll(/^- .*/gm)].map(([item]) => [...item.matchAll(/`(.+?)`/g)].map(([, span]) => span))
 }
 
-/** Returns one message per problem. `page` is the text of docs/reference/stability.md. */
-export const stabilityProblems = (entryPoints, report, page) => {
-  const code = /```ts\n(.*)```/s.exec(report)[1]
-  const { statements } = ts.createSourceFile('report.d.ts', code, ts.ScriptTarget.Latest, true)
+/**
+ * Returns one message per problem. `published` holds the text of each declaration file, and `page` is the text of
+ * docs/reference/stability.md.
+ */
+export const stabilityProblems = (entryPoints, report, published, page) => {
+  const statements = parse(/```ts\n(.*)```/s.exec(report)[1])
   const declarationsOf = (name) => statements.filter((statement) => nameOf(statement) === name)
   const exportsOf = (entryPoint) => {
     const [namespace] = declarationsOf(namespaceOf(entryPoint))
@@ -76,6 +91,7 @@ export const stabilityProblems = (entryPoints, report, page) => {
   const stable = without(exported, marked)
   const experimental = without(entryPoints.flatMap(exportsOf), stable)
   const { members, leaks } = followStable(stable, experimental, declarationsOf)
+  members.push(...markedInConstants(published, stable))
   const unmarked = experimental.flatMap(declarationsOf).filter((node) => !isType(node) && !isMarked(node))
   const namesOf = (some) => some.map(({ name }) => name)
 
