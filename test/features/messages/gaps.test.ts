@@ -148,6 +148,36 @@ describe('if a sender starts, broadcasts and crashes while the receiver is cut o
   })
 })
 
+describe('if a short pause hides part of a partition of just over 30 s,', () => {
+  test.each([
+    ['the receiver never declares a failure', { pauseAtMs: 5000, pauseMs: 23_000, partitionAtMs: 0 }],
+    ['it reads queued heartbeats when it resumes', { pauseAtMs: 0, pauseMs: 12_000, partitionAtMs: 2000 }],
+  ])('a sender that came and went causes a gap even if %s [slow]', (_, { pauseAtMs, pauseMs, partitionAtMs }) => {
+    const { cluster, a, b } = startThree()
+    cluster.scheduler.schedule(() => cluster.pause('b'), pauseAtMs)
+    cluster.scheduler.schedule(() => cluster.resume('b'), pauseAtMs + pauseMs)
+    cluster.advanceBy(partitionAtMs)
+    cluster.network.partition(['b'])
+    cluster.start('d', { seeds: ['a'] })
+    attach(cluster, 'd').broadcast('x', 0)
+    const sentMs = cluster.runUntil(() => a.received.includes(0), 10_000)!
+    void cluster.gossip('d').leave({ timeoutMs: 0 })
+    cluster.advanceBy(31_000 - sentMs)
+    cluster.network.heal()
+    cluster.advanceBy(35_000)
+    expect(b.received).toContainEqual(possibleGap(expect.any(String)))
+  })
+})
+
+test.each([3000, 12_000, 22_000])('a pause of %i ms alone causes no gap [slow]', (pauseMs) => {
+  const { cluster, b } = startThree()
+  cluster.pause('b')
+  cluster.advanceBy(pauseMs)
+  cluster.resume('b')
+  cluster.advanceBy(60_000)
+  expect(b.received).toEqual([])
+})
+
 test("a sender that calls close() tells the receiver how many broadcasts it couldn't deliver", () => {
   const { cluster, a, b } = startThree()
   cluster.network.partition(['b'])

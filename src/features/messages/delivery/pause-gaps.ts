@@ -1,0 +1,45 @@
+/** Infers gaps from our own pauses, during which a sender can come and go without our ever hearing of it. */
+import { EMPTY, filter, from, map, mergeMap, type Observable, of, take, takeUntil, timer } from 'rxjs'
+import { PauseDetector } from '../../common/pause-detector.js'
+import type { MessagesContext } from '../context.js'
+import type { Gap } from '../types.js'
+
+/** What we hear this soon after a pause may have been waiting in a socket since the pause began. */
+const backlogMs = 1000
+
+/** @param longAbsenceMs How long we can be cut off and still hear about every sender that came and went meanwhile. */
+export const pauseGaps$ = (context: MessagesContext, longAbsenceMs: number): Observable<Gap> => {
+  const { gossip, host, namespace, scheduler } = context
+  const { goneGossipMs } = host.settings
+
+  /**
+   * A shorter pause can hide how long a partition lasted, because we can't declare a failure while we're paused, and
+   * the backlog makes peers look alive. Emits a gap if a peer is next heard from after a long silence.
+   */
+  const afterSilence$ = (pausedMs: number, resumedMs: number): Observable<Gap> =>
+    from(host.knownPeers()).pipe(
+      filter(({ status }) => status === 'alive'),
+      mergeMap(({ name, liveness }) => {
+        const silentSinceMs = Math.min(liveness.heardMonotonicMs, pausedMs)
+        return gossip.heartbeats$.pipe(
+          filter(() => liveness.heardMonotonicMs > resumedMs + backlogMs),
+          take(1),
+          filter(() => liveness.heardMonotonicMs - silentSinceMs >= goneGossipMs),
+          map((): Gap => ({ peer: name, count: undefined })),
+        )
+      }),
+      take(1),
+      // By then we've declared a silent peer failed, and its return causes a gap anyway.
+      takeUntil(timer(goneGossipMs + 2 * backlogMs, scheduler)),
+    )
+
+  // Heartbeats need no extra timer. Other work doesn't count, because a node that's too busy to gossip is cut off too.
+  const watched = { ticks$: gossip.heartbeats$, steps$: EMPTY, settings: host.settings }
+  return new PauseDetector(watched, namespace.clock, longAbsenceMs / 10).pauses$.pipe(
+    mergeMap(({ monotonicMs: pausedMs }) => {
+      const resumedMs = namespace.clock().monotonicMs
+      const isLong = resumedMs - pausedMs >= longAbsenceMs
+      return isLong ? of({ peer: undefined, count: undefined }) : afterSilence$(pausedMs, resumedMs)
+    }),
+  )
+}
