@@ -1,5 +1,5 @@
 // Every broadcast either arrives or shows up as a gap, even if the sender never had a queue for that receiver.
-import type { SimulatedCluster } from 'grapevine-rx/testing'
+import { SimulatedCluster } from 'grapevine-rx/testing'
 import { NEVER } from 'rxjs'
 import { endpointKey } from '../../../src/features/messages/delivery/registration.js'
 import { advanceAsync, attach, numbers, startThree } from './simulated.js'
@@ -165,7 +165,7 @@ describe('if a short pause hides part of a partition of just over 30 s,', () => 
     cluster.advanceBy(31_000 - sentMs)
     cluster.network.heal()
     cluster.advanceBy(35_000)
-    expect(b.received).toContainEqual(possibleGap(expect.any(String)))
+    expect(b.received).toContainEqual(possibleGap(expect.any(String) as string))
   })
 })
 
@@ -177,6 +177,17 @@ test.each([3000, 12_000, 22_000])('a pause of %i ms alone causes no gap [slow]',
   cluster.advanceBy(60_000)
   expect(b.received).toEqual([])
 })
+
+test.each([{ failedGraceMs: 10_000 }, { failedGraceMs: 30_000, heartbeatIntervalMs: 3000 }])(
+  'an idle cluster tuned with %j has no gaps [slow]',
+  (tuning) => {
+    const cluster = new SimulatedCluster({ seed: 7, link: { latencyMs: 1 }, options: { tuning } })
+    cluster.startMany(numbers(30).map((i) => `n${i}`))
+    const members = cluster.names.map((host) => attach(cluster, host))
+    cluster.advanceBy(40_000)
+    expect(members.flatMap(({ received }) => received)).toEqual([])
+  },
+)
 
 test("a sender that calls close() tells the receiver how many broadcasts it couldn't deliver", () => {
   const { cluster, a, b } = startThree()

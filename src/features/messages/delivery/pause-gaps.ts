@@ -7,10 +7,13 @@ import type { Gap } from '../types.js'
 /** What we hear this soon after a pause may have been waiting in a socket since the pause began. */
 const backlogMs = 1000
 
+/** A heartbeat has to be this late for us to count it as a pause. */
+const lateHeartbeatMs = 1500
+
 /** @param longAbsenceMs How long we can be cut off and still hear about every sender that came and went meanwhile. */
 export const pauseGaps$ = (context: MessagesContext, longAbsenceMs: number): Observable<Gap> => {
   const { gossip, host, namespace, scheduler } = context
-  const { goneGossipMs } = host.settings
+  const { goneGossipMs, heartbeatIntervalMs } = host.settings
 
   /**
    * A shorter pause can hide how long a partition lasted, because we can't declare a failure while we're paused, and
@@ -35,7 +38,8 @@ export const pauseGaps$ = (context: MessagesContext, longAbsenceMs: number): Obs
 
   // Heartbeats need no extra timer. Other work doesn't count, because a node that's too busy to gossip is cut off too.
   const watched = { ticks$: gossip.heartbeats$, steps$: EMPTY, settings: host.settings }
-  return new PauseDetector(watched, namespace.clock, longAbsenceMs / 10).pauses$.pipe(
+  const minMs = Math.min(heartbeatIntervalMs + lateHeartbeatMs, longAbsenceMs)
+  return new PauseDetector(watched, namespace.clock, minMs).pauses$.pipe(
     mergeMap(({ monotonicMs: pausedMs }) => {
       const resumedMs = namespace.clock().monotonicMs
       const isLong = resumedMs - pausedMs >= longAbsenceMs
