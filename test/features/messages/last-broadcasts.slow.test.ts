@@ -35,16 +35,16 @@ const loseLastWrites = (outageMs: number, hasBroadcast: boolean): unknown[][] =>
 }
 
 describe.each([true, false])("if a sender's last writes are lost (earlier broadcasts: %s),", (hasBroadcast) => {
-  test('receivers that had declared it failed see a gap [slow]', () => {
+  test('receivers that had declared it failed see a gap', () => {
     expect(loseLastWrites(12_000, hasBroadcast)).toEqual([[possibleGap], [possibleGap]])
   })
 
-  test('a receiver that has heard of those writes sees a gap, even after a short outage [slow]', () => {
+  test('a receiver that has heard of those writes sees a gap, even after a short outage', () => {
     expect(loseLastWrites(1000, hasBroadcast)[0]).toEqual([possibleGap])
   })
 })
 
-test('a sender that had closed its endpoint causes no gap when it leaves during a partition [slow]', () => {
+test('a sender that had closed its endpoint causes no gap when it leaves during a partition', () => {
   const { cluster, a, b } = startThree()
   void a.close()
   cluster.advanceBy(2000)
