@@ -14,14 +14,18 @@ const root = process.cwd()
 
 /** Which code a result measured, when, and on what. Anything that wasn't recorded is missing. */
 export interface Origin {
+  /** The last commit that changed the library or its dependencies. */
   readonly commit?: string
   readonly date?: string
   readonly machine: string
 }
 
+/** The paths that determine what the library does. Committing one result mustn't give the next another origin. */
+const libraryPaths = ['src', 'package.json', 'package-lock.json']
+
 /** Returns the origin of a run. Call it before the run starts, since the checkout may move on in the meantime. */
 export const currentOrigin = (): Required<Origin> => ({
-  commit: execaSync('git', ['rev-parse', '--short=8', 'HEAD'], { cwd: root }).stdout,
+  commit: execaSync('git', ['log', '-1', '--format=%H', '--', ...libraryPaths], { cwd: root }).stdout.slice(0, 8),
   date: new Date().toISOString().slice(0, 10),
   machine: `Node ${parseInt(process.versions.node)}, ${availableParallelism()} cores`,
 })
@@ -48,9 +52,9 @@ export const describeOrigins = (origins: Readonly<Record<string, Origin>>): stri
   const dates = distinct(Object.values(origins).map(({ date }) => date))
   const when = dates.length === 1 ? `on ${dates[0]}` : `between ${dates[0]} and ${dates.at(-1)}`
   const summary = `The tables were measured ${when}${isOneMachine ? ` (${machines[0]})` : ''}`
-  if (namesByLabel.size === 1) return `${summary}, at commit ${[...namesByLabel.keys()][0]}.`
+  if (namesByLabel.size === 1) return `${summary}, with the library at commit ${[...namesByLabel.keys()][0]}.`
   const rows = [...namesByLabel].map(([label, names]) => [label, names.map((name) => `\`${name}\``).join(', ')])
-  return paragraphs(`${summary}, at these commits:`, markdown(['commit', 'results'], rows))
+  return paragraphs(`${summary}, with the library at these commits:`, markdown(['commit', 'results'], rows))
 }
 
 export interface Measurement {

@@ -32,7 +32,7 @@ describe('describeOrigins', () => {
 
   it('needs one sentence if all results share a commit and machine', () => {
     expect(describeOrigins({ idle: origin, scale: origin })).toBe(
-      'The tables were measured on 2027-01-01 (Node 20, 2 cores), at commit aaaaaaaa.',
+      'The tables were measured on 2027-01-01 (Node 20, 2 cores), with the library at commit aaaaaaaa.',
     )
   })
 
