@@ -152,13 +152,28 @@ export class Deployment {
     this.events.expect(['peer joined', name], this.podNames, { withinMs: startMs })
     // The first process is the only seed, so it waits three rounds for running members.
     const membersMs = this.counts.processes === 1 ? 3 * roundMs : 0
-    this.events.expect(['ready', name], [wholeCluster], { withinMs: startMs + membersMs })
+    const withinMs = startMs + membersMs + this.#allowWaitForUndetectedPod()
+    this.events.expect(['ready', name], [wholeCluster], { withinMs })
     this.cluster.run(this.#hosts.get(gossip)!)
     void Promise.all([gossip.ready(), messages.ready()]).then(() => {
       this.events.saw(wholeCluster, ['ready', name])
       this.members.set(name, member)
       onReady()
     })
+  }
+
+  /**
+   * Returns how long a starting node may wait for a vanished pod, and allows the warnings it may then emit. If a member
+   * tells it that the pod is alive, it isn't ready until it has declared the pod failed itself.
+   */
+  #allowWaitForUndetectedPod(): number {
+    const name = this.#vanished?.name
+    if (name === undefined) return 0
+    if (![...this.members.values()].some(({ gossip }) => gossip.peers.get(name)?.status === 'alive')) return 0
+    const window = { withinMs: startMs + detectionMs }
+    this.events.allow(['not-ready', undefined], window)
+    this.events.allow(['replication-lag', name], window)
+    return detectionMs
   }
 
   /** Stops sending load to a pod. Its users go offline with it. */
