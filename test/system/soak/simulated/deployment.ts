@@ -167,8 +167,8 @@ export class Deployment {
    * tells it that the pod is alive, it isn't ready until it has declared the pod failed itself.
    */
   #allowWaitForUndetectedPod(): number {
-    const name = this.#vanished?.name
-    if (name === undefined) return 0
+    if (this.#vanished === undefined || this.time.nowMs > this.#vanished.detectedMs) return 0
+    const { name } = this.#vanished
     if (![...this.members.values()].some(({ gossip }) => gossip.peers.get(name)?.status === 'alive')) return 0
     const window = { withinMs: startMs + detectionMs }
     this.events.allow(['not-ready', undefined], window)
