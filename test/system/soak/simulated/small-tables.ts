@@ -19,6 +19,7 @@ export const smallTables: readonly Table[] = [
   { path: 'src/features/messages/delivery/directory.ts', constant: 'maxRememberedEndpoints', size: 64 },
   { path: 'src/features/rate-limit/limiter.ts', constant: 'maxCachedKeys', size: 8 },
   { path: 'src/features/shared-map/table/entry-table.ts', constant: 'keptPerBucket', size: keptPerBucket },
+  { path: 'src/features/shared-map/table/writer-marks.ts', constant: 'maxMarks', size: 10 },
   { path: 'src/features/shared-map/replication/own-writes.ts', constant: 'logLength', size: 32 },
   { path: 'src/gossip/core/state/tuning.ts', constant: 'maxRequested', size: 32 },
   { path: 'src/gossip/core/state/peers/forgotten-peers.ts', constant: 'minForgottenPeers', size: 16 },
