@@ -2,7 +2,7 @@ import type { GossipNode } from '../../../src/gossip/core/node.js'
 import type { Effect } from '../../../src/gossip/core/state/journal.js'
 import { seededRandom } from '../../../src/lib/random.js'
 import { unhandledDuring } from '../../support/unhandled.js'
-import { delta } from './support/make.js'
+import { delta, set } from './support/make.js'
 import { nodeOf, rumor } from './support/scene.js'
 import { at } from './support/settings.js'
 
@@ -45,4 +45,16 @@ test("a seed is still retried, and the step doesn't hang, if the node wakes a fr
   const attempts = (earlyMs: number): number =>
     runUntil(nodeOf(seededRandom(1), ['s']), 9500, earlyMs).filter(({ kind }) => kind === 'send').length
   expect(attempts(0.0005)).toBe(attempts(0))
+})
+
+test("a peer's first lease doesn't expire during a burst of inputs, even if it arrives after the timers became late", () => {
+  const node = nodeOf()
+  node.step({ kind: 'message', ...rumor('p', { deltas: [delta({ name: 'p' })] }) }, at(0))
+  const effects: Effect[] = []
+  const lease = rumor('p', { deltas: [delta({ name: 'p', entries: [set(1, 'lease', 1, 1000)] })] })
+  for (let ms = 10; ms < 5000; ms += 10)
+    effects.push(
+      ...node.step(ms === 2000 ? { kind: 'message', ...lease } : { kind: 'suspected', peer: 'unknown' }, at(ms)),
+    )
+  expect(effects.flatMap((effect) => (effect.kind === 'update' ? effect.update.kind : []))).toEqual(['set'])
 })
