@@ -1,8 +1,8 @@
 import { type Observable, tap } from 'rxjs'
-import { hostFor } from '../../../gossip/for-features.js'
 import type { PeerName } from '../../../gossip/index.js'
 import { type Instant, sleptMsBetween } from '../../../lib/pure/clock.js'
-import { minPauseMs, PauseDetector } from '../../common/pause-detector.js'
+import { minPauseMs } from '../../common/pause-detector.js'
+import { PauseWatch } from '../../common/pause-watch.js'
 import type { MapContext } from '../context.js'
 
 /**
@@ -12,7 +12,7 @@ import type { MapContext } from '../context.js'
 export class Pauses {
   /** Emits after each pause. `maxWaitMs` is only accurate while this stream has a subscriber. */
   readonly pauses$: Observable<unknown>
-  readonly #detector: PauseDetector
+  readonly #watch: PauseWatch
   /** The start time of the first pause since we last caught up, or `undefined` if we haven't paused. */
   #pausedSince: Instant | undefined
   /**
@@ -22,13 +22,13 @@ export class Pauses {
   readonly #answered = new Set<PeerName>()
 
   constructor(private readonly context: MapContext) {
-    this.#detector = new PauseDetector(hostFor(context.gossip), context.namespace.clock)
-    this.pauses$ = this.#detector.pauses$.pipe(tap((since) => this.#notePause(since)))
+    this.#watch = new PauseWatch(context.gossip)
+    this.pauses$ = this.#watch.pauses$.pipe(tap((since) => this.#notePause(since)))
   }
 
   /** Makes `pauses$` emit now if a pause has just ended. */
   check(): void {
-    this.#detector.check()
+    this.#watch.check()
   }
 
   /**
