@@ -30,9 +30,16 @@ import {
 import { type ClusterFeedMessage, keepAliveMs, topicParameter } from '../../gossip/feed/message.js'
 import type { MembershipEvent } from '../../gossip/core/state/events.js'
 import { type ConnectionState, serverSentEvents$ } from './server-sent-events.js'
+import { DeniedError, LastingError, WebPageError } from './event-request.js'
 import { FeedCredentials } from './feed-credentials.js'
 import { headersChanges$ } from './feed-headers.js'
-import { checkUrl, type GossipFeedOptions, type GossipFeedStream, hasOwnFeed } from './feed-options.js'
+import {
+  checkUrl,
+  type GossipFeedOptions,
+  type GossipFeedStream,
+  hasOwnFeed,
+  missingUserError,
+} from './feed-options.js'
 import { FeedReader } from './feed-reader.js'
 import { decoderOf } from './feed-schema.js'
 import { applyMessage, emptyState, type FeedState, versionError } from './feed-state.js'
@@ -115,6 +122,8 @@ export class Connection {
     const { url, withCredentials } = given
     const headers = given.headers?.bind(given) ?? (() => ({}))
     checkUrl(url)
+    // We can't see a cookie change, so without `user`, the next person to log in would keep this one's feed.
+    const isAnonymous = given.user === undefined
     const user = new FeedUser(given.user?.bind(given) ?? noop, this.#injector)
     const fullUrl = computed(() => withTopics(url, new Set(this.#requests().map(({ topic }) => topic))))
     const options = {
@@ -126,7 +135,11 @@ export class Connection {
         user.recheck()
         this.#zone.run(() => this.#end(state))
       },
-      onLastingError: (error: Error) => this.#reportOnce(error),
+      onError: (error: unknown) => {
+        const mayNeedLogin = error instanceof DeniedError || error instanceof WebPageError
+        if (isAnonymous && mayNeedLogin) this.#reportOnce(missingUserError(error))
+        else if (error instanceof LastingError) this.#reportOnce(error)
+      },
     }
     const urls = new BehaviorSubject(untracked(fullUrl))
     effect(() => {
@@ -144,7 +157,7 @@ export class Connection {
           if (change.hasFailed) this.#reader.markOutdated()
           const request = {
             ...options,
-            omitsCookies: requests.omitsCookies,
+            omitsCookies: isAnonymous || requests.omitsCookies,
             headers: () => requests.headers$(change.headers),
           }
           return urls.pipe(

@@ -10,9 +10,12 @@ export interface GossipFeedOptions {
   /** The URL that serves a `clusterFeed` as server-sent events. Can be absolute or relative to the page. */
   readonly url: string
   /**
-   * Returns the id of the user who is logged in, or `undefined` for nobody. Required if you pass `headers`. When the id
-   * changes, the client immediately clears its data and reconnects. After a logout, it sends neither cookies nor the
-   * last user's token until someone logs in.
+   * Returns the id of the user who is logged in, or `undefined` for nobody. When the id changes, the client
+   * immediately clears its data and reconnects. After a logout, it sends neither cookies nor the last user's token until
+   * someone logs in.
+   *
+   * Required for any login. Without it, the client sends no cookies or HTTP Basic credentials, and refuses `headers`
+   * and `withCredentials`. If every login reloads the page, as with a login proxy, you can return a constant.
    *
    * It runs like a `computed`, in an injection context, so it must be synchronous and have no side effects. If it
    * doesn't read a signal, the client notices a change with the feed's next message.
@@ -32,7 +35,7 @@ export interface GossipFeedOptions {
    * @example () => ({ authorization: `Bearer ${inject(Session).token()}` })
    */
   readonly headers?: (() => Awaitable<Record<string, string>>) | undefined
-  /** Whether to send cookies with cross-origin requests. Default `false`. Same-origin requests always include them. */
+  /** Whether to send cookies to a cross-origin feed too. Requires `user`. Default `false`. */
   readonly withCredentials?: boolean | undefined
   /**
    * The node's schema, whose io-ts codecs decode member values. Invalid values are hidden, and each codec's first error
@@ -68,13 +71,26 @@ export const checked = <O extends Partial<GossipFeedOptions>>(options: O): O => 
     )
   if (typeof options.withCredentials === 'string')
     throw new ConfigError('option "withCredentials" of provideGossip must be true or false, not a string')
-  // Headers alone can't tell us whether a token was renewed, or whether the data we hold belongs to someone else.
-  if (typeof options.headers === 'function' && options.user === undefined)
-    throw new ConfigError(
-      'option "headers" of provideGossip also needs "user", so that the page can drop its data when the login changes; add user: () => inject(Session).userId()',
-    )
+  if (options.user !== undefined) return options
+  // Credentials alone can't tell us whether they were renewed, or whether the data we hold belongs to someone else.
+  if (typeof options.headers === 'function') throw needsUserError('headers')
+  if (options.withCredentials === true) throw needsUserError('withCredentials')
   return options
 }
+
+const userAdvice = 'add user: () => inject(Session).userId()'
+
+const needsUserError = (option: string): Error =>
+  new ConfigError(
+    `option "${option}" of provideGossip also needs "user", so that the page can drop its data when the login changes; ${userAdvice}`,
+  )
+
+/** Explains why a feed may have turned away a page that has no `user`. */
+export const missingUserError = (cause: Error): Error =>
+  new Error(
+    `the page sends its feed no cookies or other credentials, because provideGossip has no "user" option; if the feed needs a login, ${userAdvice} (${cause.message})`,
+    { cause },
+  )
 
 export const hasOwnFeed = (options: GossipFeedOptions | GossipFeedStream): options is GossipFeedStream =>
   (options as Partial<GossipFeedStream>).feed$ !== undefined

@@ -23,8 +23,8 @@ import { checked, type GossipFeedOptions, type GossipFeedStream } from './feed-o
  * @param options The options, or a function that returns them. The function must be synchronous. It runs once, in an
  * injection context.
  * @throws `Error` if Angular is older than version 20; `ConfigError` if the schema is a single validator, or if
- * `headers` is given without `user`. In a browser, the first injection throws a `ConfigError` if `url` isn't a
- * string.
+ * `headers` or `withCredentials` is given without `user`. In a browser, the first injection throws a `ConfigError` if
+ * `url` isn't a string.
  * @example provideGossip(() => ({ url: inject(AppConfig).feedUrl }))
  * @example bootstrapApplication(App, { providers: [provideGossip({ url: '/feed' })] })
  * @example provideGossip({ feed$: clusterFeed(cluster.start('gateway'), { keys: 'all' }) })

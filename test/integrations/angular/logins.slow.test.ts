@@ -134,8 +134,41 @@ describe("provideGossip's user", () => {
     expect(user()).toBe(1)
   })
 
+  it('causes no error if the server denies access', async () => {
+    const { screen, errors } = await openPage({ user: () => undefined })
+    expect([screen(), errors]).toEqual(['denied: ', []])
+  })
+
   it('must be a function', () => {
     expect(() => provideGossip({ url: '/feed', user: 'ada' as never })).toThrow('must be a function')
+  })
+})
+
+describe('a page without the "user" option', () => {
+  const namesUser = expect.stringMatching(/no cookies.*"user"/) as string
+
+  it("sends no cookie, so it can't show one user's data to the next", async () => {
+    Object.assign(server, { cookie: 'ada', guest: 'guest' })
+    const { screens, errors } = await openPage({ user: undefined })
+    expect([screens, errors]).toEqual([['connecting: ', 'open: guest'], []])
+  })
+
+  it.each([401, 403])('reports one error that names the option if the server keeps answering %d', async (status) => {
+    Object.assign(server, { cookie: 'ada', guest: 'guest', status })
+    const { screen, errors } = await openPage({ user: undefined })
+    await wait(60_000)
+    expect([screen(), errors]).toEqual(['denied: ', [namesUser]])
+  })
+
+  it('reports no error if the server is down', async () => {
+    Object.assign(server, { guest: 'guest', status: 502 })
+    const { screen, errors } = await openPage({ user: undefined })
+    expect([screen(), errors]).toEqual(['lost: ', []])
+  })
+
+  it("can't use withCredentials", () => {
+    expect(() => provideGossip({ url: '/feed', withCredentials: true })).toThrow(/"withCredentials".* needs "user"/)
+    expect(() => provideGossip({ url: '/feed', withCredentials: false })).not.toThrow()
   })
 })
 

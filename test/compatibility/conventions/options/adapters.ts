@@ -114,7 +114,7 @@ export const adapterTables = [
       return user.mock.callCount()
     },
     headers: (given) => requestWith(given(() => ({ tenant: 'acme' }), { url: '/feed', user: () => 'ada' })),
-    withCredentials: (given) => requestWith(given(true, { url: '/feed' })),
+    withCredentials: (given) => requestWith(given(true, { url: '/feed', user: () => 'ada' })),
     feed$: (given) => pageWith(given(feedOf$())).cluster.members().size,
     schema: (given) => pageWith(given({ load: t.string }, { feed$: feedOf$() })).cluster.values('load')(),
   }),
