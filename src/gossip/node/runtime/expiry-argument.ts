@@ -12,6 +12,15 @@ const dayMs = 86_400_000
 const minUnixMs = 1e12
 
 /**
+ * The clock that a simulated node's expiries must not come from. A marble test replaces both methods, because it
+ * simulates `Date`, and must fail even if a sink or a subscriber swallows the error.
+ */
+export const realClock = {
+  now: (): number => Date.now(),
+  refused: (_error: Error): void => undefined,
+}
+
+/**
  * Converts an expiry to milliseconds from now: `Infinity` for never, or 0 if it's in the past. Throws a `ValueError` if
  * it's invalid.
  */
@@ -31,8 +40,11 @@ export const expiresInMs = (key: string, expiry: Expiry | undefined, wallMs: num
   if (inMs <= 0 && isDateFromSeconds(unixMsOf(expiry))) throw refusal('looks like a Date made from Unix seconds')
   if (isMicroseconds(unixMsOf(expiry))) throw refusal('looks like Unix microseconds')
   if (isTtl(expiry) && inMs > minUnixMs) throw refusal('looks like a point in time, but ttlMs is a duration')
-  if (!isTtl(expiry) && isSimulated(wallMs) && isFromRealClock(unixMsOf(expiry), wallMs))
-    throw refusal('comes from the real clock, but this node uses a simulated clock')
+  if (!isTtl(expiry) && isSimulated(wallMs) && isFromRealClock(unixMsOf(expiry), wallMs)) {
+    const error = refusal('comes from the real clock, but this node uses a simulated clock')
+    realClock.refused(error)
+    throw error
+  }
   return Math.max(0, inMs)
 }
 
@@ -50,8 +62,8 @@ const unixMsOf = (time: unknown): number => {
 
 export const isTtl = (expiry: Expiry): expiry is Exclude<Expiry, number | Date> => 'ttlMs' in (Object(expiry) as object)
 
-/** Detects a simulated clock by how far it is from `Date.now()`. */
-const isSimulated = (wallMs: number): boolean => Math.abs(Date.now() - wallMs) > 30 * dayMs
+/** Detects a simulated clock by how far it is from the real one. */
+const isSimulated = (wallMs: number): boolean => Math.abs(realClock.now() - wallMs) > 30 * dayMs
 
 /**
  * Detects expiries like `Date.now() + 3000` in a simulation, whose clock would never reach them. We recognize them by
@@ -62,5 +74,5 @@ const isSimulated = (wallMs: number): boolean => Math.abs(Date.now() - wallMs) >
  */
 const isFromRealClock = (atMs: number, wallMs: number): boolean => {
   const isDeliberate = [atMs, atMs - wallMs].some((ms) => Math.round(ms) % 60_000 === 0)
-  return !isDeliberate && Math.abs(atMs - Date.now()) < 8 * dayMs
+  return !isDeliberate && Math.abs(atMs - realClock.now()) < 8 * dayMs
 }
