@@ -166,6 +166,26 @@ describe('marble value matching', () => {
     expect(matches(empty, outOfRange, mode)).toBe(false)
   })
 
+  describe("with a matcher that uses Jasmine's utilities", () => {
+    type Utilities = Record<'equals' | 'contains', (one: unknown, other: unknown) => boolean>
+    const matcher = (asymmetricMatch: (received: unknown, utilities: Utilities) => boolean) => ({ asymmetricMatch })
+    const sample = { phi: expect.any(Number) as unknown }
+
+    test.each([
+      ['equals with the sample first', matcher((received, { equals }) => equals([sample], received))],
+      ['equals with the sample last', matcher((received, { equals }) => equals(received, [sample]))],
+      ['contains', matcher((received, { contains }) => contains(received, sample))],
+    ])('supports %s', (_, expected) => {
+      const values = [[{ phi: 9 }], [{ phi: '9' }], [{ phi: 9, peer: 'a' }], [], null]
+      expect(values.map((value) => matches(expected, value, 'partial'))).toEqual([true, false, false, false, false])
+    })
+
+    test("presents a family's map as a real Map", () => {
+      const isMapOfA = matcher((received) => received instanceof Map && received.get('a') === 1)
+      expect(matches(isMapOfA, SortedMap.empty().with('a', 1), 'exact')).toBe(true)
+    })
+  })
+
   test('treats a letter that has no value as the letter itself', () => {
     expect(compare({ ...inSeconds, expected: drawn('x'), received: [next(0, 'x')], withinMs: 0 })).toBeUndefined()
   })
