@@ -178,6 +178,34 @@ test.each([3000, 12_000, 22_000])('a pause of %i ms alone causes no gap [slow]',
   expect(b.received).toEqual([])
 })
 
+describe.each([
+  { failedGraceMs: 1000 },
+  { failedGraceMs: 2500 },
+  { failedGraceMs: 20_000, heartbeatIntervalMs: 10_000, roundIntervalMs: 10_000 },
+])('if failed peers are forgotten within a few heartbeats (%j),', (tuning) => {
+  test('a heartbeat causes no gap, even if it is slightly late', () => {
+    const { cluster, a, b } = startThree({}, { options: { tuning } })
+    for (let i = 0; i < 70; i++) {
+      cluster.pause('b')
+      cluster.advanceBy(100)
+      cluster.resume('b')
+      cluster.advanceBy(70)
+    }
+    a.broadcast('x', 0)
+    cluster.advanceBy(1000)
+    expect(b.received).toEqual([0])
+  })
+
+  test('a pause that could hide a sender causes one gap', () => {
+    const { cluster, b } = startThree({}, { options: { tuning } })
+    cluster.pause('b')
+    cluster.advanceBy(tuning.failedGraceMs / 2)
+    cluster.resume('b')
+    cluster.advanceBy(2 * tuning.failedGraceMs)
+    expect(b.received.filter((gap) => (gap as { peer?: string }).peer === undefined)).toEqual([possibleGap(undefined)])
+  })
+})
+
 test.each([{ failedGraceMs: 10_000 }, { failedGraceMs: 30_000, heartbeatIntervalMs: 3000 }])(
   'an idle cluster tuned with %j has no gaps [slow]',
   (tuning) => {

@@ -1,5 +1,5 @@
 /** Infers gaps from our own pauses, during which a sender can come and go without our ever hearing of it. */
-import { EMPTY, filter, from, map, mergeMap, type Observable, of, take, takeUntil, timer } from 'rxjs'
+import { EMPTY, filter, from, interval, map, mergeMap, type Observable, of, take, takeUntil, timer } from 'rxjs'
 import { PauseDetector } from '../../common/pause-detector.js'
 import type { MessagesContext } from '../context.js'
 import type { Gap } from '../types.js'
@@ -36,9 +36,12 @@ export const pauseGaps$ = (context: MessagesContext, longAbsenceMs: number): Obs
       takeUntil(timer(goneGossipMs + 2 * backlogMs, scheduler)),
     )
 
-  // Heartbeats need no extra timer. Other work doesn't count, because a node that's too busy to gossip is cut off too.
-  const watched = { ticks$: gossip.heartbeats$, steps$: EMPTY, settings: host.settings }
-  const minMs = Math.min(heartbeatIntervalMs + lateHeartbeatMs, longAbsenceMs)
+  // Heartbeats need no extra timer, unless they're so far apart that the time between two looks like a long absence.
+  const tickMs = Math.min(heartbeatIntervalMs, longAbsenceMs / 4)
+  const ticks$ = tickMs === heartbeatIntervalMs ? gossip.heartbeats$ : interval(tickMs, scheduler)
+  // Other work doesn't count, because a node that's too busy to gossip is cut off too.
+  const watched = { ticks$, steps$: EMPTY, settings: host.settings }
+  const minMs = Math.min(tickMs + lateHeartbeatMs, longAbsenceMs)
   return new PauseDetector(watched, namespace.clock, minMs).pauses$.pipe(
     mergeMap(({ monotonicMs: pausedMs }) => {
       const resumedMs = namespace.clock().monotonicMs
