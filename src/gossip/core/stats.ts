@@ -17,6 +17,7 @@ export interface Stats {
   readonly pauseSumMs: number
   /**
    * The time since this node last saw a new heartbeat or ack from a peer. This is the maximum across all live peers.
+   * It's 0 on an observer, which doesn't follow heartbeats.
    */
   readonly stalenessMs: number
   /**
@@ -66,14 +67,14 @@ export const updateStats = (
     ),
   )
 
-export const statsOf = ({ own, peers, counters, now }: State<'own' | 'peers' | 'counters'>): Stats => {
+export const statsOf = ({ own, peers, counters, now, settings }: State<'own' | 'peers' | 'counters'>): Stats => {
   const { roundTripSumMs, pauseSumMs, ...exchanges } = counters
   const lagMsByPeer = new Map(peers.behind().map((peer) => [peer.name, peer.lagMs(now.monotonicMs)]))
   return {
     exchanges,
     roundTripSumMs,
     pauseSumMs,
-    stalenessMs: Math.max(0, ...Array.from(peers.live, ({ liveness }) => liveness.silentMs)),
+    stalenessMs: settings.isObserver ? 0 : Math.max(0, ...Array.from(peers.live, ({ liveness }) => liveness.silentMs)),
     replicationLagMs: Math.max(0, ...lagMsByPeer.values()),
     lagMsByPeer,
     stateBytes: peers.bytes,

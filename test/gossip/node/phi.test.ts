@@ -72,3 +72,14 @@ describe('phi$', () => {
     expect(Math.max(...greatest)).toBeLessThan(5)
   })
 })
+
+test('an observer reports no phi or staleness, since it hears few heartbeats', () => {
+  const simulated = new SimulatedCluster()
+  simulated.startMany(['a', 'b'])
+  simulated.advanceBy(3000)
+  const observer = simulated.start('observer', { options: { observer: true } })
+  const sizes = record(observer.phi$, ({ size }) => size)
+  simulated.advanceBy(10_000)
+  expect(observer.peers.size).toBe(2)
+  expect([new Set(sizes), observer.stats.stalenessMs]).toEqual([new Set([0]), 0])
+})
