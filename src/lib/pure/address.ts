@@ -61,6 +61,12 @@ export const parseAddress = (text: string): Address | undefined => {
   return address
 }
 
+/**
+ * Removes the brackets around a host that isn't an IPv6 address. Templates write `[HOST]:7820` to suit both IP
+ * versions, so we accept that from users, but not from peers.
+ */
+export const withoutSpareBrackets = (text: string): string => text.replace(/^\[([^\]:]+)\](?=:|$)/, '$1')
+
 /** Strips the port from a formatted address. Useful for inbound connections, whose source port keeps changing. */
 export const hostOf = (text: string): string => text.slice(0, text.lastIndexOf(':'))
 

@@ -2,7 +2,15 @@ import { isIP, isIPv6 } from 'node:net'
 import * as E from 'fp-ts/lib/Either.js'
 import { pipe } from 'fp-ts/lib/function.js'
 import { isObservable, type Observable } from 'rxjs'
-import { formatAddress, isAddress, isDialable, parseAddress, type SeedAddress } from '../../../lib/pure/address.js'
+import {
+  type Address,
+  formatAddress,
+  isAddress,
+  isDialable,
+  parseAddress,
+  type SeedAddress,
+  withoutSpareBrackets,
+} from '../../../lib/pure/address.js'
 import { hasMethod } from '../../../lib/arguments.js'
 import { isWildcard } from '../../../lib/hosts.js'
 import { portsOf } from '../../../lib/ports.js'
@@ -58,9 +66,7 @@ const parseAdvertise = (text: string | undefined): Parsed<Addresses['advertise']
   if (/^[1-9]\d*$/.test(text))
     return E.left(`option "advertise" must be "host:port" or "host", not just the port ${text}`)
   // Kubernetes doesn't put brackets around an IPv6 address in POD_IP.
-  const { host, port } = isIPv6(text)
-    ? { host: text, port: 0 }
-    : (parseAddress(text) ?? parseAddress(`${text}:0`) ?? {})
+  const { host, port } = isIPv6(text) ? { host: text, port: 0 } : (parseWithDefaultPort(text, 0) ?? {})
   if (host === undefined || !isBindable(host)) {
     return E.left(
       `option "advertise" must be "host:port" or "host" (for IPv6 with a port, use "[address]:port"), not ${showRedacted(text)}`,
@@ -71,6 +77,11 @@ const parseAdvertise = (text: string | undefined): Parsed<Addresses['advertise']
     `option "advertise" must be an address or host name that peers can connect to, not ${showRedacted(text)}: ` +
       'with a wildcard address, peers would connect to themselves',
   )
+}
+
+const parseWithDefaultPort = (text: string, port: number): Address | undefined => {
+  const bare = withoutSpareBrackets(text)
+  return parseAddress(bare) ?? parseAddress(`${bare}:${port}`)
 }
 
 /** A host may contain a colon only if it is an IPv6 address. */
@@ -107,7 +118,7 @@ const parseSrv = (text: string): SrvName | undefined => {
   const [, server, name] = /^srv:(?:\/\/([^/]+)\/)?([\w.-]{1,253})$/.exec(text) ?? []
   if (name === undefined) return undefined
   if (server === undefined) return { name, server }
-  const address = parseAddress(server) ?? parseAddress(`${server}:53`)
+  const address = parseWithDefaultPort(server, 53)
   if (address === undefined || !isDialable(address) || isIP(address.host) === 0) return undefined
   return { name, server: formatAddress(address) }
 }
@@ -156,7 +167,7 @@ const parseSeed = (text: unknown): Parsed<readonly SeedAddress[]> => {
 
 const addressesIn = (text: string): readonly SeedAddress[] => {
   const [, first = text, lastPort] = /^(.*:\d+)-(\d+)$/.exec(text) ?? []
-  const address = parseAddress(first)
+  const address = parseAddress(withoutSpareBrackets(first))
   if (address === undefined || !isDialable(address)) return []
   if (lastPort === undefined) return [address]
   return (portsOf(`${address.port}-${lastPort}`) ?? []).map((port) => ({ ...address, port, isInRange: true }))

@@ -40,6 +40,20 @@ test.each([
   expect(faultOf(options)).toContain(cause)
 })
 
+test.each([
+  { cluster: '"shop"' },
+  { name: "'ada'\r" },
+  { zone: '"east"' },
+  { roles: ['web', '"worker"'] },
+  { roles: ['api', ...'"web, worker"'.split(',')] },
+])('the quotes in %j are refused', (options) => {
+  expect(faultOf(options)).toMatch(new RegExp(`^option "${Object.keys(options).join()}".*remove the quotes`))
+})
+
+test('a quote inside a name is text', () => {
+  expect(faultOf({ cluster: "ada's", name: '"a" side', zone: 'rack 19"', roles: ["'90s", 'web'] })).toBe('none')
+})
+
 test('converting is not suggested for a number that would still be invalid', () => {
   expect(faultOf({ pauseToleranceMs: '5' })).toMatch(/not "5"$/)
 })

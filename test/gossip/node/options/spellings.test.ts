@@ -73,3 +73,23 @@ test('runUntil refuses arguments with which it would never return', async () => 
   expect(() => cluster.runUntil(() => false, undefined as never)).toThrow('needs a time limit')
   await expect(cluster.runUntilAsync(() => false, 1000, 0)).rejects.toThrow('must be above 0')
 })
+
+test.each([
+  { seeds: '[10.0.0.5]:7820,[orders]:7820-7821' },
+  { seeds: ['tcp://[10.0.0.5]:7820'] },
+  { seeds: 'srv://[10.0.0.2]:8600/orders' },
+  { seeds: 'srv://[10.0.0.2]/orders' },
+  { advertise: '[10.0.0.5]:7820' },
+  { advertise: '[10.0.0.5]' },
+])('%j means the same without the brackets around its host', (options) => {
+  const bare = JSON.parse(JSON.stringify(options).replace(/\[([\w.]+)\]/g, '$1')) as object
+  expect(parseAddresses(bare)).toMatchObject(E.right({}))
+  expect(parseAddresses(options)).toEqual(parseAddresses(bare))
+})
+
+test.each(['[]:7820', '[undefined]:7820', '[10.0.0.5:7820', 'a[b]:7820', '[[a]]:7820'])(
+  'the seed %s is refused',
+  (seeds) => {
+    expect(parseAddresses({ seeds })).toEqual(E.left(expect.stringContaining(seeds)))
+  },
+)
