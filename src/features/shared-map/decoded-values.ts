@@ -1,26 +1,10 @@
+import { isExactCopy } from '../../lib/pure/exact-copy.js'
 import { jsonEqual } from '../../lib/pure/json.js'
 import { type Json, type Namespace, UnknownKeyError } from '../../gossip/index.js'
 import { messageOf, show } from '../../lib/show.js'
 import type { Codecs } from './codecs.js'
 import type { MapContext } from './context.js'
 import type { MapEntry } from './table/entries.js'
-
-/** Whether a reader could tell a value from this JSON only by its identity. Unlike in `jsonEqual`, key order counts. */
-const isExactCopy = (value: unknown, json: Json | undefined): boolean => {
-  if (Object.is(value, json)) return true
-  if (typeof value !== 'object' || typeof json !== 'object' || value === null || json === null) return false
-  if (Object.getPrototypeOf(value) !== Object.getPrototypeOf(json)) return false
-  if (Array.isArray(json)) {
-    const items = value as readonly unknown[]
-    const hasSameLength = items.length === json.length && Object.values(items).length === json.length
-    return hasSameLength && (json as readonly Json[]).every((item, index) => isExactCopy(items[index], item))
-  }
-  const keys = Reflect.ownKeys(value)
-  const fields = Object.entries(json)
-  const isSameField = ([key, field]: [string, Json], index: number): boolean =>
-    keys[index] === key && isExactCopy(Object.getOwnPropertyDescriptor(value, key)?.value, field)
-  return keys.length === fields.length && fields.every(isSameField)
-}
 
 /** Caches validated values, so the schema runs once per entry rather than on every read. */
 export class DecodedValues {
