@@ -54,6 +54,8 @@ export class Renewals {
   /** Each key's latest renewal, until every live replica has it. */
   readonly #pending = new Map<string, Renewal>()
   readonly #added = new Subject<void>()
+  /** The urgent renewals, soonest first. Each check sorts them at most once, for all replicas. */
+  #urgent: readonly Renewal[] | undefined
 
   constructor(
     private readonly context: MapContext,
@@ -72,7 +74,10 @@ export class Renewals {
   send$(): Observable<unknown> {
     const { progress, replicaSet, context } = this
     const checks$ = interval(checkIntervalMs, context.namespace.scheduler).pipe(
-      tap(() => this.#forgetDelivered()),
+      tap(() => {
+        this.#urgent = undefined
+        this.#forgetDelivered()
+      }),
       map(() => this.#pending.size),
       takeWhile((size) => size > 0),
       startWith('now'),
@@ -97,12 +102,13 @@ export class Renewals {
   #sendSlice$(replica: RemoteReplica): Observable<unknown> {
     const { table, clockSteps } = this.context
     const limitMs = clockSteps.steadyClock().wallMs + urgentMs
-    const urgent = [...this.#pending.values()]
-      .filter((renewal) => renewal.dueMs <= limitMs && this.#lacks(replica, renewal))
+    this.#urgent ??= [...this.#pending.values()]
+      .filter(({ dueMs }) => dueMs <= limitMs)
       .sort((a, b) => a.dueMs - b.dueMs)
+    const lacking = this.#urgent.values().filter((renewal) => this.#lacks(replica, renewal))
     const taken: Renewal[] = []
     function* entries(): Generator<MapEntry> {
-      for (const renewal of urgent) {
+      for (const renewal of lacking) {
         const entry = table.get(renewal.key)
         taken.push(renewal)
         if (entry !== undefined) yield entry
