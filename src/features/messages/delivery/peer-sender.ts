@@ -1,4 +1,4 @@
-import { Observable, repeat, type Subject, type Subscription, timer } from 'rxjs'
+import { EMPTY, Observable, repeat, type Subject, type Subscription, timer } from 'rxjs'
 import { tickMs } from '../../../lib/pure/clock.js'
 import { isSameAddress } from '../../../lib/pure/address.js'
 import { backoffMs } from '../../../lib/pure/backoff.js'
@@ -119,10 +119,8 @@ export class PeerSender {
   /** Writes any queued envelopes, connecting first if necessary. */
   flush(toFrame = frameOf): void {
     if (this.queue.isFullyAcked || this.isSuspended) return
-    if (this.#ticks === undefined) {
-      this.#ticks = this.context.host.ticks$.subscribe(() => this.#tick())
-      return this.#dial()
-    }
+    this.#ticks ??= this.context.host.ticks$.subscribe(() => this.#tick())
+    if (this.#dials?.closed !== false) return this.#dial()
     const connection = this.#connection
     while (connection?.state === 'ready') {
       if (connection.isMultiplexed && !this.senders.connector.canMultiplex(this.peer, this.queue.bytes)) {
@@ -181,11 +179,16 @@ export class PeerSender {
     this.#idleMs = 0
   }
 
-  /** Replaces the connection, and reconnects whenever it closes. */
+  /**
+   * Replaces the connection, and reconnects whenever it closes. If the peer has crashed and we have nothing to deliver,
+   * we wait for its recovery or for a new envelope instead. Otherwise, every shared map would keep dialling it.
+   */
   #dial(): void {
-    const { scheduler, namespace } = this.context
+    const { scheduler, namespace, host } = this.context
     const redial$ = (): Observable<unknown> => {
       this.#failedDials += 1
+      const hasCrashed = this.endpoint?.isAlive === false && host.knownPeer(this.peer)?.liveness.isPortClosed === true
+      if (hasCrashed && !this.queue.hasPayload) return EMPTY
       return timer(backoffMs(this.#failedDials, redialBackoff, namespace.random), scheduler)
     }
     this.#dials?.unsubscribe()

@@ -14,6 +14,8 @@ export interface OutgoingEnvelope extends EncodedEnvelope {
   refCount: number
   /** Only present if the envelope starts a call. */
   entry?: QueueEntry
+  /** Only present if the envelope is a `cancel` or a `reset`. */
+  givesUp?: true
 }
 
 /** Lets a caller withdraw the envelope that starts its call. */
@@ -75,6 +77,11 @@ export class SendQueue {
     return this.ackedNumber === this.nextNumber
   }
 
+  /** Whether anything is left to deliver, apart from the news that envelopes were dropped or calls were given up. */
+  get hasPayload(): boolean {
+    return this.#slots.some((slot) => isEnvelope(slot) && slot.givesUp !== true)
+  }
+
   add(outgoing: OutgoingEnvelope): void {
     if (this.#endNumber < this.nextNumber) this.#slots.push({ kind: 'skip', ...this.#next })
     this.#slots.push(outgoing)
@@ -114,7 +121,7 @@ export class SendQueue {
   }
 
   dropAll(): OutgoingEnvelope[] {
-    const envelopes = this.#slots.filter((slot) => slot !== undefined && slot.kind !== 'skip')
+    const envelopes = this.#slots.filter(isEnvelope)
     this.#freeBefore(Infinity)
     return envelopes
   }
@@ -192,6 +199,8 @@ export class SendQueue {
     return slot
   }
 }
+
+const isEnvelope = (slot: Slot): slot is OutgoingEnvelope => slot !== undefined && slot.kind !== 'skip'
 
 const countIn = (position: Position, kind: OutgoingEnvelope['kind'], envelopes: number): void => {
   position.number += envelopes
