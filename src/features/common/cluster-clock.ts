@@ -1,4 +1,4 @@
-import { formatDuration } from '../../lib/pure/clock.js'
+import { formatDuration, type Instant, uptimeMsOf } from '../../lib/pure/clock.js'
 import type { Namespace } from '../../gossip/index.js'
 
 /** How far a clock may differ from cluster time before we consider it wrong. */
@@ -9,7 +9,7 @@ export const clockRefreshMs = 10_000
 interface PeerTimes {
   /** Whether the offsets can be trusted. */
   isCurrent(): boolean
-  /** Returns each peer's wall clock as an offset from our monotonic clock. */
+  /** Returns each peer's wall clock as an offset from our uptime (see `uptimeMsOf`). */
   offsetsMs(): readonly number[]
 }
 
@@ -23,7 +23,7 @@ interface PeerTimes {
 export class ClusterClock {
   /** Whether the latest reading found the local clock to be wrong and used cluster time instead. */
   isOwnWrong = false
-  /** The latest reading minus the monotonic clock. */
+  /** The latest reading minus our uptime. */
   #offsetMs: number | undefined
 
   constructor(
@@ -33,12 +33,13 @@ export class ClusterClock {
 
   /** Returns the time in Unix ms. Also updates `isOwnWrong`, and reports `clock-skew` when that becomes true. */
   nowMs(): number {
-    const { monotonicMs, wallMs } = this.node.clock()
-    const expectedMs = this.#offsetMs === undefined ? undefined : Math.round(monotonicMs + this.#offsetMs)
+    const now = this.node.clock()
+    const { wallMs } = now
+    const expectedMs = this.#offsetMs === undefined ? undefined : Math.round(uptimeMsOf(now) + this.#offsetMs)
     // After a pause, our peers' clocks would seem to be behind, because their responses have been sitting in a buffer.
     // Extrapolate from our previous reading instead.
     if (!this.peers.isCurrent()) return expectedMs ?? Math.floor(wallMs)
-    const { lowMs, highMs } = this.#medians(monotonicMs, wallMs)
+    const { lowMs, highMs } = this.#medians(now)
     // An even number of clocks has two medians. Between those two, pick the time that best matches our previous
     // reading. If this is our first reading, follow the peers.
     const agreedMs = Math.min(Math.max(expectedMs ?? (lowMs === wallMs ? highMs : lowMs), lowMs), highMs)
@@ -46,7 +47,7 @@ export class ClusterClock {
     const wasWrong = this.isOwnWrong
     this.isOwnWrong = errorMs > clockToleranceMs
     const nowMs = this.isOwnWrong ? Math.round(agreedMs) : Math.floor(wallMs)
-    this.#offsetMs = nowMs - monotonicMs
+    this.#offsetMs = nowMs - uptimeMsOf(now)
     if (this.isOwnWrong && !wasWrong) {
       const message = `this node's clock is ${formatDuration(errorMs)} ${wallMs > agreedMs ? 'ahead of' : 'behind'} the cluster, so it is using its peers' time instead; check NTP on this machine`
       this.node.report({ kind: 'clock-skew', message })
@@ -54,20 +55,20 @@ export class ClusterClock {
     return nowMs
   }
 
-  /** Converts a local monotonic time to cluster time, in Unix ms. */
-  unixMsAt(monotonicMs: number): number {
-    return this.nowMs() - Math.round(this.node.clock().monotonicMs - monotonicMs)
+  /** Converts a local uptime to cluster time, in Unix ms. */
+  unixMsAt(uptimeMs: number): number {
+    return this.nowMs() - Math.round(uptimeMsOf(this.node.clock()) - uptimeMs)
   }
 
   /** Whether the given time is more than a minute ahead of most nodes' clocks. */
   isInFuture(unixMs: number): boolean {
-    const { monotonicMs, wallMs } = this.node.clock()
-    return unixMs > this.#medians(monotonicMs, wallMs).highMs + 60_000
+    return unixMs > this.#medians(this.node.clock()).highMs + 60_000
   }
 
-  #medians(monotonicMs: number, wallMs: number): { readonly lowMs: number; readonly highMs: number } {
+  #medians(now: Instant): { readonly lowMs: number; readonly highMs: number } {
+    const { wallMs } = now
     const offsetsMs = this.peers.offsetsMs()
-    const times = [wallMs, ...offsetsMs.map((offsetMs) => monotonicMs + offsetMs)].sort((a, b) => a - b)
+    const times = [wallMs, ...offsetsMs.map((offsetMs) => uptimeMsOf(now) + offsetMs)].sort((a, b) => a - b)
     return { lowMs: times[(times.length - 1) >> 1] ?? wallMs, highMs: times[times.length >> 1] ?? wallMs }
   }
 }

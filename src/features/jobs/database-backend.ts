@@ -26,6 +26,7 @@ import {
   throwIfEmpty,
   timer,
 } from 'rxjs'
+import { uptimeMsOf } from '../../lib/pure/clock.js'
 import { clockRefreshMs } from '../common/cluster-clock.js'
 import { backoffMs } from '../../lib/pure/backoff.js'
 import { printable } from '../../lib/printable.js'
@@ -305,7 +306,7 @@ export class DatabaseJobBackend implements JobBackend {
     return (call$) => call$.pipe(retry({ delay: backoff$ }), takeUntil(replica.closed$))
   }
 
-  #msSince(monotonicMs: number): number {
-    return this.context.namespace.clock().monotonicMs - monotonicMs
+  #msSince(uptimeMs: number): number {
+    return uptimeMsOf(this.context.namespace.clock()) - uptimeMs
   }
 }

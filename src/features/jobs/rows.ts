@@ -1,6 +1,7 @@
 // Stores one row per job: `id` is the record's key, `state` is the record, and `meta` has its expiry and last renewal.
 import * as t from 'io-ts'
 import { defer, map, type Observable, Subject, tap } from 'rxjs'
+import { uptimeMsOf } from '../../lib/pure/clock.js'
 import type { Namespace } from '../../gossip/index.js'
 import { versionOf } from '../../gossip/for-features.js'
 import { parseJson } from '../../lib/pure/json.js'
@@ -50,12 +51,12 @@ export class JobRows {
   }
 
   /**
-   * Replaces the row using compare-and-set, and emits the monotonic time at which the write was sent. The runner
+   * Replaces the row using compare-and-set, and emits the uptime at which the write was sent. The runner
    * measures its lease from that moment, since peers may see the write and start counting before the reply arrives.
    */
   save$({ key, version: expectedVersion }: JobRow, { record, expiresAt, renewal }: StoredRecord): Observable<number> {
     return defer(() => {
-      const sentMs = this.namespace.clock().monotonicMs
+      const sentMs = uptimeMsOf(this.namespace.clock())
       const version = this.client.nextVersion(expectedVersion)
       const meta = JSON.stringify({ ...(expiresAt < Infinity && { expiresAt }), renewal })
       const write = { id: key, expectedVersion, version, state: JSON.stringify(record), meta }

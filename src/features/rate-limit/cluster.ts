@@ -1,4 +1,5 @@
 import { BehaviorSubject, combineLatest, type Observable, Subscription, timer } from 'rxjs'
+import { uptimeMsOf } from '../../lib/pure/clock.js'
 import { RateLimiter } from '../../lib/pure/pacing.js'
 import type { Gossip, Namespace, Peer, PeerName } from '../../gossip/index.js'
 import { versionOf } from '../../gossip/for-features.js'
@@ -75,7 +76,7 @@ export class Cluster {
   }
 
   nowMs(): number {
-    return Math.floor(this.node.clock().monotonicMs)
+    return Math.floor(uptimeMsOf(this.node.clock()))
   }
 
   timer$(delayMs: number): Observable<unknown> {

@@ -55,6 +55,12 @@ export const sleptMsBetween = (before: Instant, now: Instant): number => {
   return sleptMs < minSuspensionMs ? 0 : sleptMs
 }
 
+/**
+ * Returns monotonic time plus the time that the machine was suspended. Use it to measure what carries on elsewhere while
+ * this machine sleeps, such as a lease or a peer's clock.
+ */
+export const uptimeMsOf = ({ monotonicMs, sleptMs = 0 }: Instant): number => monotonicMs + sleptMs
+
 /** Formats a duration in a suitable unit, such as `0.4 s` or `5 min`. */
 export const formatDuration = (ms: number): string => {
   if (ms < 10_000) return `${Math.max(0, Math.round(ms / 100) / 10)} s`

@@ -83,6 +83,14 @@ describe('ClusterClock', () => {
     expect(report).toHaveBeenCalledTimes(nowMs === 0 ? 0 : 1)
   })
 
+  test.each([true, false])("doesn't take a suspend for a wrong clock (isCurrent: %p)", (isCurrent) => {
+    const { clock, own, report } = clockAmong(-10, 10)
+    clock.nowMs()
+    Object.assign(own, { wallMs: 600_000, sleptMs: 600_000, isCurrent })
+    expect([clock.nowMs(), clock.unixMsAt(0)]).toEqual([600_000, 0])
+    expect(report).not.toHaveBeenCalled()
+  })
+
   test.each([true, false])(
     'ignores a local clock jump if it has one peer, and only sets isOwnWrong if up to date (isCurrent: %p)',
     (isCurrent) => {

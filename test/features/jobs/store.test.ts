@@ -4,6 +4,7 @@ import { ConfigError } from 'grapevine-rx'
 import { createJobs, JobError, type ScheduleOptions } from 'grapevine-rx/jobs'
 import { memoryStore, SimulatedCluster } from 'grapevine-rx/testing'
 import { recordsName, type RunRecord } from '../../../src/features/jobs/record.js'
+import { suspend } from '../../support/stopped-machine.js'
 import { type Fate, refusingEveryTenthCall, SimulatedDatabase } from '../storage/simulated-database.js'
 import { JobFleet, kindsOf, type Member, overlapping, range } from './fleet.js'
 
@@ -132,6 +133,20 @@ describe('with a store,', () => {
     fleet.start('b', alone)
     fleet.untilNextCall()
     cluster.resume('a')
+    cluster.advanceBy(1000)
+    expect(fleet.calls).toMatchObject([{ node: 'b', attempt: 2 }])
+  })
+
+  test("a node doesn't start the work if a peer takes over while the node is suspended in the middle of its claim", () => {
+    const { fleet, cluster, onSave } = beforeRun('a', 0)
+    let resume = nothing
+    onSave('started', { requestMs: 1, replyMs: 10 }, () => {
+      resume = suspend(cluster, 'a')
+    })
+    cluster.advanceBy(2000)
+    fleet.start('b', alone)
+    fleet.untilNextCall()
+    resume()
     cluster.advanceBy(1000)
     expect(fleet.calls).toMatchObject([{ node: 'b', attempt: 2 }])
   })

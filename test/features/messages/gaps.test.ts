@@ -2,6 +2,7 @@
 import { SimulatedCluster } from 'grapevine-rx/testing'
 import { NEVER } from 'rxjs'
 import { endpointKey } from '../../../src/features/messages/delivery/registration.js'
+import { suspend } from '../../support/stopped-machine.js'
 import { advanceAsync, attach, numbers, startThree } from './simulated.js'
 
 const possibleGap = (peer: string | undefined) => ({ peer, count: undefined })
@@ -167,6 +168,46 @@ describe('if a short pause hides part of a partition of just over 30 s,', () => 
     cluster.advanceBy(35_000)
     expect(b.received).toContainEqual(possibleGap(expect.any(String) as string))
   })
+})
+
+describe("if the receiver's machine is suspended while a sender comes and goes,", () => {
+  test.each([
+    ['the suspend alone is long enough to miss it', { suspendAtMs: 0, suspendMs: 70_000, outageMs: 70_000 }],
+    ['the suspend hides part of a partition', { suspendAtMs: 5000, suspendMs: 23_000, outageMs: 33_000 }],
+  ])('it sees a gap if %s [slow]', (_, { suspendAtMs, suspendMs, outageMs }) => {
+    const { cluster, a, b } = startThree()
+    cluster.network.partition(['b'])
+    cluster.scheduler.schedule(() => cluster.scheduler.schedule(suspend(cluster, 'b'), suspendMs), suspendAtMs)
+    cluster.start('d', { seeds: ['a'] })
+    attach(cluster, 'd').broadcast('x', 0)
+    const sentMs = cluster.runUntil(() => a.received.includes(0), 10_000)!
+    void cluster.gossip('d').leave({ timeoutMs: 0 })
+    cluster.advanceBy(outageMs - sentMs)
+    cluster.network.heal()
+    cluster.advanceBy(35_000)
+    expect(b.received).toContainEqual(expect.objectContaining({ count: undefined }))
+  })
+})
+
+test('a suspend counts toward how long a failed peer was away [slow]', () => {
+  const { cluster, a, b } = startThree()
+  cluster.network.partition(['a'])
+  cluster.advanceBy(12_000)
+  cluster.time('b').skip(20_000)
+  cluster.network.heal()
+  cluster.advanceBy(20_000)
+  expect(b.received).toEqual([possibleGap(a.name)])
+})
+
+test('neither a short suspend nor a clock correction causes a gap [slow]', () => {
+  const { cluster, b } = startThree()
+  const resume = suspend(cluster, 'b')
+  cluster.advanceBy(12_000)
+  resume()
+  cluster.advanceBy(5000)
+  cluster.time('b').step(3_600_000)
+  cluster.advanceBy(40_000)
+  expect(b.received).toEqual([])
 })
 
 test.each([3000, 12_000, 22_000])('a pause of %i ms alone causes no gap [slow]', (pauseMs) => {

@@ -33,3 +33,12 @@ test.each(kinds)("the %s store doesn't lock a client out after the clocks are se
   await limited.send('a', 'ada', 200)
   expect(limited.requests.map(({ isAllowed }) => isAllowed)).toEqual([true, false, true])
 })
+
+test.each(kinds)('the %s store counts a suspend toward the window', async (kind) => {
+  const limited = new LimitedCluster(kind, { limit: 1, windowMs: 900_000 })
+  await limited.send('a', 'ada', 200)
+  await limited.send('a', 'ada', 200)
+  for (const name of 'abc') limited.cluster.time(name).skip(900_000)
+  await limited.send('a', 'ada', 200)
+  expect(limited.requests.map(({ isAllowed }) => isAllowed)).toEqual([true, false, true])
+})

@@ -1,5 +1,6 @@
 /** Infers gaps from our own pauses, during which a sender can come and go without our ever hearing of it. */
 import { EMPTY, filter, from, interval, map, mergeMap, type Observable, of, take, takeUntil, timer } from 'rxjs'
+import { type Instant, sleptMsBetween } from '../../../lib/pure/clock.js'
 import { PauseDetector } from '../../common/pause-detector.js'
 import type { MessagesContext } from '../context.js'
 import type { Gap } from '../types.js'
@@ -14,20 +15,21 @@ const lateHeartbeatMs = 1500
 export const pauseGaps$ = (context: MessagesContext, longAbsenceMs: number): Observable<Gap> => {
   const { gossip, host, namespace, scheduler } = context
   const { goneGossipMs, heartbeatIntervalMs } = host.settings
+  const sleptMsSince = (before: Instant): number => sleptMsBetween(before, namespace.clock())
 
   /**
    * A shorter pause can hide how long a partition lasted, because we can't declare a failure while we're paused, and
    * the backlog makes peers look alive. Emits a gap if a peer is next heard from after a long silence.
    */
-  const afterSilence$ = (pausedMs: number, resumedMs: number): Observable<Gap> =>
+  const afterSilence$ = (paused: Instant, resumedMs: number): Observable<Gap> =>
     from(host.knownPeers()).pipe(
       filter(({ status }) => status === 'alive'),
       mergeMap(({ name, liveness }) => {
-        const silentSinceMs = Math.min(liveness.heardMonotonicMs, pausedMs)
+        const silentSinceMs = Math.min(liveness.heardMonotonicMs, paused.monotonicMs)
         return gossip.heartbeats$.pipe(
           filter(() => liveness.heardMonotonicMs > resumedMs + backlogMs),
           take(1),
-          filter(() => liveness.heardMonotonicMs - silentSinceMs >= goneGossipMs),
+          filter(() => liveness.heardMonotonicMs - silentSinceMs + sleptMsSince(paused) >= goneGossipMs),
           map((): Gap => ({ peer: name, count: undefined })),
         )
       }),
@@ -43,10 +45,10 @@ export const pauseGaps$ = (context: MessagesContext, longAbsenceMs: number): Obs
   const watched = { ticks$, steps$: EMPTY, settings: host.settings }
   const minMs = Math.min(tickMs + lateHeartbeatMs, longAbsenceMs)
   return new PauseDetector(watched, namespace.clock, minMs).pauses$.pipe(
-    mergeMap(({ monotonicMs: pausedMs }) => {
+    mergeMap((paused) => {
       const resumedMs = namespace.clock().monotonicMs
-      const isLong = resumedMs - pausedMs >= longAbsenceMs
-      return isLong ? of({ peer: undefined, count: undefined }) : afterSilence$(pausedMs, resumedMs)
+      const isLong = resumedMs - paused.monotonicMs + sleptMsSince(paused) >= longAbsenceMs
+      return isLong ? of({ peer: undefined, count: undefined }) : afterSilence$(paused, resumedMs)
     }),
   )
 }

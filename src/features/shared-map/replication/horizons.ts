@@ -1,4 +1,5 @@
 // Chooses which entries the hashes in a comparison or pull cover.
+import { uptimeMsOf } from '../../../lib/pure/clock.js'
 import type { MapContext } from '../context.js'
 import { type Hashes, horizonAt, limitedHorizon } from '../table/entry-sums.js'
 import type { RemoteReplica } from './replica-set.js'
@@ -12,8 +13,8 @@ export const chooseHorizon = (
   { namespace, table }: MapContext,
   { clockOffsetMs = -Infinity }: RemoteReplica,
 ): number => {
-  const { wallMs, monotonicMs } = namespace.clock()
-  const horizonMs = horizonAt(Math.max(wallMs, monotonicMs + clockOffsetMs))
+  const now = namespace.clock()
+  const horizonMs = horizonAt(Math.max(now.wallMs, uptimeMsOf(now) + clockOffsetMs))
   table.marks.exempt(horizonMs)
   return horizonMs
 }

@@ -1,4 +1,5 @@
 import { map, type MonoTypeOperatorFunction, pipe, timeInterval } from 'rxjs'
+import { uptimeMsOf } from '../../../lib/pure/clock.js'
 import type { PeerName } from '../../../gossip/index.js'
 import { clockToleranceMs } from '../../common/cluster-clock.js'
 import { createFeatureMessages, type RequestOptions, type TypedMessages } from '../../messages/for-features.js'
@@ -52,12 +53,12 @@ export class ReplicaLink {
       map(({ value: response, interval: roundTripMs }) => {
         checkId(replica, response.id)
         this.checkStore(replica.name, response.storeId)
-        const { wallMs, monotonicMs } = clock()
+        const now = clock()
         // A response's timestamp can be up to one round trip old, which makes the peer's clock look slow. If the round
         // trip explains the difference, assume that our clocks agree.
-        const behindMs = wallMs - response.wallMs
+        const behindMs = now.wallMs - response.wallMs
         const isOnlyOld = behindMs > clockToleranceMs && behindMs <= roundTripMs + clockToleranceMs
-        replica.clockOffsetMs = (isOnlyOld ? wallMs : response.wallMs) - monotonicMs
+        replica.clockOffsetMs = (isOnlyOld ? now.wallMs : response.wallMs) - uptimeMsOf(now)
         // The responder's clock may have jumped since we chose the horizon.
         this.context.table.marks.exempt(horizonAt(response.wallMs))
         this.incoming.merge(response.entries ?? [], replica.name, roundTripMs)
