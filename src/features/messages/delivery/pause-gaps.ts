@@ -1,5 +1,5 @@
 /** Infers gaps from our own pauses, during which a sender can come and go without our ever hearing of it. */
-import { EMPTY, filter, from, interval, map, mergeMap, type Observable, of, take, takeUntil, timer } from 'rxjs'
+import { EMPTY, filter, from, interval, map, merge, mergeMap, type Observable, of, take, takeUntil, timer } from 'rxjs'
 import { type Instant, sleptMsBetween } from '../../../lib/pure/clock.js'
 import { PauseDetector } from '../../common/pause-detector.js'
 import type { MessagesContext } from '../context.js'
@@ -10,6 +10,8 @@ const backlogMs = 1000
 
 /** A heartbeat has to be this late for us to count it as a pause. */
 const lateHeartbeatMs = 1500
+
+const unknownGap = (): Gap => ({ peer: undefined, count: undefined })
 
 /** @param longAbsenceMs How long we can be cut off and still hear about every sender that came and went meanwhile. */
 export const pauseGaps$ = (context: MessagesContext, longAbsenceMs: number): Observable<Gap> => {
@@ -44,11 +46,16 @@ export const pauseGaps$ = (context: MessagesContext, longAbsenceMs: number): Obs
   // Other work doesn't count, because a node that's too busy to gossip is cut off too.
   const watched = { ticks$, steps$: EMPTY, settings: host.settings }
   const minMs = Math.min(tickMs + lateHeartbeatMs, longAbsenceMs)
-  return new PauseDetector(watched, namespace.clock, minMs).pauses$.pipe(
+  const pauses$ = new PauseDetector(watched, namespace.clock, minMs).pauses$.pipe(
     mergeMap((paused) => {
       const resumedMs = namespace.clock().monotonicMs
       const isLong = resumedMs - paused.monotonicMs + sleptMsSince(paused) >= longAbsenceMs
-      return isLong ? of({ peer: undefined, count: undefined }) : afterSilence$(paused, resumedMs)
+      return isLong ? of(unknownGap()) : afterSilence$(paused, resumedMs)
     }),
   )
+  const freezes$ = host.freezes$.pipe(
+    filter(({ forMs }) => forMs >= longAbsenceMs),
+    map(unknownGap),
+  )
+  return merge(pauses$, freezes$)
 }

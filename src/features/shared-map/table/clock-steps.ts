@@ -11,6 +11,8 @@ export class ClockSteps {
   #steppedMs = 0
   /** How far the wall clock was ahead of the elapsed time at that reading. */
   #leadMs: number | undefined
+  /** How much of each entry's TTL passed during freezes, which at first look like steps. */
+  readonly #frozenMs = new WeakMap<MapEntry, number>()
   readonly #steps = new Subject<void>()
   /** Emits during the reading that reveals a step. */
   readonly steps$ = this.#steps.asObservable()
@@ -31,8 +33,24 @@ export class ClockSteps {
   readonly wallMs = (): number => this.#read().wallMs
 
   /** Returns when a value disappears, on `steadyClock`. */
-  deadlineOf({ visibleUntil = Infinity, isDated, steppedMs = 0 }: MapEntry): number {
-    return visibleUntil === 0 ? -Infinity : visibleUntil - (isDated === true ? this.#steppedMs : steppedMs)
+  deadlineOf(entry: MapEntry): number {
+    const { visibleUntil = Infinity, isDated, steppedMs = 0 } = entry
+    if (visibleUntil === 0) return -Infinity
+    return visibleUntil - (isDated === true ? this.#steppedMs : steppedMs + (this.#frozenMs.get(entry) ?? 0))
+  }
+
+  /**
+   * Counts a freeze toward the TTLs of the entries that were written by the wall time `afterMs`. Some may have reached us
+   * after the freeze, so none is shortened past its `expiresAt`.
+   */
+  countFreeze(forMs: number, afterMs: number, entries: Iterable<MapEntry>): void {
+    if (this.ignoresSteps) return
+    this.#read()
+    for (const entry of entries) {
+      if (entry.expiresAt === undefined || entry.stamp / 1000 > afterMs) continue
+      const lateMs = Math.min(Math.floor(forMs), this.deadlineOf(entry) + this.#steppedMs - entry.expiresAt)
+      if (lateMs > 0) this.#frozenMs.set(entry, (this.#frozenMs.get(entry) ?? 0) + lateMs)
+    }
   }
 
   isVisible(entry: MapEntry | undefined): boolean {
