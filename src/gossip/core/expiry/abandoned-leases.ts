@@ -9,9 +9,6 @@ import type { State } from '../state/node-state.js'
 import type { Replica } from '../state/peers/replica.js'
 import { expireCopy } from './expire.js'
 
-/** How many writers we start asking per heartbeat. They take turns if there are more. */
-const maxWriters = 8
-
 /** How many bytes of keys a sweep's first question has. Later questions are sized to the link. */
 const firstQuestionBytes = 2048
 
@@ -62,16 +59,13 @@ class LeaseQuestions {
     private readonly state: LeaseState,
   ) {}
 
-  /** Returns the writers to ask next, starting with the one whose last question is the oldest. */
+  /** Returns the writers to ask next. */
   dueWriters(): Replica[] {
     const { peers, deadlines, holds, now } = this.state
-    const sentMs = (writer: Replica): number => this.#latest.get(writer)?.sentMs ?? -1
     return [...deadlines.ownersEndingBy(now.monotonicMs)]
       .flatMap((name) => peers.get(name) ?? [])
       .filter((writer) => writer.status === 'alive' && holds.mayHideRenewal(writer, now.monotonicMs))
       .filter((writer) => !this.#isAwaited(writer))
-      .sort((a, b) => sentMs(a) - sentMs(b))
-      .slice(0, maxWriters)
   }
 
   /** Asks about a writer's overdue values until none are left or a question times out. */
@@ -131,6 +125,7 @@ class LeaseQuestions {
     const askedMs = state.now.monotonicMs
     const question = { sentMs: state.now.awakeMs, isAnswered: false }
     this.#latest.set(writer, question)
+    state.holds.asked(writer)
     const digest = { ...digestOf(state, []), overdue: asked.map(({ key }) => key) }
     // After a short outage, a probe's dial can time out just before the answer arrives, and the hold needs that answer.
     return this.ask({ purpose: 'probe', to: writer.address, digest, ignoresSendFailures: true }).pipe(

@@ -183,3 +183,40 @@ describe('5,000 leases that fall due behind a backlog', () => {
     expect(lookups).toBeLessThan(sessions.length)
   })
 })
+
+describe('a reader that is behind more writers than it can read from at once', () => {
+  /** Each writer adds 32 kB every 3 s, but its link to the reader carries 10 kB/s, so their backlogs take turns. */
+  const behindWriters = (isRenewed: boolean) => {
+    const cluster = new SimulatedCluster()
+    const reader = cluster.start('reader')
+    const names = hosts(16, 'w')
+    const writers = cluster.startMany(names)
+    cluster.advanceBy(4000)
+    const expired: string[] = []
+    reader.updates$.subscribe(({ peer, kind }) => kind === 'expired' && expired.push(peer))
+    for (const writer of writers) writer.set('lease', 1, { ttlMs: 10_000 })
+    cluster.advanceBy(500)
+    for (const name of names) cluster.network.setLink(name, 'reader', { bytesPerSecond: 10_000 })
+    timer(0, 3000, cluster.scheduler).subscribe((batch) => {
+      for (const writer of writers) {
+        for (const key of hosts(4, `k${batch}-`)) writer.set(key, 'x'.repeat(8000))
+        if (isRenewed) writer.set('lease', 1, { ttlMs: 10_000 })
+      }
+    })
+    return { cluster, expired }
+  }
+
+  it('keeps the leases that they renew', () => {
+    const { cluster, expired } = behindWriters(true)
+    cluster.advanceBy(20_000)
+    expect(expired).toEqual([])
+  })
+
+  it('expires the leases that they abandon within 4 s of their deadline', () => {
+    const { cluster, expired } = behindWriters(false)
+    cluster.advanceBy(9000)
+    expect(expired).toEqual([])
+    cluster.advanceBy(4500)
+    expect(expired).toHaveLength(16)
+  })
+})

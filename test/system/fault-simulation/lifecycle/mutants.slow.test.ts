@@ -46,8 +46,8 @@ const mutants: readonly (Mutant & { readonly kind: HistoryKind; readonly rule: s
   {
     name: 'reader-asks-for-no-expiries',
     file: 'expiry/abandoned-leases.ts',
-    text: 'maxWriters = 8',
-    replacement: 'maxWriters = 0',
+    text: 'questions.dueWriters()',
+    replacement: '[]',
     kind: 'backlogs',
     rule: 'an abandoned lease expires promptly',
   },

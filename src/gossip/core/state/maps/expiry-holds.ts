@@ -42,6 +42,8 @@ interface Reading {
   confirmedMs: number
   /** When the writer last told us how long our overdue values have left, in awake time. */
   answeredMs: number
+  /** When we first asked it since then, in awake time; `Infinity` if we haven't. */
+  askedMs: number
 }
 
 /**
@@ -110,9 +112,17 @@ export class ExpiryHolds {
     reading.confirmedMs = Math.max(reading.confirmedMs, timeMs)
   }
 
+  /** Records that we asked a writer which of our overdue values have expired. */
+  asked(writer: Writer): void {
+    const reading = this.#readingOf(writer)
+    reading.askedMs = Math.min(reading.askedMs, this.environment.now.awakeMs)
+  }
+
   /** Records that a writer told us which of our overdue values have expired. */
   answered(writer: Writer): void {
-    this.#readingOf(writer).answeredMs = this.environment.now.awakeMs
+    const reading = this.#readingOf(writer)
+    reading.answeredMs = this.environment.now.awakeMs
+    reading.askedMs = Infinity
   }
 
   /** Records a writer's deadline for an overdue value's key. If it's much later than ours, it's from a later write. */
@@ -168,9 +178,9 @@ export class ExpiryHolds {
    * waiting if the backlog doesn't fit, if we get past the writes made by the deadline, or if it stalls for longer than
    * a live peer may pause.
    *
-   * Getting past the deadline proves nothing while our copy is partial, because each renewal moves the key to the end of
-   * the backlog. We then rely on the writer to tell us when the value expires (see `expireAbandonedLeases`), unless it
-   * stays silent for longer than it may pause.
+   * Neither of the last two proves anything while our copy is partial: each renewal moves the key to the end of the
+   * backlog, and a backlog stalls while we read other writers'. We then rely on the writer to tell us when the value
+   * expires (see `expireAbandonedLeases`), unless it stays silent for longer than it may pause.
    */
   mayHideRenewal(writer: Writer, deadlineMs: number): boolean {
     const { backlog, advancedMs, answeredMs } = this.#readingOf(writer)
@@ -181,19 +191,23 @@ export class ExpiryHolds {
     // After an answer, the writer has nothing to say until we ask again on our next heartbeat.
     const silentMs = Math.min(now.monotonicMs - deadlineMs, now.awakeMs - answeredMs - settings.heartbeatIntervalMs)
     const awaitsWriter = writer.copy.isPartial && writer.status === 'alive' && silentMs < maxStallMs
-    return isAdvancing && (backlog.passedMs < deadlineMs || awaitsWriter)
+    return awaitsWriter || (isAdvancing && backlog.passedMs < deadlineMs)
   }
 
   /**
    * Whether we'd hold a value that fell due now, and the backlog advanced within the last half round. Once it stalls,
    * that leaves time to ask for renewals before the hold ends. A writer that's answering us and isn't suspected gets
    * half its pause tolerance instead, since one message can take over a round on a slow link.
+   *
+   * While our copy is partial, such a writer gets that long to answer, even during a stall. Asking it for renewals would
+   * put a full message of writes ahead of the answer that the hold depends on.
    */
   isReadingBacklog(writer: Writer): boolean {
     const { now, settings } = this.environment
-    const { advancedMs, answeredMs } = this.#readingOf(writer)
+    const { advancedMs, answeredMs, askedMs } = this.#readingOf(writer)
+    const waitingSinceMs = writer.copy.isPartial ? askedMs : Math.min(advancedMs, answeredMs)
     const mayBeSlow = writer.status === 'alive' && writer.liveness.suspicion === undefined
-    const isSlow = mayBeSlow && now.awakeMs - Math.min(advancedMs, answeredMs) < settings.pauseToleranceMs / 2
+    const isSlow = mayBeSlow && now.awakeMs - waitingSinceMs < settings.pauseToleranceMs / 2
     const isPrompt = now.awakeMs - advancedMs < settings.roundIntervalMs / 2
     return (isPrompt || isSlow) && this.mayHideRenewal(writer, now.monotonicMs)
   }
@@ -237,7 +251,13 @@ export class ExpiryHolds {
   #readingOf(writer: Writer): Reading {
     const known = this.#readings.get(writer)
     if (known !== undefined) return known
-    const reading = { backlog: undefined, advancedMs: -Infinity, confirmedMs: -Infinity, answeredMs: -Infinity }
+    const reading = {
+      backlog: undefined,
+      advancedMs: -Infinity,
+      confirmedMs: -Infinity,
+      answeredMs: -Infinity,
+      askedMs: Infinity,
+    }
     this.#readings.set(writer, reading)
     return reading
   }
