@@ -396,3 +396,22 @@ test('idle senders cause no gaps after 1,000 other endpoints come and go, even w
   expect(cluster.gossip('b').peers.get(c.name)?.status).toBe('left')
   expect(b.received.filter((one) => !JSON.stringify(one).includes('d:7000'))).toEqual([1])
 })
+
+test("a cluster's only seed doesn't report the broadcasts from before its restart as missed", async () => {
+  const cluster = new SimulatedCluster()
+  const start = (host: string) => {
+    cluster.start(host, { seeds: ['seed'] })
+    return attach(cluster, host)
+  }
+  start('seed')
+  const sender = start('sender')
+  cluster.advanceBy(5000)
+  sender.broadcast('x', 'old')
+  cluster.advanceBy(1000)
+  await cluster.settle(cluster.gossip('seed').leave())
+  const seed = start('seed')
+  await cluster.settle(seed.ready())
+  sender.broadcast('x', 'new')
+  cluster.advanceBy(10_000)
+  expect([seed.received, seed.diagnostics]).toEqual([['new'], []])
+})
