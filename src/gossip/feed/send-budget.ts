@@ -25,6 +25,7 @@ interface Queue {
 
 const queues = new Map<NodeResponse, Queue>()
 let uncheckedBytes = 0
+let heapLimit = 0
 let lastLargeEvent: WeakRef<Buffer> | undefined
 
 /**
@@ -75,15 +76,21 @@ const graceEndOf = (response: NodeResponse, unreadBytes: number): number => {
   return unreadBytes > graceBytes ? -Infinity : (queues.get(response) as Queue).graceEndMs
 }
 
+/** A fixed budget would either exhaust a small heap, or disconnect a large server's clients during a burst. */
+const budgetBytes = (): number => heapLimit / 3
+
+/** Reads the heap limit only if the last one is too low. Bun's limit grows with its heap, which it walks to answer. */
+const isWithinBudget = (costBytes: number): boolean => {
+  if (costBytes > budgetBytes()) heapLimit = getHeapStatistics().heap_size_limit
+  return costBytes <= budgetBytes()
+}
+
 const enforceBudget = (): void => {
   uncheckedBytes = 0
   for (const response of queues.keys()) if (costOf(response) === 0 || isAbandoned(response)) queues.delete(response)
-  if (queues.size === 0) return
-  // A fixed budget would either exhaust a small heap, or disconnect a large server's clients during a burst.
-  const heapLimit = getHeapStatistics().heap_size_limit
-  const budget = heapLimit / 3
   const responses = [...queues.keys()]
-  if (responses.reduce((bytes, response) => bytes + costOf(response), 0) <= budget) return
+  if (isWithinBudget(responses.reduce((bytes, response) => bytes + costOf(response), 0))) return
+  const budget = budgetBytes()
   // During a broadcast, even clients that keep up have a queue, because Node hasn't tried to send it yet.
   for (const response of responses) flush(response)
   const nowMs = performance.now()

@@ -128,6 +128,17 @@ describe('with a heap limit of 30 MiB, sendEvents', () => {
     expect(chunks[1]).toBe(chunks[0])
   })
 
+  test("doesn't keep asking for the heap's statistics within the budget, since Bun walks its heap to answer", () => {
+    const client = new Client(false)
+    const messages = new Subject<string>()
+    sendEvents(client.response, messages)
+    for (let i = 0; i < 20; i++) {
+      client.readAll()
+      messages.next('x'.repeat(MiB))
+    }
+    expect(jest.mocked(v8.getHeapStatistics).mock.calls.length).toBeLessThanOrEqual(1)
+  })
+
   test("doesn't need process.getBuiltinModule", () => {
     jest.spyOn(process, 'getBuiltinModule').mockReturnValue(undefined)
     const onError = jest.fn()
@@ -153,6 +164,20 @@ describe('with a heap limit of 30 MiB, sendEvents', () => {
     server.close()
     expect(cutOff.length).toBe(0)
   })
+})
+
+test("sendEvents keeps a client that fits in a heap limit that has grown, as Bun's does", () => {
+  const statistics = jest.spyOn(v8, 'getHeapStatistics')
+  const client = new Client(false)
+  const messages = new Subject<string>()
+  jest.isolateModules(() =>
+    jest.requireActual<{ sendEvents: typeof sendEvents }>('grapevine-rx').sendEvents(client.response, messages),
+  )
+  for (const limitMiB of [15, 30, 45, 60]) {
+    statistics.mockReturnValue({ ...v8.getHeapStatistics(), heap_size_limit: limitMiB * MiB })
+    messages.next('x'.repeat(2 * MiB))
+  }
+  expect([client.destroyed, client.writableLength > 8 * MiB]).toEqual([false, true])
 })
 
 describe('a feed with a 2 MB snapshot', () => {
