@@ -71,10 +71,10 @@ export class Acknowledgements {
         else this.servers.guard(() => ack(report.answer))
       },
       error: (cause: unknown) => {
-        // A server that went away before sending its count is treated as having no clients. Any other failure leaves a
-        // count or acknowledgement missing, so Socket.IO reports a timeout.
-        if (isGone(cause) && !hasCount) add(0)
-        else this.servers.reportLoss(cause)
+        // A server that went away before sending its count is treated as having no clients. Otherwise, a count or
+        // acknowledgement stays missing, so Socket.IO reports a timeout.
+        if (!isGone(cause)) this.servers.reportLoss(cause)
+        else if (!hasCount) add(0)
       },
     })
   }

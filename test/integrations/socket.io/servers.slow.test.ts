@@ -117,6 +117,17 @@ describe('as Socket.IO servers join and leave', () => {
     expect(await site.settle(a.timeout(neverMs).emitWithAck('ask'))).toEqual([])
   })
 
+  test("a server that leaves while its client hasn't acknowledged a broadcast causes no loss report", async () => {
+    const [a, b] = await start()
+    const client = await site.connect(b)
+    const timedOut = a.timeout(1).emitWithAck('x', 'question')
+    await expect(timedOut).rejects.toThrow('timed out')
+    await site.until(() => client.heard.length > 0)
+    await site.settle(site.shutDown(b))
+    await site.advance(1000)
+    expect(site.diagnostics).toEqual([])
+  })
+
   test('fetchSockets accepts a timeout passed as a string', async () => {
     const [a, b] = await start()
     await site.connect(b, ['room'])
