@@ -57,66 +57,66 @@ test('a route matches 1,100 different subjects, and is removed once its crashed 
   expect(routes.matching('user.0')).toEqual([])
 })
 
-describe('takeStoppedQueues', () => {
-  const billing = { pattern: 'order.*', queue: 'billing' }
+describe('a queue whose replicas have stopped', () => {
+  const billing = { pattern: 'order.*', queue: 'billing', takesCalls: false }
 
-  /** Starts a caller, and then a replica of the `billing` queue for each name. */
-  const withReplicas = (...names: string[]) => {
+  /** Starts a caller, and then a replica of the `billing` queue. */
+  const withReplica = () => {
     const cluster = new SimulatedCluster({ options: { tuning: { failedGraceMs: 30_000 } } })
     const routes = brokerOf(cluster.start('caller'), {})
     const startReplica = (name: string, route = billing) => {
-      const withdraw = brokerOf(cluster.start(name), {}).publish({ ...route, takesCalls: false })
+      const withdraw = brokerOf(cluster.start(name), {}).publish(route)
       cluster.advanceBy(3000)
       return withdraw
     }
-    const withdrawals = names.map((name) => startReplica(name))
-    const stoppedAfter = (ms: number, subject = 'order.paid') => {
+    startReplica('old')
+    const matchingAfter = (ms: number, subject = 'order.paid') => {
       cluster.advanceBy(ms)
-      return routes.takeStoppedQueues(subject)
+      return routes.matching(subject)
     }
-    return { cluster, startReplica, withdrawals, stoppedAfter }
+    return { cluster, routes, startReplica, matchingAfter }
   }
 
-  test('returns a queue once per outage, after its last replica has gone', () => {
-    const { cluster, startReplica, withdrawals, stoppedAfter } = withReplicas('a', 'b')
-    withdrawals[0]!()
-    expect(stoppedAfter(3000)).toEqual([])
-    cluster.leave('b')
-    expect(stoppedAfter(3000, 'user.created')).toEqual([])
-    expect(stoppedAfter(0)).toEqual([billing])
-    expect(stoppedAfter(0, 'order.shipped')).toEqual([])
-    const withdraw = startReplica('b')
-    expect(stoppedAfter(0)).toEqual([])
-    withdraw()
-    expect(stoppedAfter(3000)).toEqual([billing])
-  })
-
-  test('returns a queue whose last replica has restarted, but has not published its routes yet', () => {
-    const { cluster, stoppedAfter } = withReplicas('a')
-    cluster.crash('a')
-    cluster.start('a')
-    expect(stoppedAfter(3000)).toEqual([billing])
-  })
-
-  test("returns a crashed replica's queue only once it's forgotten, since events are still sent until then", () => {
-    const { cluster, stoppedAfter } = withReplicas('a')
-    cluster.crash('a')
-    expect(stoppedAfter(20_000)).toEqual([])
-    expect(stoppedAfter(30_000)).toEqual([billing])
-  })
-
-  test('skips a queue that gets the event through another pattern after a deploy', () => {
-    const { cluster, startReplica, stoppedAfter } = withReplicas('old')
-    startReplica('next', { pattern: 'order.paid', queue: 'billing' })
+  test("keeps matching until it's forgotten, once per outage", () => {
+    const { cluster, routes, startReplica, matchingAfter } = withReplica()
     cluster.leave('old')
-    expect(stoppedAfter(3000)).toEqual([])
-    expect(stoppedAfter(0, 'order.shipped')).toEqual([billing])
+    expect(matchingAfter(3000, 'user.created')).toEqual([])
+    expect([matchingAfter(0), routes.hasReplica(billing)]).toEqual([[billing], false])
+    expect([routes.forgetQueue(billing), routes.forgetQueue(billing)]).toEqual([true, false])
+    expect(matchingAfter(0)).toEqual([])
+    const withdraw = startReplica('next')
+    expect([matchingAfter(0), routes.hasReplica(billing)]).toEqual([[billing], true])
+    withdraw()
+    expect(matchingAfter(3000)).toEqual([billing])
   })
 
-  test('returns a queue that the node knew of before its broker was created', () => {
-    const { cluster, routes, withdrawals } = twoNodes({ ...billing, takesCalls: false })
+  test('matches while its restarted replica has not published its routes yet', () => {
+    const { cluster, matchingAfter } = withReplica()
+    cluster.crash('old')
+    cluster.start('old')
+    expect(matchingAfter(3000)).toEqual([billing])
+  })
+
+  test('still counts a crashed replica until the node forgets it, since it may recover', () => {
+    const { cluster, routes, matchingAfter } = withReplica()
+    cluster.crash('old')
+    expect([matchingAfter(20_000), routes.hasReplica(billing)]).toEqual([[billing], true])
+    expect([matchingAfter(30_000), routes.hasReplica(billing)]).toEqual([[billing], false])
+  })
+
+  test("doesn't match an event that it gets through another pattern after a deploy", () => {
+    const { cluster, startReplica, matchingAfter } = withReplica()
+    const narrower = { ...billing, pattern: 'order.paid' }
+    startReplica('next', narrower)
+    cluster.leave('old')
+    expect(matchingAfter(3000)).toEqual([narrower])
+    expect(matchingAfter(0, 'order.shipped')).toEqual([billing])
+  })
+
+  test('matches if the node knew of it before its broker was created, but takes no calls', () => {
+    const { cluster, routes, withdrawals } = twoNodes({ ...billing, takesCalls: true })
     withdrawals[0]!()
     cluster.advanceBy(3000)
-    expect(routes.takeStoppedQueues('order.paid')).toEqual([billing])
+    expect(routes.matching('order.paid')).toEqual([billing])
   })
 })

@@ -236,7 +236,7 @@ export const behaviours: Readonly<Record<string, Behaviour>> = {
       const { peers$ } = client.unwrap<{ readonly peers$?: Observable<ReadonlySet<string>> }>()
       if (peers$ !== undefined) await firstValueFrom(peers$.pipe(filter(({ size }) => size === 1)))
       for (const i of numbers(10)) client.emit('work', i)
-      await until(() => noted.length >= 10)
+      await until(() => noted.length >= 10 && (peers$ === undefined || logged.length > 0))
       return logged.filter((line) => line.includes('queue "billing" has no replica')).length
     },
     expected: 1,

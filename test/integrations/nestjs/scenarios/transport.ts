@@ -400,3 +400,44 @@ export const rejectingHook = async () => {
   await app.close()
   return outcomes
 }
+
+/**
+ * Stops a queue's only replica, and emits an event every second. Starts the next replica after three events, then stops
+ * that one for good. Returns what the queue received, and what was logged.
+ */
+export const queueWithOneReplica = async () => {
+  const billed: number[] = []
+  @Controller()
+  class Billing {
+    @EventPattern('ordered')
+    bill(order: number): void {
+      billed.push(order)
+    }
+  }
+
+  const cluster = new SimulatedCluster()
+  const start = async (name: string, controllers = [Billing]) => {
+    const imports = [GossipTestingModule.forRoot(cluster, name, { autoAdvance: false })]
+    const module = moduleOf({ imports, controllers, providers: [GossipClient] })
+    const options = { ...gossipTransport({ queue: 'billing' }), ...quiet }
+    const app = await cluster.settle(NestFactory.createMicroservice(module, options))
+    await cluster.settle(app.listen())
+    await cluster.advanceByAsync(3000)
+    return app
+  }
+  const client = (await start('shop', [])).get(GossipClient)
+  const emitAfterStopping = async (replica: { close(): Promise<void> }, orders: number[]): Promise<void> => {
+    await cluster.settle(replica.close())
+    for (const order of orders) {
+      await cluster.advanceByAsync(1000)
+      client.emit('ordered', order)
+    }
+  }
+  await emitAfterStopping(await start('old'), [1, 2, 3])
+  const next = await start('next')
+  await cluster.advanceByAsync(15_000)
+  const loggedAtRestart = [...logged]
+  await emitAfterStopping(next, [4, 5, 6])
+  await cluster.advanceByAsync(15_000)
+  return { billed, loggedAtRestart, logged }
+}
