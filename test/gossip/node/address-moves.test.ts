@@ -157,3 +157,43 @@ test('a node warns if it loses its IPv4 address for good, and only has an IPv6 o
   for (let check = 0; check < 7; check++) await hostAfter(['fd12::7'])
   expect(warnings).toEqual([expect.stringContaining('still has fd12::7')])
 })
+
+describe('a node that starts before its LAN, when the bridge is its only address,', () => {
+  const seed = '192.168.1.1'
+  const hostAfter = async (node: { address: { host: string } }, ...change: Parameters<typeof machineHas>) => {
+    machineHas(...change)
+    for (let second = 0; second < 6; second++) {
+      cluster.run(1000)
+      await new Promise(setImmediate)
+    }
+    return node.address.host
+  }
+  const startEarly = (seeds: readonly string[] | (() => string[])) => {
+    machineHas([bridge])
+    cluster.network.setDns('seed.test', [seed])
+    return cluster.start('node', { host: '0.0.0.0', port: 9001, seeds })
+  }
+
+  test.each([
+    ['an address', [`${seed}:9000`]],
+    ['a name', ['seed.test:9000']],
+    ['a function', () => [`${seed}:9000`]],
+  ])('moves for good to the address that leads to a seed from %s', async (_, seeds) => {
+    const node = await startEarly(seeds)
+    expect(await hostAfter(node, [bridge, original])).toBe(bridge)
+    expect(await hostAfter(node, [bridge, original], original)).toBe(original)
+    expect(await hostAfter(node, [bridge])).toBe(original)
+    expect(await hostAfter(node, [bridge, original, vpn], vpn)).toBe(original)
+  })
+
+  test("doesn't move to a link-local address", async () => {
+    const node = await startEarly([`${seed}:9000`])
+    expect(await hostAfter(node, [bridge, '169.254.0.7'], '169.254.0.7')).toBe(bridge)
+    expect(await hostAfter(node, [bridge, original], original)).toBe(original)
+  })
+
+  test('stays there if its seeds list that address', async () => {
+    const node = await startEarly([`${bridge}:9001`, `${seed}:9000`])
+    expect(await hostAfter(node, [bridge, original], original)).toBe(bridge)
+  })
+})

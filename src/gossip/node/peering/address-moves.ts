@@ -46,8 +46,8 @@ export const addressMoves$ = (
   unanswered$: Observable<unknown>,
   { config, report, environment: { scheduler } }: Driver,
   seedIpsAtStart: readonly string[] = [],
+  original = current().host,
 ): Observable<Address> => {
-  const original = current().host
   const hasSameVersion = (host: string): boolean => isIP(host) === isIP(original)
   const seeds = config.seeds.map(({ host }) => host)
   const isLocalCluster = seeds.length > 0 && seeds.every(isLoopback)

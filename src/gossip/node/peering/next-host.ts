@@ -4,7 +4,7 @@ import { addressesOf, type Link } from './local-address.js'
 
 /** What a node knows when it checks its address. All the addresses have the same IP version. */
 export interface AddressFacts {
-  /** The address that we advertised at startup. */
+  /** The address that we advertised at startup, or its correction by `correctedHost$`. */
   readonly original: string
   /** The address that we're advertising now. */
   readonly current: string
