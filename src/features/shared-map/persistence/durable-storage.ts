@@ -17,6 +17,8 @@ export interface DurableStorage {
   readonly problem: string
   /** Emits the reason if the replica must close because the storage is in use. `load$` then never completes. */
   readonly refused$?: Observable<ConfigError>
+  /** Subscribe after closing. Completes once another replica can use the storage, unless a last save is pending. */
+  readonly released$?: Observable<unknown>
   /** Whether it holds the whole map as of some time, rather than part of a first copy. Only a file knows this. */
   readonly hasFullCopy?: boolean
   /** Records that the replica has finished its first copy. */

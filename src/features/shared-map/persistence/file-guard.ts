@@ -1,10 +1,14 @@
 import { join } from 'node:path'
 import {
+  catchError,
+  concatMap,
   defer,
   distinctUntilChanged,
+  exhaustMap,
   interval,
   map,
   type Observable,
+  of,
   repeat,
   ReplaySubject,
   shareReplay,
@@ -18,8 +22,9 @@ import { hostFor } from '../../../gossip/for-features.js'
 import { ConfigError, type Namespace } from '../../../gossip/index.js'
 import { tickMs } from '../../../lib/pure/clock.js'
 import { backgroundScheduler } from '../../../lib/schedulers.js'
-import { messageOf } from '../../../lib/show.js'
 import type { MapContext } from '../context.js'
+import { type Disk, diskOf, type FileWork, runBlocking } from './disk.js'
+import { fileProblemOf } from './file-problem.js'
 import { FileLock, type LockOutcome, pidOf, staleAfterMs } from './file-lock.js'
 
 /** The average time between attempts. It varies, so that two processes don't keep withdrawing for each other. */
@@ -36,6 +41,7 @@ export class FileGuard {
   /** Waits for the lock when first subscribed, then emits whether we may use the file, unless the replica has closed. */
   readonly opened$: Observable<boolean>
   readonly #lock: FileLock
+  readonly #disk: Disk
   /** The outcome of our latest successful attempt to open the file. */
   #outcome: LockOutcome | undefined
 
@@ -43,36 +49,42 @@ export class FileGuard {
   constructor(
     private readonly path: string,
     private readonly context: MapContext,
-    private readonly checkContent: () => void,
+    private readonly checkContent: () => FileWork,
   ) {
     try {
-      checkContent()
+      runBlocking(checkContent())
     } catch (cause) {
       throw this.#refusalFor(cause)
     }
     this.#lock = new FileLock(path, context.namespace.clock)
-    this.opened$ = waitForLock$(this.#lock, context.namespace).pipe(
+    this.#disk = diskOf(context)
+    this.opened$ = waitForLock$(() => this.#disk.run(this.#lock.tryAcquire()), context.namespace).pipe(
+      concatMap((outcome) => this.#open$(outcome)),
       // eslint-disable-next-line rxjs-x/no-unsafe-takeuntil -- the shared wait itself must end, or it could take the lock later
       takeUntil(context.closed$),
-      map((outcome) => this.#open(outcome)),
       shareReplay({ bufferSize: 1, refCount: false }),
     )
+  }
+
+  /** Whether we can't create a lock, and so may not replace the file. */
+  get mayOnlyAppend(): boolean {
+    return this.#outcome?.kind === 'unavailable'
   }
 
   /**
    * Takes the lock if we don't have it, or throws if we may not use the file. Returns whether another process may have
    * replaced the file since we last used it.
    */
-  relock(): boolean {
-    if (this.#lock.isHeld()) return false
-    const wasUnavailable = this.#outcome?.kind === 'unavailable'
-    this.#accept(this.#lock.tryAcquire())
-    return !wasUnavailable || this.#outcome?.kind === 'held'
+  *relock(): FileWork<boolean> {
+    if (yield* this.#lock.isHeld()) return false
+    const couldOnlyAppend = this.mayOnlyAppend
+    yield* this.#accept(yield* this.#lock.tryAcquire())
+    return !couldOnlyAppend || !this.mayOnlyAppend
   }
 
   /** Throws if we've lost the lock, in which case its new holder may not have seen our latest changes. */
-  checkStillHeld(): void {
-    if (this.#outcome?.kind === 'held' && !this.#lock.isHeld())
+  *checkStillHeld(): FileWork {
+    if (this.#outcome?.kind === 'held' && !(yield* this.#lock.isHeld()))
       throw new Error('another process took over the file while this one was paused')
   }
 
@@ -82,37 +94,41 @@ export class FileGuard {
     return join(this.#lock.temporaryFolder, 'next')
   }
 
-  release(): void {
-    this.#lock.release()
+  release(): FileWork {
+    return this.#lock.release()
   }
 
-  #open(outcome: LockOutcome): boolean {
-    try {
-      this.#accept(outcome)
-    } catch (cause) {
-      const refusal = this.#refusalFor(cause)
-      this.context.namespace.report({ kind: 'map-file', message: refusal.message })
-      this.#refused.next(refusal)
-      return false
-    }
-    renewalTimes$(this.context).subscribe(() => this.#lock.renew())
-    return true
+  #open$(outcome: LockOutcome): Observable<boolean> {
+    return this.#disk.run(this.#accept(outcome)).pipe(
+      map(() => {
+        renewalTimes$(this.context)
+          .pipe(exhaustMap(() => this.#disk.run(this.#lock.renew())))
+          .subscribe()
+        return true
+      }),
+      catchError((cause: unknown) => {
+        const refusal = this.#refusalFor(cause)
+        this.context.namespace.report({ kind: 'map-file', message: refusal.message })
+        this.#refused.next(refusal)
+        return of(false)
+      }),
+    )
   }
 
-  #accept(outcome: LockOutcome): void {
+  *#accept(outcome: LockOutcome): FileWork {
     if (outcome.kind === 'taken')
       throw new Error(`it is in use by process ${pidOf(outcome.rival)}; give each process and each map its own file`)
     try {
-      this.checkContent()
+      yield* this.checkContent()
     } catch (cause) {
-      this.release()
+      yield* this.release()
       throw cause
     }
     this.#outcome = outcome
   }
 
   #refusalFor(cause: unknown): ConfigError {
-    const message = `option "file": shared map "${this.context.name}" cannot use ${this.path}: ${messageOf(cause)}`
+    const message = `option "file": shared map "${this.context.name}" cannot use ${this.path}: ${fileProblemOf(cause)}`
     return new ConfigError(message, { cause })
   }
 }
@@ -122,20 +138,20 @@ export class FileGuard {
  * it or its claim goes stale. We give up once it has kept renewing for `staleAfterMs`, which shows that it's running.
  */
 const waitForLock$ = (
-  lock: FileLock,
+  attempt$: () => Observable<LockOutcome>,
   { random, scheduler }: Pick<Namespace, 'random' | 'scheduler'>,
 ): Observable<LockOutcome> =>
   defer(() => {
     const firstRenewalsMs = new Map<string, number>()
-    const attempt = (): { readonly outcome: LockOutcome; readonly isFinal: boolean } => {
-      const outcome = lock.tryAcquire()
+    const judge = (outcome: LockOutcome): { readonly outcome: LockOutcome; readonly isFinal: boolean } => {
       if (outcome.kind !== 'taken') return { outcome, isFinal: true }
       const { name, renewedMs } = outcome.rival
       const firstMs = firstRenewalsMs.get(name) ?? renewedMs
       firstRenewalsMs.set(name, firstMs)
       return { outcome, isFinal: renewedMs - firstMs >= staleAfterMs }
     }
-    return defer(() => [attempt()]).pipe(
+    return defer(attempt$).pipe(
+      map(judge),
       repeat({ delay: () => timer(Math.round(retryMs * (0.5 + random())), scheduler) }),
       takeWhile(({ isFinal }) => !isFinal, true),
       takeLast(1),

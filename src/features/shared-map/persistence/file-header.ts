@@ -3,6 +3,7 @@ import { writeFile } from 'node:fs/promises'
 import * as t from 'io-ts'
 import { versionOf } from '../../../gossip/for-features.js'
 import { fileFormat } from '../format.js'
+import type { Disk, FileWork } from './disk.js'
 import { readLines } from './json-lines.js'
 
 export const headerCodec = t.intersection([
@@ -11,8 +12,8 @@ export const headerCodec = t.intersection([
 ])
 
 /** Overwrites the header's `isPartial` field with spaces, so that no other byte moves. */
-export const clearPartialFlag = async (path: string): Promise<void> => {
-  const [header] = readLines(path, 0)
+export const clearPartialFlag = async (path: string, disk: Disk): Promise<void> => {
+  const [header] = await disk.finish(readLines(path, 0))
   if (!headerCodec.is(header?.json) || header.json.isPartial !== true) return
   const line = JSON.stringify({ ...header.json, isPartial: undefined })
   const padding = ' '.repeat(header.bytes - Buffer.byteLength(`${line}\n`))
@@ -20,9 +21,9 @@ export const clearPartialFlag = async (path: string): Promise<void> => {
 }
 
 /** Throws if this map can't use the file. Missing and damaged files are allowed. */
-export const checkHeader = (path: string, name: string): void => {
+export function* checkHeader(path: string, name: string): FileWork {
   try {
-    const header = readLines(path, 0)[0]?.json
+    const header = (yield* readLines(path, 0))[0]?.json
     const version = versionOf(header)
     if (version !== undefined && version !== fileFormat.version)
       throw new Error(fileFormat.explain({ subject: 'it', version, consequence: 'it was left unchanged' }))

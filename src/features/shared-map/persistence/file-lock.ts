@@ -1,9 +1,8 @@
-import { existsSync, mkdirSync, readdirSync, rmdirSync, rmSync, statSync, utimesSync } from 'node:fs'
-import { hostname } from 'node:os'
 import { join } from 'node:path'
-import { fnv } from '../../../lib/pure/hash.js'
 import type { Clock } from '../../../lib/pure/clock.js'
 import { randomId } from '../../../lib/random.js'
+import { call, errorOf, exists, type FileWork } from './disk.js'
+import { hostId } from './host-id.js'
 
 /** How long a claim stays valid without a renewal. This is the longest that a killed process can delay a restart. */
 export const staleAfterMs = 5000
@@ -47,51 +46,55 @@ export class FileLock {
   }
 
   /** Asks the file system, because another process may have taken over while we were paused. */
-  isHeld(): boolean {
-    return existsSync(this.temporaryFolder)
+  isHeld(): FileWork<boolean> {
+    return exists(this.temporaryFolder)
   }
 
   /** Takes the lock unless another process has a valid claim. Removes stale claims. */
-  tryAcquire(): LockOutcome {
-    const outcome = this.#claim()
-    if (outcome.kind !== 'held') this.release()
+  *tryAcquire(): FileWork<LockOutcome> {
+    const outcome = yield* this.#claim()
+    if (outcome.kind !== 'held') yield* this.release()
     return outcome
   }
 
   /** Keeps our claim from going stale. Does nothing if we don't have one, or if the disk fails. */
-  renew(): void {
+  *renew(): FileWork {
     const now = new Date(this.clock().wallMs)
-    errorOf(() => utimesSync(this.#claimPath, now, now))
+    yield* errorOf(call('utimes', this.#claimPath, now, now))
   }
 
-  release(): void {
-    errorOf(() => {
-      rmSync(this.#claimPath, { recursive: true, force: true })
-      rmdirSync(this.#folder) // fails if another process has a claim
-    })
+  *release(): FileWork {
+    yield* errorOf(remove(this.#claimPath))
+    yield* errorOf(call('rmdir', this.#folder)) // fails if another process has a claim
   }
 
-  #claim(): LockOutcome {
+  *#claim(): FileWork<LockOutcome> {
     // Look for rivals even if we can't add a claim, since the folder may belong to another user's process.
-    const failure = errorOf(() => mkdirSync(this.temporaryFolder, { recursive: true }))
-    this.renew()
+    const failure = yield* errorOf(call('mkdir', this.temporaryFolder, { recursive: true }))
+    yield* this.renew()
     try {
-      const others = this.#otherClaims()
+      const others = yield* this.#otherClaims()
       const rival = others.find((claim) => !this.#isStale(claim))
       if (rival !== undefined) return { kind: 'taken', rival }
       if (failure !== undefined) return { kind: 'unavailable', cause: failure }
-      for (const { name } of others) rmSync(join(this.#folder, name), { recursive: true, force: true })
+      for (const { name } of others) yield* remove(join(this.#folder, name))
       return { kind: 'held' }
     } catch (cause) {
       return { kind: 'unavailable', cause: failure ?? cause }
     }
   }
 
-  #otherClaims(): Claim[] {
-    return readdirSync(this.#folder).flatMap((name) => {
-      const stats = name === this.#name ? undefined : statSync(join(this.#folder, name), { throwIfNoEntry: false })
-      return stats === undefined ? [] : { name, renewedMs: stats.mtimeMs }
-    })
+  *#otherClaims(): FileWork<Claim[]> {
+    const claims: Claim[] = []
+    for (const name of yield* call('readdir', this.#folder)) {
+      try {
+        if (name !== this.#name)
+          claims.push({ name, renewedMs: (yield* call('stat', join(this.#folder, name))).mtimeMs })
+      } catch (cause) {
+        if ((cause as NodeJS.ErrnoException).code !== 'ENOENT') throw cause // it has just been withdrawn
+      }
+    }
+    return claims
   }
 
   /** A running PID proves nothing, because containers reuse them. A renewal in the future predates a clock change. */
@@ -102,26 +105,15 @@ export class FileLock {
 
 export const pidOf = ({ name }: Claim): number => Number.parseInt(name)
 
-const hostId = (): string => (fnv(hostname()) >>> 0).toString(16)
+const remove = (folder: string): FileWork => call('rm', folder, { recursive: true, force: true })
 
 /** Whether the claim was made on this host by a process that no longer exists. */
 const hasExited = (claim: Claim): boolean => {
-  // Deno would prompt for `--allow-run`.
-  if (claim.name.split('-')[1] !== hostId() || 'Deno' in globalThis) return false
+  if (claim.name.split('-')[1] !== hostId()) return false
   try {
     process.kill(pidOf(claim), 0) // only checks that the process exists
     return false
   } catch (cause) {
     return (cause as NodeJS.ErrnoException).code === 'ESRCH'
-  }
-}
-
-/** Runs the action, and returns its error instead of throwing it. */
-const errorOf = (action: () => unknown): unknown => {
-  try {
-    action()
-    return undefined
-  } catch (cause) {
-    return cause
   }
 }

@@ -1,4 +1,4 @@
-import { existsSync, type Stats, truncateSync } from 'node:fs'
+import type { Stats } from 'node:fs'
 import { chmod, copyFile, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { setImmediate } from 'node:timers/promises'
 import { messageOf } from '../../../lib/show.js'
@@ -6,9 +6,11 @@ import type { MapContext } from '../context.js'
 import { fileFormat } from '../format.js'
 import { type MapEntry, sliceBytes } from '../table/entries.js'
 import type { MarkList } from '../table/writer-marks.js'
+import { call, type Disk, exists, type FileWork } from './disk.js'
 import type { FileGuard } from './file-guard.js'
 import { clearPartialFlag, headerCodec } from './file-header.js'
 import { contentOf, linesOf } from './file-lines.js'
+import { fileProblemOf } from './file-problem.js'
 import { type Line, readLines } from './json-lines.js'
 
 /**
@@ -44,6 +46,7 @@ export class FileLog {
     private readonly path: string,
     private readonly context: MapContext,
     private readonly guard: FileGuard,
+    private readonly disk: Disk,
   ) {}
 
   get hasStaleHeader(): boolean {
@@ -51,11 +54,11 @@ export class FileLog {
   }
 
   /** Loads the next slice. Loading stops at the first invalid line. */
-  loadSlice(): void {
-    if (this.#bytes === 0 && !existsSync(this.path)) this.isLoaded = true
+  *loadSlice(): FileWork {
+    if (this.#bytes === 0 && !(yield* exists(this.path))) this.isLoaded = true
     if (this.isLoaded) return
     try {
-      const lines = readLines(this.path, this.#bytes)
+      const lines = yield* readLines(this.path, this.#bytes)
       for (const line of lines) this.#restore(line)
       if (this.#bytes === 0) throw new Error('it has no header')
       this.isLoaded = lines.length === 0
@@ -110,6 +113,8 @@ export class FileLog {
     marks: MarkList,
     { mayAppend }: { readonly mayAppend: boolean },
   ): Promise<void> {
+    // Without a temporary file to rename, we have to create the file in place.
+    if (this.#bytes === 0 && this.guard.mayOnlyAppend) await writeFile(this.path, '', durably)
     const file = await stat(this.path).catch(() => undefined)
     const appends = mayAppend && file !== undefined && this.#canAppendTo(file.size)
     if (appends) await writeFile(this.path, linesOf(changes, marks, this.#bytes), durably)
@@ -128,10 +133,9 @@ export class FileLog {
 
   /** Finishes loading, so a save that starts before `load$` completes can't overwrite entries we haven't read. */
   async loadRest(): Promise<void> {
-    this.loadSlice()
     while (!this.isLoaded) {
+      await this.disk.finish(this.loadSlice())
       await setImmediate()
-      this.loadSlice()
     }
   }
 
@@ -155,15 +159,13 @@ export class FileLog {
       this.#uncompactedBytes = 0
     } catch (cause) {
       if (file === undefined || file.size < this.#bytes) throw cause
-      this.#skipValidLines()
-      this.guard.checkStillHeld()
-      if (this.#bytes < file.size) truncateSync(this.path, this.#bytes) // removes a partial line
+      await this.disk.finish(this.#removePartialLine(file.size))
       if (this.#lacksNewline) await this.#endLastLine()
       await this.#appendTable(this.path, this.#bytes)
-      if (!this.#isMarkedPartial) await clearPartialFlag(this.path)
+      if (!this.#isMarkedPartial) await clearPartialFlag(this.path, this.disk)
       this.#uncompactedBytes = file.size
       const { name, namespace } = this.context
-      const message = `saved shared map "${name}" but cannot compact ${this.path}, so the file will keep growing: ${messageOf(cause)}`
+      const message = `saved shared map "${name}" but cannot compact ${this.path}, so the file will keep growing: ${fileProblemOf(cause)}`
       namespace.report({ kind: 'map-file', message })
     }
   }
@@ -174,9 +176,17 @@ export class FileLog {
     this.#lacksNewline = false
   }
 
+  *#removePartialLine(fileBytes: number): FileWork {
+    yield* this.#skipValidLines()
+    yield* this.guard.checkStillHeld()
+    if (this.#bytes < fileBytes) yield* call('truncate', this.path, this.#bytes)
+  }
+
   /** Moves past any valid lines that follow ours. A process that the lock can't exclude may have appended them. */
-  #skipValidLines(): void {
-    for (let lines = readLines(this.path, this.#bytes); lines.length > 0; lines = readLines(this.path, this.#bytes)) {
+  *#skipValidLines(): FileWork {
+    for (;;) {
+      const lines = yield* readLines(this.path, this.#bytes)
+      if (lines.length === 0) return
       for (const { json, bytes, hasNewline } of lines) {
         if (this.#bytes === 0 ? !headerCodec.is(json) : contentOf(json, this.#bytes) === undefined) return
         this.#bytes += bytes

@@ -1,5 +1,5 @@
-import { closeSync, openSync, readSync } from 'node:fs'
 import { sliceBytes } from '../table/entries.js'
+import { call, type FileWork } from './disk.js'
 
 export interface Line {
   /** `undefined` if the line isn't valid JSON in UTF-8. */
@@ -14,22 +14,22 @@ export interface Line {
  * Reads one slice's worth of lines starting at `position`, or more if the first line is longer than that.
  * Returns an empty array only at the end of the file.
  */
-export const readLines = (path: string, position: number, maxBytes = sliceBytes): Line[] => {
-  const data = readAt(path, position, maxBytes)
+export function* readLines(path: string, position: number, maxBytes = sliceBytes): FileWork<Line[]> {
+  const data = yield* readAt(path, position, maxBytes)
   const lines = completeLinesOf(data)
   if (lines.length > 0) return lines
-  if (data.length === maxBytes) return readLines(path, position, 2 * maxBytes)
+  if (data.length === maxBytes) return yield* readLines(path, position, 2 * maxBytes)
   return isBlank(data) ? [] : [{ json: jsonOf(data), bytes: data.length, hasNewline: false }]
 }
 
-const readAt = (path: string, position: number, maxBytes: number): Buffer => {
+function* readAt(path: string, position: number, maxBytes: number): FileWork<Buffer> {
   const buffer = Buffer.allocUnsafe(maxBytes)
-  const file = openSync(path, 'r')
+  const file = yield* call('open', path, 'r')
   try {
-    const bytes = readSync(file, buffer, { position })
+    const bytes = yield* call('read', file, buffer, { position })
     return buffer.subarray(0, bytes)
   } finally {
-    closeSync(file)
+    yield* call('close', file)
   }
 }
 

@@ -1,33 +1,38 @@
 import {
   auditTime,
+  concatMap,
   defer,
-  interval,
+  EMPTY,
   lastValueFrom,
   map,
   NEVER,
   type Observable,
+  repeat,
   Subject,
   switchMap,
   takeUntil,
   takeWhile,
-  tap,
+  timer,
 } from 'rxjs'
 import type { ConfigError } from '../../../gossip/index.js'
-import { messageOf } from '../../../lib/show.js'
 import type { MapContext } from '../context.js'
+import { type Disk, diskOf } from './disk.js'
 import { type DurableStorage, saveDelayMs } from './durable-storage.js'
 import { isSameWrite, type MapEntry } from '../table/entries.js'
 import { FileGuard } from './file-guard.js'
 import { checkHeader } from './file-header.js'
 import { FileLog } from './file-log.js'
+import { fileProblemOf } from './file-problem.js'
 import { linkTargetOf } from './link-target.js'
 
 /** Persists a table in a file. This class decides when to load and save, and `FileLog` does the reading and writing. */
 export class MapFile implements DurableStorage {
   readonly problem = 'the file has not been saved yet'
   readonly refused$: Observable<ConfigError>
+  released$: Observable<unknown> = EMPTY
   /** Never a symlink, which would have its own lock, and which compaction would replace. */
   private readonly path: string
+  readonly #disk: Disk
   readonly #guard: FileGuard
   readonly #log: FileLog
   #isClosed = false
@@ -47,8 +52,9 @@ export class MapFile implements DurableStorage {
   ) {
     const { name, namespace, table, closed$ } = context
     this.path = linkTargetOf(file)
+    this.#disk = diskOf(context)
     this.#guard = new FileGuard(this.path, context, () => checkHeader(this.path, name))
-    this.#log = new FileLog(this.path, context, this.#guard)
+    this.#log = new FileLog(this.path, context, this.#guard, this.#disk)
     this.refused$ = this.#guard.refused$
     table.changes$.subscribe(({ entry, previous, isFromFile }) => {
       // Peers correct the expiry of every value that we load, which isn't worth saving them all again.
@@ -76,8 +82,9 @@ export class MapFile implements DurableStorage {
 
   /** Waits for the lock, then loads one slice per event loop turn. Completes at the end of the file. */
   load$(): Observable<unknown> {
-    const slices$ = interval(0, this.context.namespace.scheduler).pipe(
-      tap(() => this.#log.loadSlice()),
+    const slices$ = timer(0, this.context.namespace.scheduler).pipe(
+      concatMap(() => this.#disk.run(this.#log.loadSlice())),
+      repeat(),
       map(() => this.#log.isLoaded),
       takeWhile((isLoaded) => !isLoaded),
     )
@@ -94,14 +101,18 @@ export class MapFile implements DurableStorage {
 
   #close(): void {
     this.#isClosed = true
-    if (this.isSaved) this.#guard.release()
+    if (this.isSaved) this.#release()
     else void this.#trySave()
+  }
+
+  #release(): void {
+    this.released$ = this.#disk.run(this.#guard.release())
   }
 
   /** Resolves once all changes made so far have been written to the file. */
   #save(): Promise<void> {
     const releaseIfClosed = (): void => {
-      if (this.#isClosed) this.#guard.release()
+      if (this.#isClosed) this.#release()
     }
     const write = (): Promise<void> => this.#write().finally(releaseIfClosed)
     this.#lastSave = this.#lastSave.then(write, write)
@@ -123,15 +134,15 @@ export class MapFile implements DurableStorage {
     try {
       const isOpen = await lastValueFrom(this.#guard.opened$, { defaultValue: true })
       if (!isOpen) throw new Error('the map was not allowed to open it')
-      const hasRelocked = this.#guard.relock()
+      const hasRelocked = await this.#disk.finish(this.#guard.relock())
       if (hasRelocked) this.#log.restartLoading()
       await this.#log.loadRest()
       await this.#log.save(changes.values(), marks, { mayAppend: !followsFailure && !hasRelocked })
-      this.#guard.checkStillHeld()
+      await this.#disk.finish(this.#guard.checkStillHeld())
       this.#state = 'saved'
     } catch (cause) {
       const { name, namespace } = this.context
-      const message = `cannot save shared map "${name}" to ${this.path} (will keep retrying): ${messageOf(cause)}`
+      const message = `cannot save shared map "${name}" to ${this.path} (will keep retrying): ${fileProblemOf(cause)}`
       if (!followsFailure) namespace.report({ kind: 'map-file', message })
       this.#state = 'failed'
       this.#changes.next()

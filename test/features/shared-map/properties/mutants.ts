@@ -33,7 +33,7 @@ export const mapMutants: readonly MapMutant[] = [
   {
     name: 'lock-ignores-rivals',
     file: inMaps('persistence/file-lock.ts'),
-    text: 'const others = this.#otherClaims()',
+    text: 'const others = yield* this.#otherClaims()',
     replacement: 'const others = []',
     property: 'confirmedStaysInFile',
   },
