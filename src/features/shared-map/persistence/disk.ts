@@ -112,6 +112,7 @@ export class Disk {
 
   /** Like `run`, but returns a promise. */
   finish<T>(work: FileWork<T>): Promise<T> {
+    // eslint-disable-next-line rxjs-x/no-ignored-default-value -- work always has a result or an error
     return firstValueFrom(this.run(work))
   }
 }

@@ -16,6 +16,7 @@ import {
   takeLast,
   takeUntil,
   takeWhile,
+  tap,
   timer,
 } from 'rxjs'
 import { hostFor } from '../../../gossip/for-features.js'
@@ -60,7 +61,6 @@ export class FileGuard {
     this.#disk = diskOf(context)
     this.opened$ = waitForLock$(() => this.#disk.run(this.#lock.tryAcquire()), context.namespace).pipe(
       concatMap((outcome) => this.#open$(outcome)),
-      // eslint-disable-next-line rxjs-x/no-unsafe-takeuntil -- the shared wait itself must end, or it could take the lock later
       takeUntil(context.closed$),
       shareReplay({ bufferSize: 1, refCount: false }),
     )
@@ -100,12 +100,8 @@ export class FileGuard {
 
   #open$(outcome: LockOutcome): Observable<boolean> {
     return this.#disk.run(this.#accept(outcome)).pipe(
-      map(() => {
-        renewalTimes$(this.context)
-          .pipe(exhaustMap(() => this.#disk.run(this.#lock.renew())))
-          .subscribe()
-        return true
-      }),
+      tap(() => this.#keepRenewing()),
+      map(() => true),
       catchError((cause: unknown) => {
         const refusal = this.#refusalFor(cause)
         this.context.namespace.report({ kind: 'map-file', message: refusal.message })
@@ -113,6 +109,11 @@ export class FileGuard {
         return of(false)
       }),
     )
+  }
+
+  #keepRenewing(): void {
+    const renew$ = (): Observable<unknown> => this.#disk.run(this.#lock.renew())
+    renewalTimes$(this.context).pipe(exhaustMap(renew$)).subscribe()
   }
 
   *#accept(outcome: LockOutcome): FileWork {

@@ -6,7 +6,10 @@ import { randomId } from '../../../lib/random.js'
 let id: string | undefined
 
 /** Returns an ID that only processes that can see each other's PIDs share. */
-export const hostId = (): string => (id ??= (fnv(hostname() + pidSpace()) >>> 0).toString(16))
+export const hostId = (): string => {
+  id ??= (fnv(hostname() + pidSpace()) >>> 0).toString(16)
+  return id
+}
 
 /** Tells apart containers and cloned machines that have the same host name. Returns a unique text if we can't tell. */
 const pidSpace = (): string => {

@@ -25,7 +25,7 @@ import { joiningIntervalMs } from './seed-lookup.js'
  * list that names the advertised address confirms it, unless we wrote that entry ourselves.
  */
 export const correctedHost$ = (
-  seeds$: Observable<readonly SeedAddress[]>,
+  seedLists$: Observable<readonly SeedAddress[]>,
   { advertised, bound }: Place,
   scheduler: SchedulerLike,
 ): Observable<string> => {
@@ -42,7 +42,7 @@ export const correctedHost$ = (
   // `addressMoves$` reports it if the machine's addresses can't be listed.
   const check$ = (ips: readonly string[]): Observable<string | undefined> =>
     defer(() => routedHost(ips)).pipe(catchError(() => EMPTY))
-  return seeds$.pipe(
+  return seedLists$.pipe(
     map(ipsOf),
     filter((ips) => ips.length > 0),
     switchMap((ips) =>
