@@ -1,6 +1,7 @@
 import { entryBytesOf } from '../state/maps/entry.js'
 import type { Delta, PeerName } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
+import type { Replica } from '../state/peers/replica.js'
 import { maxWindowBytes } from '../state/tuning.js'
 
 /** How many bytes we keep. This is enough for one full flow-control window, plus another for a writer's final pushes. */
@@ -71,7 +72,7 @@ export class PostponedWrites {
     const { peers, now, settings } = this.state
     const waitMs = peers.live.size > 0 ? refetchRounds * settings.roundIntervalMs : 0
     const orphans: Delta[] = []
-    for (const { name, generation, maxVersion, liveness } of peers.failed) {
+    for (const { name, generation, maxVersion, liveness } of this.#failedCandidates()) {
       if (!liveness.isPortClosed) continue
       for (const delta of this.#byWriter.get(name) ?? []) {
         const { queuedMs, readMs } = this.#kept.get(delta) as Postponed
@@ -83,6 +84,15 @@ export class PostponedWrites {
     }
     // Deltas from different connections may be out of order, and one that leaves a gap would be ignored.
     return orphans.sort((a, b) => a.fromVersion - b.fromVersion)
+  }
+
+  /** Returns at least the failed peers whose deltas we keep. This runs on every step, so it scans the shorter list. */
+  #failedCandidates(): Iterable<Replica> {
+    const { peers } = this.state
+    if (peers.failed.size <= this.#byWriter.size) return peers.failed
+    return Array.from(this.#byWriter.keys(), (name) => peers.get(name)).filter(
+      (peer): peer is Replica => peer?.status === 'failed',
+    )
   }
 
   #drop(delta: Delta): void {
