@@ -61,6 +61,7 @@ export const versionsFrom = ({ writer, key }: Lease, write: Write): number[] =>
 /**
  * Returns whether a backlog allows the reader to still have a value that was due at `dueMs`. The reader must really be
  * behind the writer and making progress, and once the lease has ended, the delay must be in proportion to its lag.
+ * During a stall, it may only wait for the answer of a writer that has run recently.
  *
  * @param heldMs How long the reader may have held the value for another reason before the backlog began.
  */
@@ -76,14 +77,15 @@ export const isPostponedByBacklog = (
     writer.published.find((write) => write.version > version)?.atMs ?? Infinity
   if (last === undefined || unreadSinceMs(last) > nowMs) return false
   const latest = reads.findLast(({ atMs }) => atMs <= nowMs) as Progress
-  if (runningMs(reader, { fromMs: latest.atMs, toMs: nowMs }) > toleratedStallMs + checkIntervalMs + roundingMs)
-    return false
+  const isStalled =
+    runningMs(reader, { fromMs: latest.atMs, toMs: nowMs }) > toleratedStallMs + checkIntervalMs + roundingMs
+  if (isStalled && runningMs(writer, { fromMs: nowMs - toleratedStallMs, toMs: nowMs }) === 0) return false
   const lagsMs = reads.map((read, i) => {
     const untilMs = reads[i + 1]?.atMs ?? nowMs
     return untilMs < dueMs ? 0 : untilMs - unreadSinceMs(read)
   })
   // A reader with a partial copy also waits for the writer's word.
-  const allowedMs = Math.max(maxSilenceMs, maxLags * Math.max(...lagsMs))
+  const allowedMs = isStalled ? maxSilenceMs : Math.max(maxSilenceMs, maxLags * Math.max(...lagsMs))
   const endedMs = Math.max(dueMs, (writes.at(-1) as Write).endsMs)
   return runningMs(reader, { fromMs: endedMs, toMs: nowMs }) <= heldMs + allowedMs + checkIntervalMs
 }

@@ -180,7 +180,8 @@ export class ExpiryHolds {
    *
    * Neither of the last two proves anything while our copy is partial: each renewal moves the key to the end of the
    * backlog, and a backlog stalls while we read other writers'. We then rely on the writer to tell us when the value
-   * expires (see `expireAbandonedLeases`), unless it stays silent for longer than it may pause.
+   * expires (see `expireAbandonedLeases`), unless it stays silent for longer than it may pause, or is suspected
+   * during a stall.
    */
   mayHideRenewal(writer: Writer, deadlineMs: number): boolean {
     const { backlog, advancedMs, answeredMs } = this.#readingOf(writer)
@@ -190,7 +191,8 @@ export class ExpiryHolds {
     const isAdvancing = now.awakeMs - advancedMs < maxStallMs
     // After an answer, the writer has nothing to say until we ask again on our next heartbeat.
     const silentMs = Math.min(now.monotonicMs - deadlineMs, now.awakeMs - answeredMs - settings.heartbeatIntervalMs)
-    const awaitsWriter = writer.copy.isPartial && writer.status === 'alive' && silentMs < maxStallMs
+    const mayAnswer = writer.status === 'alive' && (isAdvancing || writer.liveness.suspicion === undefined)
+    const awaitsWriter = writer.copy.isPartial && mayAnswer && silentMs < maxStallMs
     return awaitsWriter || (isAdvancing && backlog.passedMs < deadlineMs)
   }
 
