@@ -1,4 +1,8 @@
+import { hash } from 'node:crypto'
 import type { ServerResponse } from 'node:http'
+
+/** A link can't retry: it would either drop the URL's fragment, which names the dashboard's page, or not reload. */
+const script = `document.querySelector('button').onclick = () => location.reload()`
 
 const loginPage = `<!doctype html>
 <html lang="en">
@@ -11,7 +15,8 @@ const loginPage = `<!doctype html>
 <h1>Log in to the inspector</h1>
 <p>Enter <b>any username</b>, and the inspector's <b>token as the password</b>.</p>
 <p>The token is the <code>token</code> option that your application passes to <code>inspect</code>.</p>
-<p><a href="">Try again</a></p>
+<p><button style="font: inherit">Try again</button></p>
+<script>${script}</script>
 `
 
 /** Whether the response asks a browser to log in before it opens a page. Other clients get the usual JSON error. */
@@ -24,7 +29,9 @@ export const wantsLoginPage = (response: ServerResponse): boolean => {
 export const sendLoginPage = (response: ServerResponse): void => {
   response.writeHead(401, {
     'content-type': 'text/html; charset=utf-8',
-    'content-security-policy': "default-src 'none'; style-src 'unsafe-inline'; img-src data:; frame-ancestors 'none'",
+    'content-security-policy':
+      `default-src 'none'; script-src 'sha256-${hash('sha256', script, 'base64')}'; style-src 'unsafe-inline'; ` +
+      "img-src data:; frame-ancestors 'none'",
   })
   response.end(loginPage)
 }

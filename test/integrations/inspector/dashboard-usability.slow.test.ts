@@ -56,13 +56,13 @@ const run = (cluster: SimulatedCluster): void => {
 const looksStale = async (page: Page): Promise<boolean> =>
   (await page.evaluate("getComputedStyle(document.querySelector('main')).opacity")) !== '1'
 
-test('a visitor who mistypes the token and cancels learns how to log in, and can try again', async () => {
-  await using ada = createGossip({ cluster: 'dashboard' })
+test('a visitor who mistypes the token and cancels learns how to log in, and reaches the linked page', async () => {
+  await using ada = createGossip({ cluster: 'dashboard', name: 'ada' })
   await ada.start()
   await using inspector = await inspect(ada, { token })
   const page = await newPage()
   // Answer the browser's own prompt, as the visitor would. `undefined` cancels it.
-  const passwords = ['mistyped', undefined, token]
+  const passwords = ['mistyped', undefined, undefined, token]
   const session = await page.context().newCDPSession(page)
   session.on('Fetch.requestPaused', ({ requestId }) => void session.send('Fetch.continueRequest', { requestId }))
   session.on('Fetch.authRequired', ({ requestId }) => {
@@ -77,11 +77,15 @@ test('a visitor who mistypes the token and cancels learns how to log in, and can
   })
   await session.send('Fetch.enable', { handleAuthRequests: true })
 
-  await page.goto(inspector.url)
-  expect(await page.locator('body').innerText()).toMatch(/any username, and the inspector's token as the password/)
-  await page.getByRole('link', { name: 'Try again' }).click()
+  const link = `${inspector.url}#node=ada&span=24h`
+  await page.goto(link)
+  for (let attempt = 0; attempt < 2; attempt++) {
+    expect(await page.locator('body').innerText()).toMatch(/any username, and the inspector's token as the password/)
+    await Promise.all([page.waitForEvent('load'), page.getByText('Try again').click()])
+  }
   await untilStatus(page, 'Live')
-  expect(passwords).toEqual([])
+  expect([passwords, page.url()]).toEqual([[], link])
+  await page.getByRole('heading', { name: 'ada' }).waitFor()
 })
 
 test.each([1280, 700, 360])(
@@ -161,6 +165,56 @@ test('different values look different, and markup stays text', async () => {
   await page.locator('value-list').waitFor()
   expect(await textsOf('value-list dd')).toEqual(shown)
   expect(await page.locator('img').count()).toBe(0)
+})
+
+test("a value doesn't run into its TTL or its button", async () => {
+  await using ada = createGossip({ cluster: 'dashboard', name: 'ada', limits: { maxEntryBytes: 16_000 } })
+  await ada.start()
+  await using inspector = await inspect(ada)
+  ada.set('slots', 4, { ttlMs: 7_230_000 })
+  ada.set('text', 'a'.repeat(12_000), { ttlMs: 7_230_000 })
+  const page = await open(inspector.url)
+  expect(await page.locator('member-table code').first().innerText()).toBe('slots: 4 2 h left')
+  await page.locator('member-table').getByRole('link', { name: 'ada' }).click()
+  await page.locator('value-list').waitFor()
+  expect(await page.locator('value-list dd').allInnerTexts()).toEqual([
+    '4 2 h left',
+    expect.stringMatching(/a Show the whole value 2 h left$/),
+  ])
+})
+
+test('a search ignores white space around its text', async () => {
+  const cluster = new SimulatedCluster()
+  const [ada, bob] = cluster.startMany(['ada', 'bob'])
+  for (let i = 10; i < 30; i++) bob.set(`key-${i}`, i)
+  cluster.runUntilSettled()
+  await using inspector = await inspect(ada)
+  run(cluster)
+  const page = await open(inspector.url)
+  await page.getByLabel('Search members').fill(' Bob ')
+  await page.getByRole('row', { name: /^ada/ }).waitFor({ state: 'detached' })
+  expect(await page.locator('member-table node-link').allInnerTexts()).toEqual([expect.stringContaining('bob')])
+
+  await page.locator('member-table node-link a').click()
+  await page.getByLabel('Search Published').fill(' KEY-17 ')
+  await page.getByText('key-10').waitFor({ state: 'detached' })
+  expect(await page.locator('value-list dt').allInnerTexts()).toEqual(['key-17'])
+})
+
+test("a chart's legend shows the current value in every time range", async () => {
+  const cluster = new SimulatedCluster()
+  const ada = cluster.start('ada')
+  await using inspector = await inspect(ada)
+  cluster.advanceBy(3000)
+  cluster.start('bob')
+  cluster.advanceBy(4000)
+  const page = await open(inspector.url)
+  expect(await page.locator('cluster-summary .figure').first().innerText()).toBe('2')
+  for (const name of ['5 min', '1 h', '24 h']) {
+    await page.getByRole('link', { name, exact: true }).click()
+    await page.locator('nav [aria-current=true]', { hasText: name }).waitFor()
+    expect(await page.locator('.legend li', { hasText: 'alive' }).innerText()).toMatch(/alive\s+2$/)
+  }
 })
 
 test('after the node stops, the whole page looks stale, and says so even when scrolled down', async () => {
@@ -260,4 +314,42 @@ test('five windows are live at once, and a further one pauses the oldest, which 
   await untilStatus(third, 'Paused')
   await pages.at(-1)!.goto('about:blank')
   await untilStatus(third, 'Live')
+})
+
+describe('a dashboard window that stays open', () => {
+  /** Opens a window that a script may close. With `noopener`, it has its own process, which exits without a goodbye. */
+  const openFrom = async (page: Page): Promise<Page> => {
+    const opened = page.context().waitForEvent('page')
+    await page.evaluate(`window.open(location.href, '_blank', 'noopener,popup')`)
+    const other = await opened
+    await untilStatus(other, 'Live')
+    return other
+  }
+  const closeByScript = (page: Page): Promise<unknown> =>
+    Promise.all([page.waitForEvent('close'), page.evaluate('setTimeout(() => window.close())')])
+
+  it('keeps its connection while others open and close', async () => {
+    await using ada = createGossip({ cluster: 'dashboard' })
+    await ada.start()
+    await using inspector = await inspect(ada)
+    const page = await open(inspector.url)
+    const requests: string[] = []
+    page.on('request', (request) => requests.push(request.url()))
+    for (let i = 0; i < 6; i++) await closeByScript(await openFrom(page))
+    ada.set('seen', 'by the first')
+    await page.getByText('seen: by the first').waitFor()
+    expect(requests).toEqual([])
+  })
+
+  it('resumes when one of the five that paused it closes', async () => {
+    await using ada = createGossip({ cluster: 'dashboard' })
+    await ada.start()
+    await using inspector = await inspect(ada)
+    const page = await open(inspector.url)
+    for (let i = 0; i < 4; i++) await openFrom(page)
+    const fifth = await openFrom(page)
+    await untilStatus(page, 'Paused')
+    await closeByScript(fifth)
+    await untilStatus(page, 'Live')
+  })
 })

@@ -2,6 +2,7 @@ import { Component, computed, inject, input } from '@angular/core'
 import type { Sample } from '../message.js'
 import { formatCount } from '../../../features/common/words.js'
 import { formatMinute, formatSecond } from './format.js'
+import { History } from './history.js'
 import { View } from './view.js'
 
 /** A time series in a chart. */
@@ -92,6 +93,7 @@ export class Chart {
   readonly maxTicks = input(3)
   readonly view = inject(View)
   readonly formatSecond = formatSecond
+  readonly #history = inject(History)
 
   /** For each line, its value in each sample. */
   readonly #values = computed(() => this.options().lines.map((line) => this.view.samples().map(line.read)))
@@ -128,9 +130,10 @@ export class Chart {
   readonly legend = computed(() => {
     const { lines, summary } = this.options()
     const pointed = this.pointed()
-    return lines.map((line, i) => {
-      const values = known(this.#values()[i] ?? [])
-      const value = pointed ? line.read(pointed) : summaries[summary](values)
+    // Read "now" from the finest series, because the last sample of a longer one merges up to five minutes.
+    const samples = summary === 'now' ? this.#history.series()['5m'] : this.view.samples()
+    return lines.map((line) => {
+      const value = pointed ? line.read(pointed) : summaries[summary](known(samples.map(line.read)))
       const prefix = summary === 'peak' && pointed === undefined ? 'max ' : ''
       return { ...line, value: value === undefined ? '–' : prefix + this.format(value) }
     })

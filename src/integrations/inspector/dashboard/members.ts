@@ -2,7 +2,7 @@ import { Component, computed, inject, signal, untracked } from '@angular/core'
 import { injectCluster } from '../../angular/index.js'
 import { byUrgency, type Node, NodeLink, Nodes } from './nodes.js'
 import { TimeLeft } from './time-left.js'
-import { type Entry, firstEntries, shortened } from './value-text.js'
+import { type Entry, firstEntries, searchTextOf, shortened } from './value-text.js'
 import { View } from './view.js'
 
 /** Maximum values per row. The rest are available through search or on the member's page. */
@@ -22,7 +22,7 @@ export const rowsPerPage = 12
         type="search"
         aria-label="Search members"
         placeholder="Search members and values"
-        (input)="search.set(field.value.toLowerCase())"
+        (input)="search.set(searchTextOf(field.value))"
         #field
       />
     </div>
@@ -79,6 +79,7 @@ export class Members {
   readonly view = inject(View)
   readonly search = signal('')
   readonly limit = signal(rowsPerPage)
+  readonly searchTextOf = searchTextOf
   readonly #cluster = injectCluster()
   readonly #nodes = inject(Nodes)
 

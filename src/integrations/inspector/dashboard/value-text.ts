@@ -20,6 +20,9 @@ export const shortened = (text: string, maxLength: number): string => {
   return `${text.slice(0, maxLength / 2)}…${text.slice(-maxLength / 2)}`.replace(/\p{Cs}/gu, '')
 }
 
+/** Normalizes what the user typed in a search box. A pasted name often comes with white space around it. */
+export const searchTextOf = (typed: string): string => typed.trim().toLowerCase()
+
 /** Returns the first `count` entries containing `wanted`, which must be lowercase. Stops reading once it has enough. */
 export const firstEntries = (entries: ReadonlyMap<string, unknown>, wanted: string, count: number): Entry[] => {
   const found: Entry[] = []

@@ -2,7 +2,7 @@ import { Component, computed, inject, Injector, input, runInInjectionContext, si
 import { injectSharedMap } from '../../angular/index.js'
 import { History } from './history.js'
 import { TimeLeft } from './time-left.js'
-import { firstEntries, shortened } from './value-text.js'
+import { firstEntries, searchTextOf, shortened } from './value-text.js'
 
 /** Maximum values per list. The rest are available through search. */
 const maxValues = 100
@@ -21,7 +21,7 @@ const maxTextLength = 10_000
           type="search"
           placeholder="Search"
           [attr.aria-label]="'Search ' + heading()"
-          (input)="search.set(field.value.toLowerCase())"
+          (input)="search.set(searchTextOf(field.value))"
           #field
         />
       }
@@ -41,9 +41,8 @@ const maxTextLength = 10_000
             <bdi>{{ shortened(entry.text, 500) }}</bdi>&ngsp;
             <button type="button" (click)="expand(entry.key)">Show the whole value</button>
           }
-          &ngsp;
           @if (member(); as member) {
-            <time-left [member]="member" [key]="entry.key" />
+            &ngsp;<time-left [member]="member" [key]="entry.key" />
           }
         </dd>
       }
@@ -66,6 +65,7 @@ export class ValueList {
   /** The keys whose long values the user has expanded. */
   readonly expanded = signal<readonly string[]>([])
   readonly shortened = shortened
+  readonly searchTextOf = searchTextOf
   readonly #history = inject(History)
 
   readonly summary = computed(() => {
