@@ -12,6 +12,7 @@ const playground = '/docs/playground.html'
 const button = (page: Page, name: string | RegExp) => page.getByRole('button', { name, exact: true })
 const shows = (page: Page, stream: string, text: string) =>
   page.locator(`[data-stream="${stream}"] .marble[title*="${text}"]`).first().waitFor()
+const starting = (page: Page) => page.getByText('Starting the nodes')
 const events = (page: Page) => page.locator('.diagrams li').allTextContents()
 
 /** Starts a ten-node cluster, makes bob write a value and crash, then waits for ada to report the failure. */
@@ -87,9 +88,6 @@ test('the job scene retries the job after its node crashes', async () => {
 
 test('a ten-node simulation keeps up with real time', async () => {
   const page = await visit(`${playground}#seed=1&nodes=10&end=60000&do=0-loss-10,0-write-bob&watch=ada`)
-  // The page shows the opening scene until the worker responds. That scene has the same write and a later clock, so it
-  // would confuse the checks below. Wait for the tenth node, jon, which shows that our simulation has loaded.
-  await page.getByRole('button', { name: /^jon/ }).waitFor()
   await shows(page, 'updates$', 'bob set counter to 1')
   // Measure inside the page, because polling from Playwright would slow it down.
   const speed = await page.getByRole('timer').evaluate(async (timer) => {
@@ -113,6 +111,52 @@ test("the playground recovers from an invalid or hanging pipe, and runs the next
   expect(await page.locator('#pipe-problem').textContent()).toBe('')
 })
 
+test.each(['', '&job'])("a slow start of ten nodes isn't blamed on the pipe (link with %p)", async (job) => {
+  const page = await visit(`${playground}#seed=1&nodes=3&end=1000&do=0-write-bob&watch=ada`)
+  await page.getByRole('textbox', { name: 'Your pipe' }).fill('timer(500).pipe(map(() => "rings"))')
+  await shows(page, 'your pipe', 'rings')
+  // Chromium can't throttle a worker, so slow down a function that the library calls all the time, for five seconds.
+  await page.workers()[0]!.evaluate(() => {
+    const { max } = Math
+    let delays = 500
+    Math.max = (...values) => {
+      const untilMs = delays-- > 0 ? performance.now() + 10 : 0
+      while (performance.now() < untilMs);
+      return max(...values)
+    }
+  })
+  await page.goto(`${playground}#seed=1&nodes=10${job}&end=1000&do=0-write-jon&watch=ada`)
+  await shows(page, 'updates$', 'jon set counter to 1')
+  expect(await page.locator('#pipe-problem').textContent()).toBe('')
+  await shows(page, 'your pipe', 'rings')
+})
+
+test("a link shows its own nodes and a note until the worker answers, and never the last run's events", async () => {
+  const page = await visit('/docs/')
+  const { promise: isReleased, resolve: release } = Promise.withResolvers<undefined>()
+  await page.context().route(/worker.*\.js$/, (route) => isReleased.then(() => route.continue()))
+  await page.goto(`${playground}#seed=1&nodes=4&end=9000&do=0-write-dan&watch=ada`)
+  const names = page.locator('.ring .node')
+  await button(page, 'Stop time').waitFor()
+  expect([await names.count(), await events(page), await starting(page).count()]).toEqual([4, [], 1])
+
+  // The worker still owes its answer for the first link.
+  await page.goto(`${playground}#seed=1&nodes=3&end=9000&do=0-write-bob&watch=ada`)
+  await button(page, /^dan/).waitFor({ state: 'detached' })
+  const counts = page.locator('.ring').evaluate(async (ring) => {
+    const seen = new Set<number>()
+    new MutationObserver(() => seen.add(ring.querySelectorAll('.node').length)).observe(ring, {
+      childList: true,
+      subtree: true,
+    })
+    while (document.querySelector('.marble[title*="bob set"]') === null) await new Promise(requestAnimationFrame)
+    return [...seen]
+  })
+  await page.evaluate(() => new Promise(requestAnimationFrame))
+  release(undefined)
+  expect([await counts, await starting(page).count()]).toEqual([[3], 0])
+})
+
 test('the example pipe in playground.md counts the live peers', async () => {
   const page = await visit(`${playground}#seed=1&nodes=4&end=9000&do=4000-crash-bob&watch=ada`)
   await page.getByRole('textbox', { name: 'Your pipe' }).fill(blockWith('docs/playground.md', 'debounceTime'))
@@ -134,6 +178,13 @@ test.each([
   await page.locator('#pipe-problem').getByText(problem).waitFor()
   await shows(page, 'updates$', 'ada set counter to 3')
   expect(await page.getByRole('alert').count()).toBe(0)
+})
+
+test('a pipe that hangs in a real timer while a job is being simulated is stopped', async () => {
+  const page = await visit(`${playground}#seed=1&nodes=10&job&end=600000&do=&watch=ada`)
+  await page.getByRole('slider', { name: 'Speed' }).fill('3')
+  await page.getByRole('textbox', { name: 'Your pipe' }).fill('(setTimeout(() => { for (;;); }, 500), NEVER)')
+  await page.getByText('Check it for an infinite loop.').waitFor()
 })
 
 test("a pipe that replaces a hanging pipe isn't stopped in its place", async () => {
@@ -169,8 +220,7 @@ test('clicks on a node from the previous cluster are ignored after switching to 
 
 test('a slider registers every arrow key press while the simulation is busy', async () => {
   const page = await visit(`${playground}#seed=1&nodes=10&end=60000&do=&watch=ada`)
-  // Wait for the tenth node, because the page shows the opening scene until the worker answers.
-  await page.getByRole('button', { name: /^jon/ }).waitFor()
+  await starting(page).waitFor({ state: 'detached' })
   await page.getByRole('slider', { name: 'Speed' }).fill('3')
   const latency = page.getByRole('slider', { name: 'Latency' })
   await latency.focus()

@@ -1,4 +1,5 @@
-import type { Situation } from './situation.js'
+import { namesOf, type Run } from './run.js'
+import { firstSituation, type Situation } from './situation.js'
 
 /** The time span shown in the diagrams. */
 export const windowMs = 20_000
@@ -60,6 +61,23 @@ export interface Frame {
   /** The phi threshold at which a node suspects a peer. */
   readonly suspectPhi: number
 }
+
+/** Returns a frame with a run's nodes and nothing else, to show until the worker has simulated its start. */
+export const blankFrame = (run: Run, suspectPhi: number): Frame => ({
+  nowMs: 0,
+  fromMs: 0,
+  watched: run.watched,
+  situation: firstSituation(run),
+  nodes: namesOf(run).map((name) => ({ name, newest: 0, seenAs: undefined })),
+  packets: [],
+  actions: [],
+  updates: [],
+  peers: [],
+  failures: [],
+  job: run.hasJob ? [] : undefined,
+  phi: [],
+  suspectPhi,
+})
 
 /** The output of the visitor's pipe. */
 export interface PipeOutput {

@@ -13,9 +13,10 @@ export interface Request {
 }
 
 /**
- * The worker answers each request twice: first with the frame, then with the pipe's output. If the second answer never
- * arrives, the visitor's pipe has hung.
+ * The worker answers each request with the frame, and then with the pipe's output. It reports progress while a
+ * simulation takes long, so if it falls silent, the visitor's pipe has hung.
  */
 export type Answer =
+  | { readonly kind: 'progress' }
   | { readonly kind: 'frame'; readonly frame: Frame; readonly test: string | undefined }
   | { readonly kind: 'pipe'; readonly output: PipeOutput }

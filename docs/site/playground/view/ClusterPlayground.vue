@@ -62,6 +62,7 @@ onUnmounted(() => {
       <p v-for="{ id, html } in data.scenes" :key="id" class="caption spacer" v-html="html" />
       <p v-if="state.problem" class="problem" role="alert">{{ state.problem }}</p>
       <p v-else-if="scene" class="caption" v-html="scene.html" />
+      <p v-else-if="state.isStarting" class="caption">Starting the nodes…</p>
       <p v-else-if="!state.isPlaying" class="caption">Time is stopped. Press Play to see how the nodes react.</p>
       <p v-else class="caption">You're in control. Write values, break nodes and links, and watch the streams react.</p>
     </div>

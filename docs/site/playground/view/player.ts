@@ -1,5 +1,5 @@
 import { shallowReactive } from 'vue'
-import { firstPipe, type Frame, type PipeOutput } from '../run/frame.js'
+import { blankFrame, firstPipe, type Frame, type PipeOutput } from '../run/frame.js'
 import { DamagedLinkError, parseRun } from '../run/link.js'
 import type { Answer } from '../run/requests.js'
 import { type Command, limits, namesOf, type Run, until } from '../run/run.js'
@@ -22,6 +22,8 @@ export interface PlayerState {
   selected: string
   nowMs: number
   isPlaying: boolean
+  /** Whether we're waiting for the run's first frame. */
+  isStarting: boolean
   speed: number
   code: string
   frame: Frame
@@ -38,6 +40,8 @@ export class Player {
   #isStale = true
   /** Whether the visitor has stopped time. Time also stops at the end of a scene, but then acting restarts it. */
   #isHeld = false
+  /** Whether we've loaded another run since our last request, so that its answers no longer apply. */
+  #isAnswerOutdated = false
   #wantsTest = false
   #isPipeStopped = false
   #animation = 0
@@ -49,6 +53,7 @@ export class Player {
       selected: scenes[opening.sceneId].watched,
       nowMs: opening.atMs,
       isPlaying: false,
+      isStarting: false,
       speed: 1,
       code: firstPipe,
       frame,
@@ -144,7 +149,7 @@ export class Player {
 
   /**
    * Selects a node and shows its streams. Ignores nodes that aren't in the current run, because the previous cluster
-   * stays on screen until the worker answers.
+   * stays on screen until the next render.
    */
   select(name: string): void {
     const { run } = this.state
@@ -182,13 +187,19 @@ export class Player {
   }
 
   #load(run: Run, sceneId: SceneId | undefined): void {
+    const { frame, output } = this.state
     this.#isHeld = false
+    this.#isAnswerOutdated = true
+    this.#wantsTest = false
     this.#change({
       run,
       sceneId,
       selected: run.watched,
       nowMs: 0,
       isPlaying: true,
+      isStarting: true,
+      frame: blankFrame(run, frame.suspectPhi),
+      output: { ...output, marbles: [] },
       test: undefined,
       problem: undefined,
     })
@@ -205,15 +216,18 @@ export class Player {
     const code = this.#isPipeStopped ? undefined : this.state.code
     this.#worker.ask({ run: this.played, code, wantsTest: this.#wantsTest })
     this.#isStale = false
+    this.#isAnswerOutdated = false
   }
 
   #show(answer: Answer): void {
+    if (this.#isAnswerOutdated) return
     if (answer.kind === 'frame') {
       this.state.frame = answer.frame
+      this.state.isStarting = false
       if (answer.test === undefined) return
       this.state.test = answer.test
       this.#wantsTest = false
-    } else if (!this.#isPipeStopped) {
+    } else if (answer.kind === 'pipe' && !this.#isPipeStopped) {
       this.state.output = answer.output
     }
   }

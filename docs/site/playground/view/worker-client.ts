@@ -66,7 +66,7 @@ export class WorkerClient {
 
   #receive(answer: Answer): void {
     if (answer.kind === 'pipe') this.#request = undefined
-    else this.#runningCode = this.#request?.code
+    if (answer.kind === 'frame') this.#runningCode = this.#request?.code
     this.#resetWatchdog()
     this.events.answered(answer)
   }

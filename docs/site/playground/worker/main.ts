@@ -14,13 +14,25 @@ let pipe: Pipe | undefined
 
 const answer = (message: Answer): void => postMessage(message)
 
+const progressIntervalMs = 250
+let progressAtMs = 0
+
+/** Tells the page that we're still simulating. A timer couldn't, because the simulation may not yield. */
+const reportProgress = (): void => {
+  if (performance.now() - progressAtMs < progressIntervalMs) return
+  progressAtMs = performance.now()
+  answer({ kind: 'progress' })
+}
+
 // Requests don't overlap, because the page waits for both answers before sending another. Rejections go through
 // `reportError`, since the page is only notified of uncaught errors.
 addEventListener('message', ({ data }: MessageEvent<Request>) => void serve(data).catch(reportError))
 
 const serve = async ({ run, code, wantsTest }: Request): Promise<void> => {
   const simulation =
-    current !== undefined && continues(run, current.run) ? current.simulation : await Simulation.start(run)
+    current !== undefined && continues(run, current.run)
+      ? current.simulation
+      : await Simulation.start(run, reportProgress)
   current = { run, simulation }
   await simulation.play(run)
   const recording = simulation.recordingOf(run.watched)

@@ -1,5 +1,6 @@
 import { defaults } from 'grapevine-rx'
 import { SimulatedCluster } from 'grapevine-rx/testing'
+import { noop } from 'rxjs'
 import { type Frame, type Marble, type Packet, windowMs } from '../run/frame.js'
 import { type Action, describe, firstLatencyMs, namesOf, type Run, symbols, warmUpMs } from '../run/run.js'
 import { after, firstSituation, isDown, type Situation } from '../run/situation.js'
@@ -28,10 +29,14 @@ export class Simulation {
   #situation: Situation
   #packets: Packet[] = []
 
-  /** Starts the run's nodes and waits for them to discover each other. */
-  static async start(run: Run): Promise<Simulation> {
+  /**
+   * Starts the run's nodes and waits for them to discover each other.
+   *
+   * @param onProgress Called for each node that starts and each gossip message, throughout the simulation.
+   */
+  static async start(run: Run, onProgress: () => void = noop): Promise<Simulation> {
     const simulation = new Simulation(run)
-    await simulation.#warmUp()
+    await simulation.#warmUp(onProgress)
     return simulation
   }
 
@@ -42,13 +47,18 @@ export class Simulation {
     this.job = hasJob ? new ReportJob(this.#cluster, () => this.nowMs) : undefined
   }
 
-  async #warmUp(): Promise<void> {
-    for (const name of this.#names) this.#cluster.start(name, { seeds: this.#names, options: { name } })
+  async #warmUp(onProgress: () => void): Promise<void> {
+    this.#cluster.network.tap(onProgress)
+    for (const name of this.#names) {
+      this.#cluster.start(name, { seeds: this.#names, options: { name } })
+      onProgress()
+    }
     for (const name of this.#names) this.job?.startOn(name)
     await this.#advanceTo(0)
 
     for (const name of this.#names) this.#record(name)
     this.#cluster.network.tap((message, { host: from }, { host: to }) => {
+      onProgress()
       const hasValues = JSON.stringify(message).includes('"counter"')
       const isStopped = !this.#cluster.network.connects(from, to)
       const travelMs = Math.max(this.#situation.latencyMs, minTravelMs)
