@@ -1,13 +1,13 @@
 import { SimulatedCluster } from '../../../src/tools/testing/index.js'
 
 /**
- * Runs five nodes for 30 s, calling `eachSecond` every second. Returns the average number of exchanges that a node
+ * Runs a cluster for 30 s, calling `eachSecond` every second. Returns the average number of exchanges that a node
  * starts per round.
  */
-const exchangesPerRound = (eachSecond: (cluster: SimulatedCluster, second: number) => void): number => {
+const exchangesPerRound = (eachSecond: (cluster: SimulatedCluster, second: number) => void, size = 5): number => {
   const cluster = new SimulatedCluster()
-  cluster.startMany(['a', 'b', 'c', 'd', 'e'])
-  cluster.advanceBy(20_000)
+  cluster.startMany(Array.from({ length: size }, (_, i) => String.fromCharCode(97 + i)))
+  cluster.advanceBy(30_000)
   let digests = 0
   cluster.network.tap(({ type }) => {
     digests += type === 'digest' ? 1 : 0
@@ -16,13 +16,17 @@ const exchangesPerRound = (eachSecond: (cluster: SimulatedCluster, second: numbe
     eachSecond(cluster, second)
     cluster.advanceBy(1000)
   }
-  return digests / 5 / 30
+  return digests / size / 30
 }
 
 test('nodes in a small, idle cluster skip about half of their rounds', () => {
   expect(exchangesPerRound(() => undefined)).toBeCloseTo(0.53, 1)
 })
 
-test("nodes in a small cluster don't skip rounds while values are changing [slow]", () => {
-  expect(exchangesPerRound((cluster, second) => cluster.gossip('a').set('second', second))).toBeGreaterThan(0.98)
+test('so do the nodes in a larger one [slow]', () => {
+  expect(exchangesPerRound(() => undefined, 20)).toBeCloseTo(0.53, 1)
+})
+
+test('they keep skipping rounds while values are changing [slow]', () => {
+  expect(exchangesPerRound((cluster, second) => cluster.gossip('a').set('second', second))).toBeCloseTo(0.53, 1)
 })

@@ -23,11 +23,11 @@ export const handleAddressChanges = (
   state: DigestState & State<'seeds' | 'joining'>,
   scheduler: SchedulerLike,
 ): Observable<Request> => {
-  const { own, seeds, now, random, settings, journal } = state
+  const { own, seeds, random, settings, journal } = state
   const moveTo = (address: Address): void => {
     const former = formatAddress(own.address)
     const current = formatAddress(address)
-    own.moveTo(address, now.monotonicMs)
+    own.moveTo(address)
     const message = `this machine's address changed from ${former} to ${current}; notifying peers`
     journal.report({ kind: 'address-changed', message, address: current })
   }

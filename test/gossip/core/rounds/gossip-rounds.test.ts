@@ -65,17 +65,17 @@ test('a node with no peers retries a silent seed over a new connection in the fi
     expectObservable(requests$, subscribed).toBe(requests, { s: ['seed', 'seed', 'new'] })
   }))
 
-test('an idle node skips a round if its peer has just started an exchange, but not after a local write', () =>
+test("a neighbor's exchange replaces a resting node's next round, until a status change ends the rest", () =>
   inVirtualTime(({ hot, scheduler, expectObservable }) => {
-    const initiators = '----a---------a----a-'
-    const writes = '    -----------------w---'
-    const contacts = '  a---------a---------a'
+    const initiators = '---a-------a------a--'
+    const changes = '   ------------w--------'
+    const contacts = '  a-------a-------a----a'
     const state = stateWith(scheduler, everyFiveMs)
-    Object.assign(meet(state, 'a'), { changedMs: -Infinity })
+    meet(state, 'a')
     state.peers.regroupedMs = -Infinity
-    hot(writes).subscribe((key) => state.writes.write({ key, value: 1, deadlineMs: Infinity, bytes: 10 }))
+    hot(changes).subscribe(() => (state.peers.regroupedMs = scheduler.now()))
     const rounds$ = gossipRounds({ ...quiet, initiators$: hot(initiators) }, atOnce, state, scheduler)
-    expectObservable(rounds$.pipe(hosts), subscribed).toBe(contacts)
+    expectObservable(rounds$.pipe(hosts), '^---------------------!').toBe(contacts)
   }))
 
 test.each([
@@ -86,6 +86,7 @@ test.each([
   inVirtualTime(({ scheduler }) => {
     const state = stateWith(scheduler, { roundIntervalMs: 1, roundJitterMs: 0 })
     for (let i = 0; i < 100; i++) meet(state, `p${i}`)
+    state.peers.regroupedMs = Infinity // never at rest
     const rounds$ = gossipRounds(quiet, exchangeWith(of(kind)), state, scheduler)
     rounds$.pipe(take(24), hosts).subscribe((host) => contacted.add(host))
   })

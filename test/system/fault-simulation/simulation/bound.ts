@@ -1,6 +1,6 @@
 import type { Settings } from '../../../../src/gossip/core/state/settings.js'
 import { messageBudget } from '../../../../src/gossip/core/state/messages/sizes.js'
-import { restingDigestBytes } from '../../../../src/gossip/core/state/tuning.js'
+import { stableDigestBytes } from '../../../../src/gossip/core/state/tuning.js'
 import { jsonSizes } from '../../../../src/gossip/network/wire/peer-state.js'
 import { configOn } from './mixed.js'
 import { hostsOf, type FaultSimulation } from './simulation.js'
@@ -94,7 +94,7 @@ export const convergenceBoundMs = (simulation: FaultSimulation): number => {
 export const collectionBoundMs = (simulation: FaultSimulation): number => {
   const rounds = highest(
     simulation,
-    (settings, nodes) => listingRounds(settings, nodes, restingDigestBytes) + rotationRounds(settings, nodes),
+    (settings, nodes) => listingRounds(settings, nodes, stableDigestBytes) + rotationRounds(settings, nodes),
   )
   return convergenceBoundMs(simulation) + rounds * highest(simulation, ({ roundIntervalMs }) => roundIntervalMs)
 }

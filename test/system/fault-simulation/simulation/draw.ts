@@ -59,6 +59,12 @@ const isCongested = (seed: number): boolean => seed > lastPlainSeed && [6, 11].i
 const hasZones = (seed: number): boolean => isLarge(seed) && [2, 3, 4].includes(seed % 7)
 
 /**
+ * Returns whether this random seed's simulation starts calmly, so that its first faults strike while the nodes come to
+ * rest, or afterwards. One in three does.
+ */
+const startsCalmly = (seed: number): boolean => seed > lastPlainSeed && seed % 3 === 2
+
+/**
  * Limits for large simulations. They're expensive, so they run for less time and have fewer steady writers. Crashes and
  * partitions take the smaller ones below 33 peers and back.
  */
@@ -96,7 +102,9 @@ export const drawSimulation = (seed: number, config: SimulationConfig = defaultS
   if (isCongested(seed)) actions.push(...congestion(dice, nodes, endsMs))
   actions.sort((a, b) => a.atMs - b.atMs)
   const configuration = hasDefaultOptions(seed) ? { options: {} } : { options: all, own }
-  return { seed, family: family.name, nodes, stableNames, ...configuration, zones, encode, actions, endsMs }
+  const calmMs = startsCalmly(seed) ? dice.between(15_000, 30_000) : 0
+  const timeline = { actions: actions.map((one) => ({ ...one, atMs: one.atMs + calmMs })), endsMs: endsMs + calmMs }
+  return { seed, family: family.name, nodes, stableNames, ...configuration, zones, encode, ...timeline }
 }
 
 // Short grace periods make tombstone collection, resyncs and forgetting happen within a minute. `maxIntervalMs` bounds
