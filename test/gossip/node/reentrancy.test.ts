@@ -181,11 +181,14 @@ describe('if a subscriber causes a change while receiving the current state,', (
   }
 
   test('values$ emits that change next', async () => {
-    const { a } = await withLeaseThatEnds()
+    const { a, b } = await withLeaseThatEnds()
     const seen: unknown[] = []
     a.values$('lease').subscribe((having) => {
       seen.push(Object.fromEntries(having))
-      if (seen.length === 1) cluster.run(2000)
+      if (seen.length === 1) {
+        b.delete('lease')
+        cluster.run(100)
+      }
       seen.push('told')
     })
     expect(seen).toEqual([{ b: 'mine' }, 'told', {}, 'told'])

@@ -28,11 +28,14 @@ export class Rest {
 
   /** The time from a round to the next one, before jitter. It's stretched a little while no neighbor is due. */
   get roundIntervalMs(): number {
-    const { now, settings } = this.state
-    const usualMs = settings.roundIntervalMs
+    const usualMs = this.state.settings.roundIntervalMs
     if (this.#neighbors.length === 0) return usualMs
-    const dueInMs = this.#oldestMs + this.#neighbors.length * usualMs - now.awakeMs
-    return Math.round(Math.max(usualMs, Math.min(maxGapRounds * usualMs, dueInMs)))
+    return Math.round(Math.max(usualMs, Math.min(maxGapRounds * usualMs, this.#dueInMs)))
+  }
+
+  /** Whether a neighbor is due, to the nearest round. */
+  get isNeighborDue(): boolean {
+    return this.#dueInMs <= this.state.settings.roundIntervalMs / 2
   }
 
   /** Starts or ends the rest. Call it at the start of each round. */
@@ -63,6 +66,11 @@ export class Rest {
     if (!this.#exchangedMs.has(name)) return false
     this.#exchangedMs.set(name, this.state.now.awakeMs)
     return true
+  }
+
+  get #dueInMs(): number {
+    const { now, settings } = this.state
+    return this.#oldestMs + this.#neighbors.length * settings.roundIntervalMs - now.awakeMs
   }
 
   get #oldestMs(): number {

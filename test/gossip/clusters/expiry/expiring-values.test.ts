@@ -161,8 +161,9 @@ describe('when a lease expires,', () => {
     const cluster = new RecordedCluster()
     const [reader, writer] = cluster.join('reader', 'writer')
     cluster.network.partition(['writer'])
-    writer.gossip.set('lease', 'job-1', { ttlMs: 5000 })
-    cluster.advanceBy(6000)
+    writer.gossip.set('lease', 'job-1', { ttlMs: 2000 })
+    // Heal well before the transport would replace the connection, which would lose the push.
+    cluster.advanceBy(2500)
     cluster.network.heal()
     cluster.until(() => reader.updates.length > 0, 10_000)
     cluster.advanceBy(2000)

@@ -65,18 +65,23 @@ test('a node with no peers retries a silent seed over a new connection in the fi
     expectObservable(requests$, subscribed).toBe(requests, { s: ['seed', 'seed', 'new'] })
   }))
 
-test("a neighbor's exchange replaces a resting node's next round, until a status change ends the rest", () =>
+test.each([
+  ['restarts the interval', 1, 'a-------a-------a----a'],
+  ['leaves the times alone if rounds have no jitter', 0, 'a----a---------a----a-'],
+])("a neighbor's exchange replaces a resting node's round and %s, until a status change", (_, jitterMs, contacts) =>
   inVirtualTime(({ hot, scheduler, expectObservable }) => {
-    const initiators = '---a-------a------a--'
-    const changes = '   ------------w--------'
-    const contacts = '  a-------a-------a----a'
-    const state = stateWith(scheduler, everyFiveMs)
+    const initiators = jitterMs > 0 ? '---a-------a------a--' : '-a-------a----a----a-'
+    const changes = '------------w--------'
+    // Each draw is in the middle of its range, apart from the first.
+    const random = chances(0, 0.5, 0.5, 0.5, 0.5, 0.5, 0.5, 0.5, 0.5, 0.5, 0.5, 0.5, 0.5, 0.5, 0.5, 0.5)
+    const state = { ...stateWith(scheduler, { roundIntervalMs: 5, roundJitterMs: jitterMs }), random }
     meet(state, 'a')
     state.peers.regroupedMs = -Infinity
     hot(changes).subscribe(() => (state.peers.regroupedMs = scheduler.now()))
     const rounds$ = gossipRounds({ ...quiet, initiators$: hot(initiators) }, atOnce, state, scheduler)
     expectObservable(rounds$.pipe(hosts), '^---------------------!').toBe(contacts)
-  }))
+  }),
+)
 
 test.each([
   ['sticks to a few partners as long as they reply', 'replied', 4, 7],
