@@ -172,16 +172,10 @@ describe('a phi$ subscriber that calls the node during an emission', () => {
 })
 
 describe('if a subscriber causes a change while receiving the current state,', () => {
-  /** Starts two connected nodes, where `b` holds a lease that expires in one second. */
-  const withLeaseThatEnds = async () => {
-    const { a, b } = await cluster.pair()
-    b.set('lease', 'mine', cluster.nowMs + 6000)
-    cluster.run(5000)
-    return { a, b }
-  }
-
   test('values$ emits that change next', async () => {
-    const { a, b } = await withLeaseThatEnds()
+    const { a, b } = await cluster.pair()
+    b.set('lease', 'mine')
+    cluster.run(5000)
     const seen: unknown[] = []
     a.values$('lease').subscribe((having) => {
       seen.push(Object.fromEntries(having))

@@ -32,7 +32,7 @@ describe('golden transcripts (regenerate with UPDATE_TRANSCRIPTS=1)', () => {
     cluster.advanceBy(100)
     transcript.note('The link between ada and cleo breaks, and their indirect probes show that to bob')
     cluster.network.cut('ada', 'cleo')
-    cluster.advanceBy(10_000)
+    cluster.advanceBy(10_500)
     transcript.note('ada sets role = api', { messages: true })
     ada.set('role', 'api')
     cluster.advanceBy(100)
@@ -43,7 +43,7 @@ describe('golden transcripts (regenerate with UPDATE_TRANSCRIPTS=1)', () => {
     const { transcript, cluster } = begin('A failure: probes, an indirect probe, and a suspicion that is not refuted.')
     transcript.note('cleo freezes', { messages: true })
     cluster.pause('cleo')
-    cluster.advanceBy(7000)
+    cluster.advanceBy(8000)
     expectFile('failure', transcript)
   })
 

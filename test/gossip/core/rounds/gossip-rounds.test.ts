@@ -70,10 +70,10 @@ test.each([
   ['leaves the times alone if rounds have no jitter', 0, 'a----a---------a----a-'],
 ])("a neighbor's exchange replaces a resting node's round and %s, until a status change", (_, jitterMs, contacts) =>
   inVirtualTime(({ hot, scheduler, expectObservable }) => {
-    const initiators = jitterMs > 0 ? '---a-------a------a--' : '-a-------a----a----a-'
+    const initiators = jitterMs > 0 ? '---a-------a------a--' : '-a-------a---------a-'
     const changes = '------------w--------'
     // Each draw is in the middle of its range, apart from the first.
-    const random = chances(0, 0.5, 0.5, 0.5, 0.5, 0.5, 0.5, 0.5, 0.5, 0.5, 0.5, 0.5, 0.5, 0.5, 0.5, 0.5)
+    const random = chances(0, ...Array<number>(30).fill(0.5))
     const state = { ...stateWith(scheduler, { roundIntervalMs: 5, roundJitterMs: jitterMs }), random }
     meet(state, 'a')
     state.peers.regroupedMs = -Infinity
