@@ -49,6 +49,7 @@ export const noticeFreezes = (
     )
   })
 
+/** Compares our clocks with the heartbeats of the peers that we sighted recently. */
 class FreezeDetector {
   #moments: readonly Moment[] = []
   /** The latest sighting of each peer that replied recently, oldest first. */
