@@ -42,9 +42,10 @@ export class Rest {
   update(): void {
     const { peers, settings } = this.state
     const isAtRest = mayRest(this.state)
+    // The ring can change between two resting rounds if we were paused in between.
+    this.#neighbors = isAtRest ? peers.ring.neighbors(settings.partners) : []
     if (isAtRest === peers.isAtRest) return
     peers.restedUntilMs = isAtRest ? Infinity : this.state.now.awakeMs
-    this.#neighbors = isAtRest ? peers.ring.neighbors(settings.partners) : []
     this.#exchangedMs.clear()
   }
 
