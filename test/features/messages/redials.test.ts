@@ -15,7 +15,7 @@ const afterFailure = () => {
   receiver.answerStream('prices', () => prices)
   cluster.advanceBy(3000)
   const errors: unknown[] = []
-  sender.stream(b.name, 'prices').subscribe({ error: (error) => errors.push(error) })
+  sender.stream(b.name, 'prices').subscribe({ error: (error: unknown) => errors.push(error) })
   cluster.advanceBy(1000)
   expect(prices.observed).toBe(true)
   for (const name of ['a', 'b']) cluster.network.blockInbound(name, 'reject')

@@ -23,7 +23,7 @@ const hasArrived = (run: Run): boolean => run.b.gossip.value(run.a.gossip.name, 
 /** Returns a function that tells how often a stream has emitted. */
 const counter = ({ subscriptions }: Run, source$: Observable<unknown>): (() => number) => {
   let count = 0
-  subscriptions.add(source$.subscribe(() => (count += 1)))
+  subscriptions.add(source$.subscribe(() => count++))
   return () => count
 }
 
@@ -35,7 +35,7 @@ const reading =
     run.b.gossip.set(`${run.id}one`, 1)
     const read = (): void =>
       stream$(run, `${run.id}one`)
-        .subscribe(() => (count += 1))
+        .subscribe(() => count++)
         .unsubscribe()
     // The first reads may build an index.
     times(50, read)
@@ -44,26 +44,26 @@ const reading =
 
 /** Each function prepares an operation, which isn't counted, and returns it. */
 export const operations: Record<string, (run: Run) => Operation> = {
-  set: (run) => ({ step: (i) => run.a.gossip.set(run.id + i, i), isDone: () => hasArrived(run) }),
+  set: (run) => ({ step: (i) => run.a.gossip.set(`${run.id}${i}`, i), isDone: () => hasArrived(run) }),
   renew: (run) => {
-    const step = (i: number): void => run.a.gossip.set(run.id + i, i, longTtl)
-    times(run.count, (i) => run.a.gossip.set(run.id + i, -1, longTtl))
+    const step = (i: number): void => run.a.gossip.set(`${run.id}${i}`, i, longTtl)
+    times(run.count, (i) => run.a.gossip.set(`${run.id}${i}`, -1, longTtl))
     return { step, isDone: () => run.b.gossip.value(run.a.gossip.name, lastKey(run)) === run.count - 1 }
   },
   delete: (run) => {
-    times(run.count, (i) => run.a.gossip.set(run.id + i, i))
-    return { step: (i) => run.a.gossip.delete(run.id + i), isDone: () => !hasArrived(run) }
+    times(run.count, (i) => run.a.gossip.set(`${run.id}${i}`, i))
+    return { step: (i) => run.a.gossip.delete(`${run.id}${i}`), isDone: () => !hasArrived(run) }
   },
   'update a family': (run) => {
     const emissions = counter(run, run.a.gossip.family$(`${run.id}*`))
-    return { step: (i) => run.a.gossip.set(run.id + (i % 20), i), isDone: () => emissions() > 20 }
+    return { step: (i) => run.a.gossip.set(`${run.id}${i % 20}`, i), isDone: () => emissions() > 20 }
   },
   track: ({ a, b, id, count, subscriptions }) => ({
     step: (i) => subscriptions.add(a.presence.track(id, `user${i}`, i)),
     isDone: () => b.presence.list(id).size === count,
   }),
   'set in a map': (run) => ({
-    step: (i) => run.a.map.set(run.id + i, i, longTtl),
+    step: (i) => run.a.map.set(`${run.id}${i}`, i, longTtl),
     isDone: () => run.b.map.get(lastKey(run)) !== undefined,
   }),
   send: (run) => {
@@ -74,7 +74,7 @@ export const operations: Record<string, (run: Run) => Operation> = {
     let answers = 0
     subscriptions.add(b.messages.answer(id, (value) => value))
     return {
-      step: (i) => a.messages.request(b.gossip.name, id, i).subscribe(() => (answers += 1)),
+      step: (i) => a.messages.request(b.gossip.name, id, i).subscribe(() => answers++),
       isDone: () => answers === count,
     }
   },
