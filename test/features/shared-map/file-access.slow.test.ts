@@ -88,6 +88,33 @@ describe('a running node', () => {
     await Promise.all(maps.map((map) => save(map, 'after')))
   })
 
+  it('loads its whole file if it has to lock it again partway through', async () => {
+    await gossip.start()
+    const writer = createSharedMap(gossip, 'flags', { file })
+    for (let i = 0; i < 400; i++) writer.set(`key ${i}`, 'x'.repeat(1000))
+    await writer.close()
+    const problems: string[] = []
+    gossip.diagnostics$.subscribe(({ kind, message }) => kind === 'map-file' && problems.push(message))
+    const stall = Promise.withResolvers<undefined>()
+    const { mkdir, read } = fs
+    const readLater = (...args: unknown[]): void => {
+      const isFirstSlice = (args[2] as { position: number }).position === 0
+      void Promise.resolve(isFirstSlice || stall.promise).then(() => void Reflect.apply(read, fs, args))
+    }
+    jest.spyOn(fs, 'read').mockImplementation(readLater)
+    // Locking takes long enough for the next slice to queue up behind it.
+    jest.spyOn(fs, 'mkdir').mockImplementation((...args) => void setTimeout(() => mkdir(...args), 50))
+    const map = createSharedMap(gossip, 'flags', { file })
+    await ticks(2)
+    map.set('early', true)
+    await ticks(2)
+    await fs.promises.rm(lock, { recursive: true })
+    stall.resolve(undefined)
+    await map.ready()
+    await save(map, 'late')
+    expect([map.entries().size, problems]).toEqual([402, []])
+  })
+
   it.each(['open', 'closed'])('has released the lock of a map that is %s by the time it has stopped', async (state) => {
     const map = createSharedMap(gossip, 'flags', { file })
     await gossip.start()

@@ -16,7 +16,7 @@ import {
 } from 'rxjs'
 import type { ConfigError } from '../../../gossip/index.js'
 import type { MapContext } from '../context.js'
-import { type Disk, diskOf } from './disk.js'
+import { type Disk, diskOf, type FileWork } from './disk.js'
 import { type DurableStorage, saveDelayMs } from './durable-storage.js'
 import { isSameWrite, type MapEntry } from '../table/entries.js'
 import { FileGuard } from './file-guard.js'
@@ -124,6 +124,13 @@ export class MapFile implements DurableStorage {
     return this.#save().catch(() => undefined)
   }
 
+  /** Locks and rewinds in one piece of work, or a slice that was read in between would be taken for the header. */
+  *#relock(): FileWork<boolean> {
+    const hasRelocked = yield* this.#guard.relock()
+    if (hasRelocked) this.#log.restartLoading()
+    return hasRelocked
+  }
+
   async #write(): Promise<void> {
     if (this.isSaved) return
     const changes = this.#unsaved
@@ -134,8 +141,7 @@ export class MapFile implements DurableStorage {
     try {
       const isOpen = await lastValueFrom(this.#guard.opened$, { defaultValue: true })
       if (!isOpen) throw new Error('the map was not allowed to open it')
-      const hasRelocked = await this.#disk.finish(this.#guard.relock())
-      if (hasRelocked) this.#log.restartLoading()
+      const hasRelocked = await this.#disk.finish(this.#relock())
       await this.#log.loadRest()
       await this.#log.save(changes.values(), marks, { mayAppend: !followsFailure && !hasRelocked })
       await this.#disk.finish(this.#guard.checkStillHeld())
