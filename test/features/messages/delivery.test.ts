@@ -70,9 +70,10 @@ test("a message arrives within 6 s if the receiver's port is blocked during the 
 })
 
 test.each([
-  { namespaces: ['one'], withinMs: 9000 },
+  // Nothing reveals the block, so the sender may wait for the whole handshake timeout, which is 12 s here.
+  { namespaces: ['one'], withinMs: 13_000 },
   // Namespaces share a connection, but messages without a namespace dial their own, which reveals the block sooner.
-  { namespaces: ['one', 'two'], withinMs: 9000 },
+  { namespaces: ['one', 'two'], withinMs: 13_000 },
   { namespaces: ['one', undefined], withinMs: 5000 },
 ])(
   "messages arrive within $withinMs ms if the receiver's port is blocked mid-handshake ($namespaces) [slow]",
