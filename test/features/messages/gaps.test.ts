@@ -115,8 +115,8 @@ describe('if a sender starts and broadcasts while the receiver is paused,', () =
 })
 
 describe('if a sender starts, broadcasts and crashes while the receiver is cut off,', () => {
-  const receivedAfter = (outageMs: number, pauseMs = 0): unknown[] => {
-    const { cluster, a, b } = startThree({}, { link: { latencyMs: 80 } })
+  const receivedAfter = (outageMs: number, pauseMs = 0, seed = 7): unknown[] => {
+    const { cluster, a, b } = startThree({}, { seed, link: { latencyMs: 80 } })
     cluster.network.partition(['b'])
     if (pauseMs > 0) {
       cluster.pause('b')
@@ -133,8 +133,9 @@ describe('if a sender starts, broadcasts and crashes while the receiver is cut o
     return b.received
   }
 
+  // In about four histories in ten, the receiver first hears of the sender after its peers have recovered.
   test('the receiver sees a gap from that sender after a short outage [slow]', () => {
-    expect(receivedAfter(25_000)).toEqual([possibleGap('d:7000')])
+    for (let seed = 1; seed <= 10; seed++) expect(receivedAfter(25_000, 0, seed)).toEqual([possibleGap('d:7000')])
   })
 
   // The receiver takes 9.5 s to declare its peers failed.
