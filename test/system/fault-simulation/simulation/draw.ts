@@ -62,7 +62,7 @@ const hasZones = (seed: number): boolean => isLarge(seed) && [2, 3, 4].includes(
  * Returns whether this random seed's simulation starts calmly, so that its first faults strike while the nodes come to
  * rest, or afterwards. One in three does.
  */
-const startsCalmly = (seed: number): boolean => seed > lastPlainSeed && seed % 3 === 2
+const startsCalmly = (seed: number): boolean => seed > lastPlainSeed && seed % 3 === 0
 
 /**
  * Limits for large simulations. They're expensive, so they run for less time and have fewer steady writers. Crashes and
