@@ -1,18 +1,44 @@
+// These run for every write, so they use plain loops and allocate as little as they can.
 import type { Json } from './json.js'
 
-/** Whether a reader could tell a value from this JSON only by its identity. Unlike in `jsonEqual`, key order counts. */
+type Fields<T> = Readonly<Record<string, T>>
+
+/** Whether two JSON values differ only in identity. Unlike in `jsonEqual`, key order counts. */
+export const isSameJson = (one: Json | undefined, other: Json | undefined): boolean => {
+  if (one === other) return true
+  if (typeof one !== 'object' || typeof other !== 'object' || one === null || other === null) return false
+  if (Array.isArray(one)) return Array.isArray(other) && haveSameItems(one, other, isSameJson)
+  if (Array.isArray(other)) return false
+  const keys = Object.keys(one)
+  let count = 0
+  for (const key in other) {
+    if (key !== keys[count++] || !isSameJson((one as Fields<Json>)[key], (other as Fields<Json>)[key])) return false
+  }
+  return count === keys.length
+}
+
+/** Like `isSameJson`, for any value. An instance, or an object with hidden properties, isn't a copy. */
 export const isExactCopy = (value: unknown, json: Json | undefined): boolean => {
   if (Object.is(value, json)) return true
   if (typeof value !== 'object' || typeof json !== 'object' || value === null || json === null) return false
   if (Object.getPrototypeOf(value) !== Object.getPrototypeOf(json)) return false
-  if (Array.isArray(json)) {
-    const items = value as readonly unknown[]
-    const hasSameLength = items.length === json.length && Object.values(items).length === json.length
-    return hasSameLength && (json as readonly Json[]).every((item, index) => isExactCopy(items[index], item))
-  }
+  if (Array.isArray(json))
+    return Object.values(value).length === json.length && haveSameItems(value as unknown[], json, isExactCopy)
   const keys = Reflect.ownKeys(value)
-  const fields = Object.entries(json)
-  const isSameField = ([key, field]: [string, Json], index: number): boolean =>
-    keys[index] === key && isExactCopy(Object.getOwnPropertyDescriptor(value, key)?.value, field)
-  return keys.length === fields.length && fields.every(isSameField)
+  let count = 0
+  for (const key in json) {
+    if (key !== keys[count++]) return false
+    if (!isExactCopy(Object.getOwnPropertyDescriptor(value, key)?.value, (json as Fields<Json>)[key])) return false
+  }
+  return count === keys.length
+}
+
+const haveSameItems = <T>(
+  items: readonly T[],
+  json: readonly Json[],
+  isSame: (item: T | undefined, part: Json | undefined) => boolean,
+): boolean => {
+  if (items.length !== json.length) return false
+  for (let index = 0; index < items.length; index++) if (!isSame(items[index], json[index])) return false
+  return true
 }

@@ -109,7 +109,7 @@ export const writable: Map<string, Peer> = gossip.peers
 
 // Writing from a stream.
 const sink = gossip.sink('load')
-export type Sink = Expect<Equal<typeof sink, Observer<number>>>
+export type Sink = Expect<Equal<typeof sink, Observer<number | undefined>>>
 of(0.1, 0.2).subscribe(sink)
 // @ts-expect-error -- a stream of strings can't write to a number key
 of('high').subscribe(gossip.sink('load'))
