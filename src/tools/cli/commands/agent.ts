@@ -11,7 +11,7 @@ import {
   collect,
   integerIn,
   type Output,
-  parseAssignment,
+  parsePipedAssignment,
   parseTypedAssignment,
   textOf,
   whenAborted,
@@ -72,7 +72,7 @@ const publishLines = (gossip: Gossip, input: NodeJS.ReadableStream, stderr: Outp
     try {
       const line = textOf('a line of the input', Buffer.from(bytes, 'latin1'))
       if (line.trim() === '') return
-      const { key, value } = parseAssignment(line)
+      const { key, value } = parsePipedAssignment(line)
       gossip.set(key, value)
     } catch (cause) {
       stderr.write(`error: ${printable((cause as Error).message)}\n`)

@@ -93,6 +93,12 @@ describe('agent --stdin', () => {
     ])
   })
 
+  test.each(['False', 'TRUE', '.5', "{'a': 1}", "['a']", "'on'"])('refuses %s, and reads on', async (text) => {
+    const { values, printed } = await publish(Buffer.from(`a=${text}\nb=${JSON.stringify(text)}\nc=0.50\n`))
+    expect(Object.fromEntries(values as [string, unknown][])).toEqual({ b: text, c: 0.5 })
+    expect(printed).toContain(`${text} is not valid JSON: correct it, or write a=${JSON.stringify(text)} for the text`)
+  })
+
   test.each<[BufferEncoding, string, unknown[]]>([
     ['latin1', 'a=café\nb=1\n', [['b', 1]]],
     ['utf16le', '\uFEFFa=1\r\nb=2\r\n', []],
