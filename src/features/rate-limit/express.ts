@@ -106,9 +106,11 @@ export const createRateLimitStore = (gossip: Gossip, name: string, options: Rate
   const { limiter, closable } = openRateLimit(gossip, name, options, storeKind)
   let windowMs = 60_000
   let limit = 0
+  /** The error from `init`. express-rate-limit only logs it, and would carry on with the wrong window. */
+  let refusal: Error | undefined
   // Like the built-in memory store, accept numeric keys from `keyGenerator`, such as user ids.
   const count = (key: unknown, kind: Command['kind']) =>
-    limiter.count(String(key), { kind, windowMs, limit, blockMs: 0 })
+    refusal === undefined ? limiter.count(String(key), { kind, windowMs, limit, blockMs: 0 }) : Promise.reject(refusal)
   const resetKey = async (key: string): Promise<void> => {
     await count(key, 'reset')
   }
@@ -117,7 +119,13 @@ export const createRateLimitStore = (gossip: Gossip, name: string, options: Rate
     prefix: name,
     init: (settings) => {
       refuseOldLimiter(settings)
-      windowMs = windowMsOf('windowMs', settings.windowMs)
+      try {
+        windowMs = windowMsOf('windowMs', settings.windowMs)
+        refusal = undefined
+      } catch (error) {
+        refusal = error as Error
+        throw error
+      }
       limit = typeof settings.limit === 'number' ? finite(settings.limit) : 0
     },
     get: async (key) => count(key, 'read'),

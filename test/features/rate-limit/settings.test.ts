@@ -1,6 +1,6 @@
 // Counters outlive deploys, so the settings can change from one call to the next.
 import * as fc from 'fast-check'
-import { createThrottlerStorage } from 'grapevine-rx/rate-limit'
+import { createRateLimitStore, createThrottlerStorage } from 'grapevine-rx/rate-limit'
 import { SimulatedCluster } from 'grapevine-rx/testing'
 
 const hourMs = 3_600_000
@@ -66,4 +66,15 @@ test('two throttlers count the same client separately', async () => {
   const { hit } = start()
   await hit({ throttler: 'short' })
   expect(await hit({ throttler: 'long' })).toMatchObject({ isBlocked: false })
+})
+
+test('an Express store whose window was refused rejects every call, until it gets a valid one', async () => {
+  const cluster = new SimulatedCluster()
+  const store = createRateLimitStore(cluster.start('a'), 'api')
+  cluster.advanceBy(4000)
+  expect(() => store.init({ windowMs: '15m' as never })).toThrow('"windowMs"') // express-rate-limit only logs this
+  for (const method of ['increment', 'decrement', 'get', 'resetKey'] as const)
+    await expect(cluster.settle<unknown>(store[method]('ada'))).rejects.toThrow('"windowMs" must be a number')
+  store.init({ windowMs: 1000 })
+  expect(await cluster.settle(store.increment('ada'))).toMatchObject({ totalHits: 1 })
 })
