@@ -249,3 +249,7 @@ test.each<[string, () => unknown]>([
   expect(await warning).toContain('a listener for "expire" failed: SyntaxError')
   emitWarning.mockRestore()
 })
+
+test('a seed with brackets around an IPv4 address has the same name as without them', () => {
+  expect(new Gossiper({ port: 9000, seeds: ['[127.0.0.1]:9001'] }).allPeers()).toEqual(['127.0.0.1:9001'])
+})
