@@ -13,6 +13,12 @@ import { GossipService } from '../services.js'
 
 export type CreateServer = IoAdapter['createIOServer']
 
+/** The options of Nest's own `IoAdapter`, such as `gracefulShutdown`. Older versions of Nest have none. */
+export type IoAdapterOptions = typeof IoAdapter extends new (app: never, options?: infer O) => unknown ? O : never
+
+const ownNames = { routeByRoom: true, maxPayloadBytes: true, maxUnackedBytes: true }
+const nestNames = { gracefulShutdown: true, gracePeriod: true, maxConcurrentMessages: true, maxWaitingMessages: true }
+
 /**
  * A Nest `IoAdapter` backed by `grapevine-rx/socket.io`, so rooms and broadcasts span all processes.
  *
@@ -21,23 +27,27 @@ export type CreateServer = IoAdapter['createIOServer']
  */
 export class GossipIoAdapter extends IoAdapter {
   readonly #names = new Set<string>()
+  readonly #options: AdapterOptions
 
   /**
    * @param app An application that imports `GossipModule`.
-   * @param options Passed to `createAdapter`. Each server's name is derived from its path.
+   * @param options The options of `createAdapter` and of Nest's `IoAdapter`. Each server's name is derived from its path.
    */
   constructor(
     private readonly app: INestApplicationContext,
-    private readonly options: Omit<AdapterOptions, 'name'> = {},
+    options: Omit<AdapterOptions, 'name'> & IoAdapterOptions = {},
   ) {
-    super(app)
+    const given = copyOptions(options, { ...ownNames, ...nestNames })
+    super(app, given)
+    // Nest keeps each option in a field. If its version lacks one, leave that option for `createAdapter` to refuse.
+    const isForNest = (name: string): boolean => Object.hasOwn(nestNames, name) && name in this
+    this.#options = Object.fromEntries(Object.entries(given).filter(([name]) => !isForNest(name)))
   }
 
   /** Called by Nest once for each port and path that your gateways use. */
   override createIOServer(...[port, options]: Parameters<CreateServer>): ReturnType<CreateServer> {
     const name = this.#nameFor(port, options?.path)
-    const given = copyOptions(this.options, { routeByRoom: true, maxPayloadBytes: true, maxUnackedBytes: true })
-    const adapter = createAdapter(this.app.get<GossipService>(GossipService), { ...given, name })
+    const adapter = createAdapter(this.app.get<GossipService>(GossipService), { ...this.#options, name })
     return super.createIOServer(port, { ...options, adapter } as NonNullable<typeof options>)
   }
 

@@ -30,7 +30,7 @@ import {
   inspectorToken,
 } from 'grapevine-rx/nestjs/inspector'
 import { GossipClient, gossipTransport, type GossipTransportOptions } from 'grapevine-rx/nestjs/microservices'
-import { GossipIoAdapter } from 'grapevine-rx/nestjs/socket.io'
+import { GossipIoAdapter, type IoAdapterOptions } from 'grapevine-rx/nestjs/socket.io'
 import type { SharedMap } from 'grapevine-rx/shared-map'
 import type { AdapterOptions } from 'grapevine-rx/socket.io'
 import { SimulatedCluster } from 'grapevine-rx/testing'
@@ -39,7 +39,7 @@ import { HttpConnections } from '../../../../src/gossip/shutdown/http-connection
 import { KillDeadline } from '../../../../src/gossip/shutdown/kill-deadline.js'
 import { adapterSamples, emissionsOf } from './adapters.js'
 import { burstOf, messagesSamples } from './features.js'
-import { configOf, nodeRows } from './node.js'
+import { configOf, nodeRows, nodeSamples } from './node.js'
 import { responseOf, serverRows, token } from './outputs.js'
 import { type Rows, sampled, table } from './table.js'
 
@@ -66,6 +66,10 @@ const configIn = async (module: DynamicModule): Promise<unknown> => {
   await simulation.settle(gossip.stop())
   return configOf(gossip)
 }
+
+const { roles, zone, schema, observer, pauseToleranceMs, limits, tuning } = nodeSamples
+
+const ioAdapterSamples = { gracefulShutdown: true, gracePeriod: 5, maxConcurrentMessages: 5, maxWaitingMessages: 5 }
 
 const testing = (options: GossipTestingOptions, cluster = new SimulatedCluster()) =>
   GossipTestingModule.forRoot(cluster, 'a', options)
@@ -195,6 +199,15 @@ export const nestTables = [
     },
   }),
   table<GossipTestingOptions>('GossipTestingModule.forRoot', ['GossipTestingOptions'], {
+    ...sampled<Omit<GossipTestingOptions, keyof GossipFeatureOptions | 'autoAdvance'>>(
+      { roles, zone, schema, observer, pauseToleranceMs, limits, tuning },
+      async (options) => {
+        const app = await compile({ imports: [testing(options)] })
+        const config = configOf(app.get<Gossip>(GossipService))
+        await app.close()
+        return config
+      },
+    ),
     ...featureRows<GossipTestingOptions>(testing, () => ({ autoAdvance: false })),
     autoAdvance: async (given) => {
       const cluster = new SimulatedCluster()
@@ -260,5 +273,17 @@ export const nestTables = [
         return new GossipIoAdapter(module.createNestApplication(quiet), options).createIOServer(0)
       }),
     ),
+  ),
+  table<IoAdapterOptions>(
+    "new GossipIoAdapter, for Nest's IoAdapter",
+    ['IoAdapterOptions'],
+    sampled<IoAdapterOptions>(ioAdapterSamples, async (options) => {
+      const module = await compile({
+        providers: [{ provide: GossipService, useValue: new SimulatedCluster().start('a') }],
+      })
+      const adapter = new GossipIoAdapter(module.createNestApplication(quiet), options)
+      adapter.createIOServer(0)
+      return Object.keys(ioAdapterSamples).map((name): unknown => Reflect.get(adapter, name))
+    }),
   ),
 ]

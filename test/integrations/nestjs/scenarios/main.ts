@@ -11,6 +11,7 @@ import * as startup from './startup.js'
 import * as transport from './transport.js'
 import * as refusals from './refusals.js'
 import * as shutdown from './shutdown.js'
+import * as wiring from './wiring.js'
 
 const scenarios = {
   ...startup,
@@ -24,6 +25,7 @@ const scenarios = {
   ...order,
   ...backlog,
   ...refusals,
+  ...wiring,
 }
 export type Scenarios = typeof scenarios
 
