@@ -9,7 +9,7 @@ const maxFromPrimitives = 10_000
 
 /**
  * Remembers the objects that a schema makes, so a value keeps its identity for as long as its JSON does. Most schemas
- * only copy their input. We return the JSON itself for those, which takes no memory.
+ * only copy their input. We remember the JSON itself for those, so they don't double the memory.
  */
 export class TransformedValues {
   readonly #fromObjects = new WeakMap<object, unknown>()
@@ -30,9 +30,9 @@ export class TransformedValues {
   #decodeObject(json: Json & object, codec: ValueCodec): unknown {
     const known = this.#fromObjects.get(json)
     if (known !== undefined) return known
-    const value = codec.decode(json)
-    if (isExactCopy(value, json)) return json
-    this.#fromObjects.set(json, freezeDecoded(value))
+    const decoded = codec.decode(json)
+    const value = isExactCopy(decoded, json) ? json : freezeDecoded(decoded)
+    this.#fromObjects.set(json, value)
     return value
   }
 }
