@@ -44,10 +44,11 @@ test('runSimulation is deterministic for a given seed, and uses the next seed fo
 test('runSimulation measures the utilization of a shared CPU core', () => {
   expect(runSimulation(small).idle.coreShare).toBe(0)
   const measures = runSimulation({ ...small, durationS: 60, inputCostMs: 2 })
-  // Each node handles two timers and two messages per second, plus the connections that open and close after startup.
+  // A resting node handles a heartbeat, one message and half a round timer per second, plus the connections that it
+  // opens to its neighbors. Before it rests, it handles two timers and two messages.
   const share = measures.idle.coreShare
-  expect(share).toBeGreaterThan((12 * 4 * 2) / 1000)
-  expect(share).toBeLessThan((12 * 5 * 2) / 1000)
+  expect(share).toBeGreaterThan((12 * 2.5 * 2) / 1000)
+  expect(share).toBeLessThan((12 * 4 * 2) / 1000)
   expect(measures.falseFailures).toBe(0)
 })
 
