@@ -11,7 +11,7 @@ export const isSameJson = (one: Json | undefined, other: Json | undefined): bool
   if (Array.isArray(other)) return false
   const keys = Object.keys(one)
   let count = 0
-  for (const key in other) {
+  for (const key in other as Fields<Json>) {
     if (key !== keys[count++] || !isSameJson((one as Fields<Json>)[key], (other as Fields<Json>)[key])) return false
   }
   return count === keys.length
@@ -26,7 +26,7 @@ export const isExactCopy = (value: unknown, json: Json | undefined): boolean => 
     return Object.values(value).length === json.length && haveSameItems(value as unknown[], json, isExactCopy)
   const keys = Reflect.ownKeys(value)
   let count = 0
-  for (const key in json) {
+  for (const key in json as Fields<Json>) {
     if (key !== keys[count++]) return false
     if (!isExactCopy(Object.getOwnPropertyDescriptor(value, key)?.value, (json as Fields<Json>)[key])) return false
   }

@@ -13,11 +13,11 @@ const startTwo = (codec?: Schema[string]) => {
   const cluster = new SimulatedCluster({ encode: true, options: { schema: codec && { job: codec } } })
   const [reader, writer]: Gossip[] = cluster.startMany(['reader', 'writer'])
   cluster.runUntilSettled()
-  const write = (value: unknown, node = writer!): void => {
+  const write = (value: unknown, node = writer): void => {
     node.set('job', value, { ttlMs: 10_000 })
     cluster.advanceBy(500)
   }
-  return { cluster, reader: reader!, writer: writer!, write }
+  return { cluster, reader: reader, writer: writer, write }
 }
 
 describe.each<[string, Schema[string] | undefined, (id: number) => unknown]>([

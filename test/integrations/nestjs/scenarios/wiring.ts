@@ -66,7 +66,7 @@ export const testingNodeOptions = async () => {
 export const secondTransport = async (kind: 'calls' | 'events') => {
   @Controller()
   class Prices {
-    @((kind === 'calls' ? MessagePattern('price') : EventPattern('price')) as MethodDecorator)
+    @(kind === 'calls' ? MessagePattern('price') : EventPattern('price'))
     price(): void {}
   }
   const node = GossipTestingModule.forRoot(new SimulatedCluster())
