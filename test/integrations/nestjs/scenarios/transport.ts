@@ -406,6 +406,7 @@ export const rejectingHook = async () => {
  * that one for good. Returns what the queue received, and what was logged.
  */
 export const queueWithOneReplica = async () => {
+  logged.length = 0
   const billed: number[] = []
   @Controller()
   class Billing {
@@ -439,5 +440,5 @@ export const queueWithOneReplica = async () => {
   const loggedAtRestart = [...logged]
   await emitAfterStopping(next, [4, 5, 6])
   await cluster.advanceByAsync(15_000)
-  return { billed, loggedAtRestart, logged }
+  return { billed, loggedAtRestart, logged: logged.splice(0) }
 }
