@@ -2,6 +2,7 @@ import { pickSome } from '../../../lib/pure/random.js'
 import type { PeerName } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
 import type { Replica } from '../state/peers/replica.js'
+import { stableDigestBytes } from '../state/tuning.js'
 
 /** A node rests after this many rounds with no status changes. That's long enough to repair any lost rumors. */
 const roundsUntilRest = 16
@@ -11,6 +12,14 @@ const roundsUntilRest = 16
  * spreads our exchanges evenly, so that some neighbor is always about to probe us.
  */
 const maxGapRounds = 1.2
+
+/**
+ * One contact in this many goes to a random peer instead of a neighbor. Our neighbors may have no room for some peer's
+ * state, so we must eventually gossip with every member.
+ */
+const contactsPerStranger = 32
+
+type RestState = State<'peers' | 'budget'>
 
 /**
  * Halves the exchanges while membership is stable. Writes don't disturb the rest, because pushes spread them.
@@ -24,7 +33,7 @@ export class Rest {
   readonly #exchangedMs = new Map<PeerName, number>()
   #neighbors: readonly Replica[] = []
 
-  constructor(private readonly state: State<'peers'>) {}
+  constructor(private readonly state: RestState) {}
 
   /** The time from a round to the next one, before jitter. It's stretched a little while no neighbor is due. */
   get roundIntervalMs(): number {
@@ -49,9 +58,11 @@ export class Rest {
     this.#exchangedMs.clear()
   }
 
-  /** Returns the neighbor that has waited longest, and counts an exchange with it. */
-  nextNeighbor(): Replica[] {
-    const { now, random } = this.state
+  /** Returns the neighbor that has waited longest and counts an exchange with it, or occasionally any live peer. */
+  nextContact(): Replica[] {
+    const { peers, now, random } = this.state
+    const hasStrangers = peers.live.size > this.#neighbors.length
+    if (hasStrangers && random() < 1 / contactsPerStranger) return peers.live.pick(random, 1)
     const oldestMs = this.#oldestMs
     const oldest = this.#neighbors.filter((peer) => this.#lastMs(peer) === oldestMs)
     const next = pickSome(random, oldest, 1)
@@ -83,11 +94,13 @@ export class Rest {
   }
 }
 
-const mayRest = ({ now, peers, settings }: State<'peers'>): boolean =>
+const mayRest = ({ now, peers, settings, budget }: RestState): boolean =>
   // These settings ask rounds to do more than repair missed pushes.
   settings.fanout === 1 &&
   settings.rumorFanout > 0 &&
   settings.partners > 0 &&
+  // With half as many exchanges, each digest needs room for twice as many heartbeats.
+  budget.digestBytes >= 2 * stableDigestBytes &&
   now.monotonicMs - peers.regroupedMs > roundsUntilRest * settings.roundIntervalMs &&
   // A false alarm may mean a broken link. Unlike partners, neighbors can't be replaced.
   !peers.live.values().some(({ liveness }) => liveness.falseAlarms?.isActive(now.awakeMs) === true)
