@@ -34,7 +34,8 @@ const shareOfStrangers = (rounds: readonly string[][][]): number => {
 
 describe("HyParView's active view (Leitão et al. 2007): a node's partners", () => {
   it('are contacted round-robin, replaced occasionally, and dropped when they crash [slow]', () => {
-    const { cluster, roundsWithin } = started(16)
+    // Nodes that don't push never rest, so they keep using their view.
+    const { cluster, roundsWithin } = started(16, { rumorFanout: 0 })
     const share = shareOfStrangers(roundsWithin(30_000))
     expect(share).toBeGreaterThan(0.01)
     expect(share).toBeLessThan(0.3)

@@ -51,11 +51,14 @@ test('a gc version may miss the convergence bound if no exchange has compared it
     ...collecting(nodes, { fanout: 1, partners: 1, maxDigestBytes: 400 }),
     own: Object.fromEntries(nodes.slice(8).map((host) => [host, { maxPeers: 6 }])),
   }
-  expect(runSimulation(simulation).violations).toEqual([])
+  // Whether a comparison is that late depends on chance, so look for a history in which it is.
   jest.spyOn(GcComparisons.prototype, 'wasCompared').mockReturnValue(true)
-  const { violations } = runSimulation(simulation)
+  const histories = Array.from({ length: 20 }, (_, i) => ({ ...simulation, seed: i + 1 }))
+  const late = histories.find((history) =>
+    /within 103000 ms: n\d+: collects/.test(runSimulation(history).violations[0]?.detail ?? ''),
+  )
   jest.restoreAllMocks()
-  expect(violations[0]?.detail).toMatch(/within 103000 ms: n\d+: collects/)
+  expect(late && runSimulation(late).violations).toEqual([])
 })
 
 test('a gc version gets no extra time once an exchange has compared it with a higher one [slow]', () => {

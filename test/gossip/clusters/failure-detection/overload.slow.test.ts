@@ -31,7 +31,7 @@ describe('nodes that share one CPU core', () => {
     const { cluster, log } = started(1.8)
     cluster.advanceBy(20_000)
     const before = inAWhile(cluster)
-    expect(before.coreShare).toBeGreaterThan(0.7)
+    expect(before.coreShare).toBeGreaterThan(0.4) // 0.7 if the nodes didn't rest
     cluster.core.costMs = 10
     cluster.advanceBy(20_000)
     expect(cluster.core.lateMs).toBeGreaterThan(1000)
@@ -44,11 +44,11 @@ describe('nodes that share one CPU core', () => {
   })
 
   it('slow down under sustained overload without false failures', () => {
-    const { cluster, log } = started(3)
+    const { cluster, log } = started(3.8)
     cluster.advanceBy(60_000)
     const { messages, coreShare } = inAWhile(cluster)
     expect(coreShare).toBeGreaterThan(0.95)
-    expect(messages).toBeLessThan(1.8) // it would be 2 without overload
+    expect(messages).toBeLessThan(1.5) // 1.1 at rest, and 2 if false alarms ended the rest
     expect(log.of('failed')).toEqual([])
     cluster.crash('n7')
     expect(cluster.runUntil(() => log.of('failed').length === nodes - 1, 90_000)).toBeDefined()

@@ -3,6 +3,11 @@ import { restingMs, World } from './world.js'
 const violated = (properties: Record<string, boolean>): string[] =>
   Object.entries(properties).flatMap(([property, holds]) => (holds ? [] : property))
 
+const neighborsOf = ({ cluster }: World, host: string): Set<string> => {
+  const { ring } = cluster.node(host).peers
+  return new Set(ring.neighbors(4).map(({ address }) => address.host))
+}
+
 /** A cluster comes to rest while it writes, and then falls idle. One node keeps probing another. */
 const calm = (seed: number): string[] => {
   const world = new World(seed, [3, 5, 12])
@@ -66,14 +71,23 @@ const cuts = (seed: number): string[] => {
   const { cluster, dice, hosts } = world
   world.run(restingMs)
   const host = dice.one(hosts)
-  const exchanges = world.watchExchanges()
-  const partners = () => new Set(exchanges.flatMap(({ from, to }) => (from === host ? to : to === host ? from : [])))
-  world.run(15_000)
-  const neighbors = partners()
+  const neighbors = neighborsOf(world, host)
   for (const neighbor of neighbors) cluster.network.cut(host, neighbor)
-  const gossipsWithOthers = () => exchanges.some(({ from, to }) => from === host && !neighbors.has(to))
-  world.run(25_000, gossipsWithOthers)
+  const exchanges = world.watchExchanges()
+  const gossipsWithOthers = () => exchanges.filter(({ from, to }) => from === host && !neighbors.has(to)).length >= 8
+  world.run(40_000, gossipsWithOthers)
   return violated({ "a node that can't reach its neighbors gossips with other peers": gossipsWithOthers() })
+}
+
+/** Nothing happens in a cluster where most peers aren't a given node's neighbors. */
+const strangers = (seed: number): string[] => {
+  const world = new World(seed, [20])
+  world.run(restingMs)
+  const exchanges = world.watchExchanges()
+  // Every node contacts the seed now and then.
+  const hasStranger = () => exchanges.some(({ from, to }) => to !== 'n0' && !neighborsOf(world, from).has(to))
+  world.run(90_000, hasStranger)
+  return violated({ "resting nodes also gossip with peers that aren't their neighbors": hasStranger() })
 }
 
 /** A resting cluster splits in half. Most nodes on the other side aren't a given node's neighbors. */
@@ -89,7 +103,7 @@ const splits = (seed: number): string[] => {
   return violated({ 'both sides report a partition within 7.5 s': isReported() })
 }
 
-const histories = { calm, faults, cuts, splits }
+const histories = { calm, faults, cuts, strangers, splits }
 
 export type HistoryKind = keyof typeof histories
 

@@ -2,14 +2,15 @@ import type { Mutant } from '../mutants/mutants.js'
 import { runMutant } from '../mutants/run.js'
 import { type HistoryKind, violationsIn } from './histories.js'
 
-const seeds = { calm: 6, faults: 12, cuts: 2, splits: 3 }
+const seeds = { calm: 6, faults: 12, cuts: 2, strangers: 1, splits: 3 }
 
 test.each([
   ['calm', 'a resting cluster gossips little, but evenly, and its healthy peers look healthy'],
   ['faults', 'a fault is detected in time, whether the cluster is resting, waking or coming to rest'],
   ['cuts', "a resting node doesn't depend on its neighbors"],
+  ['strangers', 'a resting cluster keeps mixing'],
   ['splits', 'a resting cluster detects a partition as fast as a busy one'],
-] as const)('random %s: %s', (kind, _) => expect(violationsIn(kind, seeds[kind])).toEqual([]), 120_000)
+] as const)('random %s: %s', (kind, _) => expect(violationsIn(kind, seeds[kind])).toEqual([]), 600_000)
 
 const mutants: readonly (Mutant & { readonly kind: HistoryKind; readonly rule: string })[] = [
   {
@@ -61,6 +62,14 @@ const mutants: readonly (Mutant & { readonly kind: HistoryKind; readonly rule: s
     rule: "a node that can't reach its neighbors gossips with other peers",
   },
   {
+    name: 'rest-meets-no-strangers',
+    file: 'rounds/rest.ts',
+    text: 'contactsPerStranger = 32',
+    replacement: 'contactsPerStranger = Infinity',
+    kind: 'strangers',
+    rule: "resting nodes also gossip with peers that aren't their neighbors",
+  },
+  {
     name: 'suspicions-hasten-no-probes',
     file: 'failure-detection/probes.ts',
     text: 'isAlarmed && hasRestedSince(state, peer)',
@@ -77,5 +86,5 @@ test.each(mutants)(
       process.stdout.write(String(isViolated('${mutant.kind}', ${seeds[mutant.kind]}, ${JSON.stringify(mutant.rule)})))`
     expect(await runMutant(mutant, { stdin: { contents, resolveDir: __dirname } })).toBe('true')
   },
-  120_000,
+  600_000,
 )
