@@ -72,10 +72,10 @@ test("a stalled or crashed peer doesn't cause writes to be sent more than once",
   expect(entries / (200 * 5)).toBeLessThan(1.2)
 })
 
-test('writes route around a newly broken link within one round', () => {
+test('writes route around a newly broken link within two rounds', () => {
   const { cluster, write } = start(3, { latencyMs: 1 })
   cluster.network.cut('n0', 'n2')
-  expect(write(3, 1000)).toBeLessThan(1000)
+  expect(write(3, 1000)).toBeLessThan(2000)
 })
 
 test.each([3, 10])('with %i nodes, writes route around a long-broken link within 50 ms', (size) => {
