@@ -144,7 +144,7 @@ const untilAcked = (
   const { own, peers, roundTrips, settings, now } = state
   const startMs = now.awakeMs
   let acked = { version: peer.sent.ackedVersion, atMs: startMs }
-  let declinedMs = -Infinity
+  const declined = { firstMs: Infinity, lastMs: -Infinity }
   const pauseMs = (): number =>
     Math.max(turnPauseMs, Math.min(roundTrips.timeoutMs, pauseShare * (now.awakeMs - startMs)))
   const probes$ = defer(() => ask({ purpose: 'probe', to: peer.address, peer, digest: probeDigest(state, peer) })).pipe(
@@ -154,14 +154,17 @@ const untilAcked = (
       noteCompleteCopy(state, peer, outcome)
       // A peer also declines writes that it's already pulling.
       const isPulling = peer.sent.pushed?.congestion.awaitsPull(now.awakeMs) === true
-      if (outcome.message.declined?.includes(own.name) === true && !isPulling) declinedMs = now.awakeMs
+      if (outcome.message.declined?.includes(own.name) !== true || isPulling) return
+      declined.firstMs = Math.min(declined.firstMs, now.awakeMs)
+      declined.lastMs = now.awakeMs
     }),
     repeat({ delay: () => timer(pauseMs(), scheduler) }),
   )
   const updateDeadline = (): number => {
     if (peer.sent.ackedVersion !== acked.version) acked = { version: peer.sent.ackedVersion, atMs: now.awakeMs }
     const stalledMs = acked.atMs + stallTimeouts * roundTrips.timeoutMs
-    const hasNoRoom = declinedMs >= stalledMs
+    // One refusal proves nothing: a peer that resumes from a pause can send it just ahead of its pull.
+    const hasNoRoom = declined.lastMs >= Math.max(stalledMs, declined.firstMs + settings.probeTimeoutMs)
     return Math.min(slowPeersDueMs(), isSafe() || hasNoRoom ? stalledMs : stalledMs + settings.pauseToleranceMs)
   }
   const isGone = (): boolean => !peers.isLive(peer) || peer.liveness.isPortClosed
