@@ -9,12 +9,9 @@ export const isSameJson = (one: Json | undefined, other: Json | undefined): bool
   if (typeof one !== 'object' || typeof other !== 'object' || one === null || other === null) return false
   if (Array.isArray(one)) return Array.isArray(other) && haveSameItems(one, other, isSameJson)
   if (Array.isArray(other)) return false
-  const keys = Object.keys(one)
-  let count = 0
-  for (const key in other as Fields<Json>) {
-    if (key !== keys[count++] || !isSameJson((one as Fields<Json>)[key], (other as Fields<Json>)[key])) return false
-  }
-  return count === keys.length
+  // Compare the values first: a write usually changes one, and then we needn't list the keys.
+  for (const key in other) if (!isSameJson((one as Fields<Json>)[key], (other as Fields<Json>)[key])) return false
+  return haveSameItems(Object.keys(one), Object.keys(other), Object.is)
 }
 
 /** Like `isSameJson`, for any value. An instance, or an object with hidden properties, isn't a copy. */
