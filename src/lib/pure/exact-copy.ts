@@ -10,7 +10,8 @@ export const isSameJson = (one: Json | undefined, other: Json | undefined): bool
   if (Array.isArray(one)) return Array.isArray(other) && haveSameItems(one, other, isSameJson)
   if (Array.isArray(other)) return false
   // Compare the values first: a write usually changes one, and then we needn't list the keys.
-  for (const key in other) if (!isSameJson((one as Fields<Json>)[key], (other as Fields<Json>)[key])) return false
+  for (const key in other as Fields<Json>)
+    if (!isSameJson((one as Fields<Json>)[key], (other as Fields<Json>)[key])) return false
   return haveSameItems(Object.keys(one), Object.keys(other), Object.is)
 }
 

@@ -77,7 +77,9 @@ test.each([
     const state = { ...stateWith(scheduler, { roundIntervalMs: 5, roundJitterMs: jitterMs }), random }
     meet(state, 'a')
     state.peers.regroupedMs = -Infinity
-    hot(changes).subscribe(() => (state.peers.regroupedMs = scheduler.now()))
+    hot(changes).subscribe(() => {
+      state.peers.regroupedMs = scheduler.now()
+    })
     const rounds$ = gossipRounds({ ...quiet, initiators$: hot(initiators) }, atOnce, state, scheduler)
     expectObservable(rounds$.pipe(hosts), '^---------------------!').toBe(contacts)
   }),
