@@ -10,10 +10,11 @@ const neighborsOf = ({ cluster }: World, host: string): Set<string> => {
 
 /** A cluster comes to rest while it writes, and then falls idle. One node keeps probing another. */
 const calm = (seed: number): string[] => {
-  const world = new World(seed, [3, 5, 12])
+  const world = new World(seed, [seed % 2 === 1 ? 14 : 4])
   const { cluster, hosts } = world
+  // Pushes carry heartbeats, so a long run of renewals teaches phi to expect one every second.
   world.hasLeases = true
-  world.run(restingMs)
+  world.run(3 * restingMs)
   world.hasLeases = false
   const startMs = cluster.now()
   const exchanges = world.watchExchanges()

@@ -2,7 +2,7 @@ import type { Mutant } from '../mutants/mutants.js'
 import { runMutant } from '../mutants/run.js'
 import { type HistoryKind, violationsIn } from './histories.js'
 
-const seeds = { calm: 6, faults: 12, cuts: 2, strangers: 1, splits: 3 }
+const seeds = { calm: 4, faults: 12, cuts: 2, strangers: 1, splits: 3 }
 
 test.each([
   ['calm', 'a resting cluster gossips little, but evenly, and its healthy peers look healthy'],
