@@ -1,6 +1,7 @@
 import { drawOverloadPlan, drawPlan, faultKinds } from './plan.js'
+import type { History } from './history.js'
 import { brokenRules, describeHistory } from './report.js'
-import { runHistory } from './run.js'
+import { findHistory, runHistory } from './run.js'
 import { together, type Workload } from './workload.js'
 import { combinable } from './workloads/index.js'
 import { broadcasts } from './workloads/broadcasts.js'
@@ -14,6 +15,11 @@ import { storedMap } from './workloads/stored-map.js'
 import { storedSeeds } from './workloads/stored-seeds.js'
 import { streams } from './workloads/streams/index.js'
 import { values } from './workloads/values.js'
+
+const failsOrCounts =
+  (what: string) =>
+  ({ violations, counts }: History): boolean =>
+    violations.length > 0 || counts.has(what)
 
 const all = together(combinable)
 
@@ -118,7 +124,7 @@ test.each([3, 19].map(drawPlan))(
 test.each([706_000_119, 706_000_314, 701_002_035, 701_002_273, 706_000_245, 706_000_287].map(drawPlan))(
   'rate limits are exact except around a warning or an outage (seed $seed, with the "$fault.kind" fault)',
   async ({ seed }) => {
-    const history = await runHistory(rateLimits, seed)
+    const history = await findHistory(rateLimits, seed, failsOrCounts('warnings'))
     expect(history.violations.length === 0 ? '' : describeHistory(rateLimits, history)).toBe('')
     expect(history.counts.get('warnings')).toBeGreaterThan(0)
   },
@@ -140,9 +146,9 @@ test.each([918, 208_300_030, 208_300_058])(
 )
 
 test('a user who comes and goes during a short partition may be announced once it heals', async () => {
-  const history = await runHistory(all, 208_310_040)
-  expect(history.violations.length === 0 ? '' : describeHistory(all, history)).toBe('')
-  expect(history.lines).toContainEqual(expect.objectContaining({ text: 'n1 sees user-20 joined on n0:7000' }))
+  const history = await findHistory(presence, 208_310_040, failsOrCounts('announcements held up by a partition'))
+  expect(history.violations.length === 0 ? '' : describeHistory(presence, history)).toBe('')
+  expect(history.counts.get('announcements held up by a partition')).toBeGreaterThan(0)
 })
 
 test("a connection that a partition interrupted doesn't delay calls once it heals", async () => {

@@ -174,12 +174,12 @@ test.each(mutants)(
   'a $workload history catches the mutant $name',
   async (mutant) => {
     const contents = `import { brokenRules } from './report.js'
-      import { runHistory } from './run.js'
+      import { findHistory } from './run.js'
       ${importOf(mutant.workload)}
-      const history = await runHistory(workload, ${mutant.seed})
+      const history = await findHistory(workload, ${mutant.seed}, (one) => brokenRules(one).includes(${JSON.stringify(mutant.rule)}))
       process.stdout.write(brokenRules(history).join('\\n'))`
     const broken = await runMutant(mutant, { stdin: { contents, resolveDir: __dirname } })
     expect(broken.split('\n')).toContain(mutant.rule)
   },
-  120_000,
+  600_000,
 )

@@ -25,6 +25,24 @@ export const runHistory = async (workload: Workload, seed: number, draw = drawPl
   return history
 }
 
+/** How many histories `findHistory` tries. */
+const maxVariants = 24
+
+/**
+ * Runs a seed's plan with different random timing until a history is wanted, and returns that one or the last. The plan
+ * fixes the deploy and the fault, but whether they meet a race depends on every random draw in the protocol.
+ */
+export const findHistory = async (
+  workload: Workload,
+  seed: number,
+  isWanted: (history: History) => boolean,
+): Promise<History> => {
+  for (let variant = 0; ; variant++) {
+    const history = await runHistory(workload, seed + variant, (other) => ({ ...drawPlan(seed), seed: other }))
+    if (isWanted(history) || variant + 1 === maxVariants) return history
+  }
+}
+
 const runWorkload = async (history: History, workload: Workload): Promise<void> => {
   const { begin, actEveryMs, settleMs, afterDeployWithinMs = phaseWithinMs } = workload
   const { cluster } = history

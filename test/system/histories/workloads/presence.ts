@@ -164,8 +164,9 @@ const checkTruth = (
     history.fault?.kind === 'partition' &&
     history.fault.fromMs <= openedMs + transitMs(history) &&
     isDisturbed(history, [observer, server], nowMs)
-  if (change.kind === 'joined' && !isHeldUp && nowMs > withdrawnMs + spreadMs + transitMs(history))
-    history.violate('nobody is announced who has gone', detail)
+  const isLate = change.kind === 'joined' && nowMs > withdrawnMs + spreadMs + transitMs(history)
+  if (isLate && isHeldUp) history.count('announcements held up by a partition')
+  else if (isLate) history.violate('nobody is announced who has gone', detail)
   if (change.kind !== 'left' || observer.gossip.status === 'stopped') return
   // No protocol can tell an unreachable server from a crashed one, so either fault may remove a user after `graceMs`.
   const isCutOff = (other: Process): boolean =>
