@@ -50,6 +50,21 @@ describe('silent peers', () => {
       see(silentPeers(hot(heartbeats), state), expected)
     }))
 
+  test('are probed sooner at rest once a peer is suspected, even after that peer has been declared failed', () =>
+    inFramesOf(1000, ({ state, peers, act, hot, see }) => {
+      const { gone } = peers('p', 'gone')
+      state.peers.restedUntilMs = Infinity
+      const events = '    -sf--'
+      const heartbeats = '-hhhh'
+      const expected = '  ---pp'
+
+      act(events, {
+        s: () => gone.liveness.suspect({ ...suspicion('a'), heartbeat: 5 }),
+        f: () => state.peers.setStatus(gone, 'failed'),
+      })
+      see(silentPeers(hot(heartbeats), state), expected)
+    }))
+
   test.each([
     ['32 of 100', 100, 0, 32],
     ['all 4 of 4', 4, 0, 4],
