@@ -1,3 +1,4 @@
+import { setupProperties } from './setups.js'
 import { restingMs, World } from './world.js'
 
 const violated = (properties: Record<string, boolean>): string[] =>
@@ -104,7 +105,9 @@ const splits = (seed: number): string[] => {
   return violated({ 'both sides report a partition within 7.5 s': isReported() })
 }
 
-const histories = { calm, faults, cuts, strangers, splits }
+const setups = (seed: number): string[] => violated(setupProperties(seed))
+
+const histories = { calm, faults, cuts, strangers, splits, setups }
 
 export type HistoryKind = keyof typeof histories
 

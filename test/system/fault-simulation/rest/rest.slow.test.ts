@@ -2,13 +2,14 @@ import type { Mutant } from '../mutants/mutants.js'
 import { runMutant } from '../mutants/run.js'
 import { type HistoryKind, violationsIn } from './histories.js'
 
-const seeds = { calm: 4, faults: 12, cuts: 2, strangers: 1, splits: 3 }
+const seeds = { calm: 4, faults: 12, cuts: 2, strangers: 1, splits: 3, setups: 6 }
 
 test.each([
   ['calm', 'a resting cluster gossips little, but evenly, and its healthy peers look healthy'],
   ['faults', 'a fault is detected in time, whether the cluster is resting, waking or coming to rest'],
   ['cuts', "a resting node doesn't depend on its neighbors"],
   ['strangers', 'a resting cluster keeps mixing'],
+  ['setups', 'regular rounds, small digests, DNS seeds and long pauses work at rest'],
   ['splits', 'a resting cluster detects a partition as fast as a busy one'],
 ] as const)('random %s: %s', (kind, _) => expect(violationsIn(kind, seeds[kind])).toEqual([]), 600_000)
 
@@ -68,6 +69,38 @@ const mutants: readonly (Mutant & { readonly kind: HistoryKind; readonly rule: s
     replacement: 'contactsPerStranger = Infinity',
     kind: 'strangers',
     rule: "resting nodes also gossip with peers that aren't their neighbors",
+  },
+  {
+    name: 'visits-shift-regular-rounds',
+    file: 'rounds/gossip-rounds.ts',
+    text: 'state.settings.roundJitterMs > 0',
+    replacement: 'true',
+    kind: 'setups',
+    rule: 'rounds without jitter stay regular',
+  },
+  {
+    name: 'small-digests-allow-rest',
+    file: 'rounds/rest.ts',
+    text: 'budget.digestBytes >= 2 * stableDigestBytes',
+    replacement: 'true',
+    kind: 'setups',
+    rule: "a node with small digests doesn't rest",
+  },
+  {
+    name: 'seed-contacts-are-visits',
+    file: 'wiring/loop.ts',
+    text: 'message.to === formatAddress(this.state.own.address)',
+    replacement: 'true',
+    kind: 'setups',
+    rule: "contacts through a seed's DNS name start no rounds",
+  },
+  {
+    name: 'neighbors-are-read-once',
+    file: 'rounds/rest.ts',
+    text: 'this.#neighbors = isAtRest',
+    replacement: 'if (isAtRest !== peers.isAtRest) this.#neighbors = isAtRest',
+    kind: 'setups',
+    rule: 'a neighbor that has left gets no contacts',
   },
   {
     name: 'suspicions-hasten-no-probes',
