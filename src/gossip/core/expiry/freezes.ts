@@ -4,6 +4,7 @@ import { perform } from '../../../lib/pure/operators.js'
 import type { Merged } from '../replication/incoming-deltas.js'
 import type { Sender } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
+import type { Replica } from '../state/peers/replica.js'
 
 /** How old the heartbeat that we know for a healthy peer may be, in rounds or heartbeats, whichever are longer. */
 const staleRounds = 15
@@ -14,6 +15,10 @@ const maxStepDelayMs = 3_600_000
 /** A reply only counts as a sighting if its exchange began within this many heartbeats. */
 const maxMoments = 4
 const maxSightings = 8
+
+/** How many heartbeats we watch a peer for before we trust its pace, and how many it may gain on us meanwhile. */
+const minPaceHeartbeats = 4
+const maxLeadHeartbeats = 2
 
 type FreezeState = State<'own' | 'peers' | 'requests'>
 
@@ -54,6 +59,8 @@ class FreezeDetector {
   #moments: readonly Moment[] = []
   /** The latest sighting of each peer that replied recently, oldest first. */
   #sightings: readonly Sighting[] = []
+  /** The heartbeat from which we measure each peer's pace, and our uptime when the peer replied with it. */
+  readonly #paceStarts = new WeakMap<Replica, { readonly heartbeat: number; readonly uptimeMs: number }>()
   readonly #staleMs: number
   /** The smallest gain that stale heartbeats can't explain. */
   readonly #minGainMs: number
@@ -88,11 +95,26 @@ class FreezeDetector {
   #sight(peer: Sender, exchange: number): void {
     const moment = this.#moments.findLast(({ lastRequest }) => lastRequest < exchange)
     const heartbeat = this.#heartbeatOf(peer)
-    if (moment === undefined || heartbeat === 0 || this.#sightings.some((seen) => this.#awaitsStep(seen))) return
+    if (moment === undefined || heartbeat === 0 || !this.#keepsPace(peer)) return
+    if (this.#sightings.some((seen) => this.#awaitsStep(seen))) return
     const others = this.#sightings.filter(
       (seen) => seen.peer.name !== peer.name && this.#ageMs(seen.moment) < this.#minGainMs,
     )
     this.#sightings = [...others, { peer, heartbeat, moment }].slice(-maxSightings)
+  }
+
+  /** Whether a peer's heartbeats are no faster than ours. Otherwise, they gain on our uptime without any freeze. */
+  #keepsPace({ name }: Sender): boolean {
+    const { peers, now, settings } = this.state
+    const replica = peers.get(name) as Replica
+    const latest = { heartbeat: replica.heartbeat, uptimeMs: uptimeMsOf(now) }
+    const start = this.#paceStarts.get(replica)
+    if (start !== undefined) {
+      const ours = (latest.uptimeMs - start.uptimeMs) / settings.heartbeatIntervalMs
+      if (latest.heartbeat - start.heartbeat <= ours + maxLeadHeartbeats) return ours >= minPaceHeartbeats
+    }
+    this.#paceStarts.set(replica, latest)
+    return false
   }
 
   /** Allows for a tenth on top of stale heartbeats, because a busy peer's heartbeats are late. */

@@ -103,3 +103,17 @@ it.each(['pause', 'partition'])("a clock correction as long as a %s before it do
   cluster.advanceBy(99_000)
   expect(countCopies('guest', 'key')).toBe(8)
 })
+
+it.each([100, 250, 500])("a clock correction doesn't shorten a TTL if a peer's heartbeats are %i ms apart", (ms) => {
+  const cluster = new SimulatedCluster()
+  const guest = cluster.start('guest')
+  cluster.start('hasty', { options: { tuning: { heartbeatIntervalMs: ms } } })
+  guest.set('key', 1, { ttlMs: 4 * minuteMs })
+  cluster.advanceBy(20_000)
+  cluster.network.partition(['guest'])
+  cluster.advanceBy(40_000)
+  cluster.network.heal()
+  cluster.time('guest').step(40_000 * (1000 / ms - 1)) // as much as the peer's heartbeat seems to have gained
+  cluster.advanceBy(3 * minuteMs - 1000)
+  expect(guest.get('key')).toBe(1)
+})
