@@ -33,7 +33,7 @@ interface FileCall {
   readonly args: readonly unknown[]
 }
 
-/** Reads like an async function, with `yield*` for `await`. Whoever runs it decides whether its calls block. */
+/** Reads like an async function, with `yield*` for `await`. Its runner decides whether its calls block. */
 export type FileWork<T = void> = Generator<FileCall, T, unknown>
 
 export function* call<N extends keyof FileCalls>(

@@ -26,7 +26,7 @@ type RestState = State<'peers' | 'budget'>
  *
  * A resting node gossips round-robin with its neighbors on the ring (SWIM, section 4.3). With n neighbors, each is due
  * n rounds after our last exchange with it. Neighbors are mutual and an exchange updates both sides, so it counts for
- * both, whoever started it. A dead peer doesn't start any, so its neighbors still probe it once per round between them.
+ * both sides. A dead peer doesn't start any, so its neighbors still probe it once per round between them.
  */
 export class Rest {
   /** When our last exchange with each neighbor started, in awake time. Only lists those we've dialled during this rest. */

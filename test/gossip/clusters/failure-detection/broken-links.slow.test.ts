@@ -1,3 +1,4 @@
+import { Liveness } from '../../../../src/gossip/core/state/peers/liveness.js'
 import { SimulatedCluster } from '../../../../src/tools/testing/simulated-cluster.js'
 import { messagesWithin } from '../../../support/messages-within.js'
 import { RecordedCluster } from '../recorded-cluster.js'
@@ -69,22 +70,30 @@ describe.each([1, 2, 3])('a node behind a firewall that blocks inbound connectio
   })
 })
 
-/** Counts the messages sent in one minute with the given fraction of links cut. */
-const messagesWithCuts = (share: number): number => {
+/** Counts the messages sent with the given fraction of links cut. */
+const messagesWithCuts = (share: number, withinMs = 60_000): number => {
   const cluster = new SimulatedCluster({ seed: 5, link: { latencyMs: 2, jitterMs: 2 } })
   cluster.startMany(hosts(40))
   cluster.advanceBy(20_000)
   for (const from of hosts(40)) for (const to of hosts(40)) if (cluster.random() < share) cluster.network.cut(from, to)
   cluster.advanceBy(10_000)
-  return messagesWithin(cluster, 60_000)
+  return messagesWithin(cluster, withinMs)
 }
+
+/** A false alarm ends a node's rest, so each of the 40 nodes starts an exchange of two messages every second. */
+const roundMessages = 40 * 2 * 60
 
 // Every suspicion of a live peer is sent to all nodes, and so is its refutation. Backoff keeps these suspicions rare.
 test("messages stay below 2x the rounds' own with 10% of links cut, and below 6x with 30% cut", () => {
-  // A false alarm ends a node's rest, so each of the 40 nodes starts an exchange of two messages every second.
-  const all = 40 * 2 * 60
-  expect(messagesWithCuts(0.1) / all).toBeLessThan(2)
-  expect(messagesWithCuts(0.3) / all).toBeLessThan(6)
+  expect(messagesWithCuts(0.1) / roundMessages).toBeLessThan(2)
+  expect(messagesWithCuts(0.3) / roundMessages).toBeLessThan(6)
+})
+
+test('that bound catches a mutant that never backs off', () => {
+  const mutant = jest.spyOn(Liveness.prototype, 'falseAlarm').mockReturnValue()
+  const messages = messagesWithCuts(0.1, 20_000) // a third of the time is enough to exceed it
+  mutant.mockRestore()
+  expect(messages / roundMessages).toBeGreaterThan(2)
 })
 
 /** Counts false failures among eight nodes that write in bursts and are connected in a star topology. */
