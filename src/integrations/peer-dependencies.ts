@@ -41,6 +41,7 @@ const peerDependencies = {
     marker: 'metrics',
     install: '@opentelemetry/api@latest',
   },
+  '@prometheus-io/client': { entryPoint: 'inspector', install: '@prometheus-io/client' },
   graphql: { entryPoint: 'graphql', marker: 'getVariableValues', install: 'graphql@latest' },
   'graphql-subscriptions': {
     entryPoint: 'graphql',

@@ -16,6 +16,7 @@ export const oldestVersions = {
   '@nestjs/throttler': '6',
   '@nestjs/websockets': '11',
   '@opentelemetry/api': '1.3',
+  '@prometheus-io/client': '0.16',
   bentocache: '1.2.1',
   'cache-manager': '7',
   cacheable: '2.5',

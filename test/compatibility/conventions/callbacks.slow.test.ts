@@ -20,7 +20,7 @@ beforeAll(() => {
     bundle: true,
     platform: 'node',
     format: 'esm',
-    external: ['@angular/*', '@nestjs/*', 'reflect-metadata', 'rxjs', 'nssocket', 'prom-client'],
+    external: ['@angular/*', '@nestjs/*', 'reflect-metadata', 'rxjs', 'nssocket', '@prometheus-io/client'],
   })
   observer = forkNode(outfile, [], { nodeOptions: nssocketFlags, stdio: 'pipe' })
 })

@@ -23,7 +23,9 @@ beforeAll(async () => {
     platform: 'node',
     format: 'esm',
     external:
-      '@nestjs/* @angular/* @opentelemetry/* reflect-metadata rxjs nssocket socket.io* prom-client graphql*'.split(' '),
+      '@nestjs/* @angular/* @opentelemetry/* reflect-metadata rxjs nssocket socket.io* @prometheus-io/* graphql*'.split(
+        ' ',
+      ),
   })
   results = await forkNode(outfile, [], { nodeOptions: nssocketFlags, stdio: 'pipe' }).request<Result[]>('run')
 }, 400_000)

@@ -1,5 +1,6 @@
-// Tests `sqliteStore` on a Node version that has node:sqlite. When run with `create FILE`, it just waits for a message
-// from its parent and then creates the table.
+// Tests `sqliteStore` with a client's connections: `check CLIENT FILE`. When run with `create CLIENT FILE`, it just waits
+// for a message from its parent and then creates the table.
+import BetterSqlite from 'better-sqlite3'
 import { execaNode } from 'execa'
 import { RowRefusedError, sqliteStore } from 'grapevine-rx/storage'
 import { checkStore } from 'grapevine-rx/testing'
@@ -8,7 +9,8 @@ import { once } from 'node:events'
 import { DatabaseSync } from 'node:sqlite'
 import { setImmediate } from 'node:timers'
 
-const [task, file] = process.argv.slice(2)
+const [task, client, file] = process.argv.slice(2)
+const Database = { 'node:sqlite': DatabaseSync, 'better-sqlite3': BetterSqlite }[client]
 
 const write = (id, expectedVersion = 0, state = '1') => ({
   id,
@@ -21,13 +23,13 @@ const write = (id, expectedVersion = 0, state = '1') => ({
 async function createWhenTold() {
   process.send('ready')
   await once(process, 'message')
-  await sqliteStore(new DatabaseSync(file)).setUp()
+  await sqliteStore(new Database(file)).setUp()
   process.disconnect()
 }
 
 const checks = {
   async 'several processes can create the table concurrently'() {
-    const children = Array.from({ length: 4 }, () => execaNode(process.argv[1], ['create', file]))
+    const children = Array.from({ length: 4 }, () => execaNode(process.argv[1], ['create', client, file]))
     await Promise.all(children.map((child) => child.getOneMessage()))
     await Promise.all(children.map((child) => child.sendMessage('go')))
     await Promise.all(children) // rejects if any child fails
@@ -41,7 +43,7 @@ const checks = {
   },
 
   async 'save rejects with ROW_REFUSED if the table has no primary key'() {
-    const database = new DatabaseSync(':memory:')
+    const database = new Database(':memory:')
     const store = sqliteStore(database)
     database.exec(store.setUpSql.replace(/,\s+PRIMARY KEY \(type, id\)/, ''))
     await assert.rejects(store.save('any', [write('a')]), { code: 'ROW_REFUSED', message: /PRIMARY KEY/ })
@@ -83,8 +85,8 @@ const checks = {
 }
 
 async function checkAll() {
-  const store = sqliteStore(new DatabaseSync(file))
-  const admin = new DatabaseSync(file)
+  const store = sqliteStore(new Database(file))
+  const admin = new Database(file)
   for (const [title, check] of Object.entries(checks)) {
     await check(store, admin)
     console.log(title)

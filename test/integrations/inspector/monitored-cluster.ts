@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { execaSync } from 'execa'
 import type { Diagnostic, Gossip } from '../../../src/gossip/index.js'
-import { prometheusName } from '../../../src/integrations/inspector/inspect.js'
+import { prometheusName } from '../../../src/integrations/inspector/prometheus.js'
 import { type Metric, nodeMetrics } from '../../../src/integrations/metrics/node-metrics.js'
 import { type NodeOptions, SimulatedCluster } from '../../../src/tools/testing/index.js'
 

@@ -1,5 +1,5 @@
 import { MeterProvider, MetricReader } from '@opentelemetry/sdk-metrics'
-import { Registry } from 'prom-client'
+import { Registry } from '@prometheus-io/client'
 import { createGossip } from '../../../src/gossip/index.js'
 import { inspect } from '../../../src/integrations/inspector/index.js'
 import { observe } from '../../../src/integrations/opentelemetry/index.js'

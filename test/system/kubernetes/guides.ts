@@ -63,7 +63,7 @@ interface Recipe {
 
 /** Returns the guide's Docker project, with only the request handler and startup work taken from application.ts. */
 const ordersRecipe = (project: Project): Recipe => {
-  let commands = fromDeploysGuide('prom-client')
+  let commands = fromDeploysGuide('@prometheus-io/client')
   let server = `import * as application from 'application'\n${fromDeploysGuide('// server.mjs')}`
   server = replace(server, /= createServer\(.*/, '= createServer(application.createHandler(gossip))')
   server = replace(server, 'server.listen(', 'await application.connectToDatabase()\n$&')

@@ -20,7 +20,7 @@ import { inspect, type InspectedMap, type Inspector, type InspectorOptions } fro
 import { createJobs } from 'grapevine-rx/jobs'
 import { createPresence } from 'grapevine-rx/presence'
 import { createSharedMap } from 'grapevine-rx/shared-map'
-import { Registry } from 'prom-client'
+import { Registry } from '@prometheus-io/client'
 import { noop } from 'rxjs'
 import { HttpConnections } from '../../../../src/gossip/shutdown/http-connections.js'
 import { KillDeadline } from '../../../../src/gossip/shutdown/kill-deadline.js'
