@@ -6,8 +6,6 @@ import { compare, samplerFor } from './compare.js'
 import type { Commands, System } from './nestjs-peer.js'
 
 const call = callerOf<Commands>()
-const calls = 10_000
-const inFlight = 100
 
 /**
  * Measures `ClientProxy.send` calls to a `@MessagePattern` handler, over the cluster and over Nest's built-in
@@ -15,17 +13,24 @@ const inFlight = 100
  */
 export const run: Run = async ({ runs, quick }) => {
   const turns = quick ? 1 : 7 * runs
-  const table = await compare(`calls, ${inFlight} in flight`, turns, {
+  const systems = Object.entries({
     "Nest's NATS transport": await startTwo('nats'),
     'the same with `noAsyncTraces`': await startTwo('tunedNats'),
     "Nest's TCP transport": await startTwo('tcp'),
     'grapevine-rx': await startTwo('ours'),
   })
+  const tableFor = (calls: number, inFlight: number): Promise<string> =>
+    compare(
+      `calls, ${inFlight} in flight`,
+      turns,
+      Object.fromEntries(systems.map(([name, sample]) => [name, () => sample(calls, inFlight)])),
+    )
+  const tables = [await tableFor(10_000, 100), await tableFor(2000, 1)]
   await killProcesses()
   return paragraphs(
     'The two NestJS processes communicate over loopback, and only grapevine-rx uses encryption. Each request and response is an object with two fields. ' +
       `The figures are medians of ${turns} samples, and CPU time covers all processes, including the broker.`,
-    table,
+    ...tables,
   )
 }
 
@@ -39,5 +44,5 @@ const startTwo = async (system: System) => {
     async () => sum([broker?.cpuMs() ?? 0, await call(service, 'cpuMs'), await call(caller, 'cpuMs')]),
     async () => sum([await call(service, 'allocatedBytes'), await call(caller, 'allocatedBytes')]),
   )
-  return () => sample(calls, () => call(caller, 'send', calls, inFlight))
+  return (calls: number, inFlight: number) => sample(calls, () => call(caller, 'send', calls, inFlight))
 }
