@@ -5,8 +5,8 @@ import { filter } from 'rxjs'
 const name = process.argv[2]
 const gossip = createGossip({ cluster: 'demo', name, port: '7820-7829', seeds: '127.0.0.1:7820-7829' })
 
-const sets$ = gossip.updates$.pipe(filter(({ kind }) => kind === 'set'))
-const expiries$ = gossip.updates$.pipe(filter(({ kind }) => kind === 'expired'))
+const sets$ = gossip.updates$.pipe(filter((update) => update.kind === 'set'))
+const expiries$ = gossip.updates$.pipe(filter((update) => update.kind === 'expired'))
 sets$.subscribe(({ peer, key, value }) => console.log(`${peer} set ${key} to ${value}`))
 expiries$.subscribe(({ peer, key }) => console.log(`${peer}'s ${key} expired`))
 gossip.peers$.subscribe((peers) => peers.forEach(({ status }, peer) => console.log(`${peer}: ${status}`)))
