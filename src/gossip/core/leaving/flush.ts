@@ -31,7 +31,6 @@ import {
   sentVersionOf,
   unconfirmedBytes,
 } from './last-writes.js'
-import type { LeavePhases } from './leave-phases.js'
 
 /** A peer has stalled if it acknowledges nothing new for this many ack timeouts. */
 const stallTimeouts = 4
@@ -53,76 +52,85 @@ interface Goal {
   readonly isSafe: () => boolean
 }
 
+/** What the passes of one flush share. */
+interface Flush {
+  readonly ask: Exchange
+  readonly state: PushState
+  readonly scheduler: SchedulerLike
+  /** The peers that didn't acknowledge an earlier pass. Later passes skip them. */
+  readonly givenUp: Set<Replica>
+  /** When a live peer first had our writes, in awake time. */
+  heldSinceMs?: number
+}
+
+/** Whether we have more writes than the goodbye can carry, and may send them. */
+export const needsFlush = (state: PushState): boolean => !fitsInGoodbye(state) && mayAnnounce(state)
+
 /**
  * Completes when peers have our writes, since nobody can pull them from us after we leave. The writes travel as usual,
- * under flow control. We only probe each peer to learn how far it has got.
- *
- * The application can keep writing meanwhile, so we make three passes, each up to our latest version. After that, we
- * only continue while our writes are unconfirmed and their backlog shrinks, because a writer that outpaces its peers
- * would never finish. A pass skips the peers whose copy the goodbye can complete, so an ordinary leave doesn't wait.
+ * under flow control. We only probe each peer to learn how far it has got. The application can keep writing meanwhile,
+ * so we make three passes, each up to our latest version.
  */
-export const flushWrites = (
-  leaving: LeavePhases,
-  ask: Exchange,
-  state: PushState,
-  scheduler: SchedulerLike,
-): Observable<never> =>
+export const flushWrites = (ask: Exchange, state: PushState, scheduler: SchedulerLike): Observable<never> =>
   defer(() => {
-    const { own, peers, writes, now, settings } = state
-    writes.release()
-    if (fitsInGoodbye(state) || !mayAnnounce(state)) return EMPTY
-    leaving.flushBegan(lastTargets(state))
-
-    const pass$ = (awaited: () => readonly Replica[]): Observable<never> =>
-      defer(() => {
-        writes.release()
-        const version = own.maxVersion
-        const targets = [...new Set(awaited())]
-        const behind = new Set(targets.filter(({ sent }) => !isNearlyComplete(state, sent.ackedVersion)))
-        const hasWrites = (peer: Replica): boolean => !behind.has(peer) || peer.sent.ackedVersion >= version
-        const isHolder = (peer: Replica): boolean => hasWrites(peer) && peers.isLive(peer)
-        const slowPeersDueMs = (): number =>
-          targets.some(isHolder) ? leaving.noteHolder(now.awakeMs) + slowPeersMs : Infinity
-        const isSafe = (): boolean => targets.some((peer) => isHolder(peer) && !isDraining(peer))
-        return from(behind).pipe(
-          filter((peer) => leaving.isWorthWaitingFor(peer)),
-          mergeMap(
-            (peer) => untilAcked(peer, { version, slowPeersDueMs, isSafe }, ask, state, scheduler),
-            maxExchangesInFlight,
-          ),
-          tap({
-            complete: () => {
-              for (const peer of behind) if (!hasWrites(peer)) leaving.giveUpOn(peer)
-            },
-          }),
-        )
-      })
-
-    // In a large cluster, a backlog still has to travel down our tree once our targets have it. The goodbye would
-    // overtake it, and our targets may be leaving too, so the second pass covers every peer that's staying.
+    const flush: Flush = { ask, state, scheduler, givenUp: new Set() }
     const hasBacklog =
-      settings.rumorFanout === 0 ||
-      !leaving.flushTargets.some((peer) => isNearlyComplete(state, sentVersionOf(state, peer)))
-    const targets = (): Replica[] => lastTargets(state)
-    const staying = (): Replica[] => peers.live.filter((peer) => hasBacklog && !isDraining(peer))
-    const lastPasses$ = (): Observable<never> =>
-      defer(() => {
-        writes.release()
-        const backlogBytes = unconfirmedBytes(state)
-        const isWorthAnother = (): boolean => {
-          writes.release()
-          return !isConfirmed(state) && unconfirmedBytes(state) < backlogBytes
-        }
-        return concat(
-          pass$(targets),
-          defer(() => (isWorthAnother() ? lastPasses$() : EMPTY)),
-        )
-      })
-    return concat(
-      pass$(targets),
-      pass$(() => [...targets(), ...staying()]),
-      lastPasses$(),
-    ).pipe(tap({ complete: () => leaving.flushEnded() }))
+      state.settings.rumorFanout === 0 ||
+      !lastTargets(state).some((peer) => isNearlyComplete(state, sentVersionOf(state, peer)))
+    return concat(passOverTargets(flush), passOverTree(flush, hasBacklog), passUntilConfirmed(flush))
+  })
+
+const passOverTargets = (flush: Flush): Observable<never> => passOver(flush, () => lastTargets(flush.state))
+
+/**
+ * In a large cluster, a backlog still has to travel down our tree once our targets have it. The goodbye would overtake
+ * it, and our targets may be leaving too, so this pass also covers every peer that's staying.
+ */
+const passOverTree = (flush: Flush, hasBacklog: boolean): Observable<never> =>
+  passOver(flush, () => [
+    ...lastTargets(flush.state),
+    ...flush.state.peers.live.filter((peer) => hasBacklog && !isDraining(peer)),
+  ])
+
+/**
+ * Repeats while our writes are unconfirmed, but only if their backlog shrinks, because a writer that outpaces its peers
+ * would never finish.
+ */
+const passUntilConfirmed = (flush: Flush): Observable<never> =>
+  defer(() => {
+    const { state } = flush
+    state.writes.release()
+    const backlogBytes = unconfirmedBytes(state)
+    const again$ = defer(() => {
+      state.writes.release()
+      return !isConfirmed(state) && unconfirmedBytes(state) < backlogBytes ? passUntilConfirmed(flush) : EMPTY
+    })
+    return concat(passOverTargets(flush), again$)
+  })
+
+/** Waits for these peers, apart from those whose copy the goodbye can complete, so an ordinary leave doesn't wait. */
+const passOver = (flush: Flush, awaited: () => readonly Replica[]): Observable<never> =>
+  defer(() => {
+    const { state, givenUp } = flush
+    const { own, peers, writes, now } = state
+    writes.release()
+    const version = own.maxVersion
+    const targets = [...new Set(awaited())]
+    const behind = new Set(targets.filter(({ sent }) => !isNearlyComplete(state, sent.ackedVersion)))
+    const hasWrites = (peer: Replica): boolean => !behind.has(peer) || peer.sent.ackedVersion >= version
+    const isHolder = (peer: Replica): boolean => hasWrites(peer) && peers.isLive(peer)
+    const slowPeersDueMs = (): number =>
+      targets.some(isHolder) ? (flush.heldSinceMs ??= now.awakeMs) + slowPeersMs : Infinity
+    const isSafe = (): boolean => targets.some((peer) => isHolder(peer) && !isDraining(peer))
+    return from(behind).pipe(
+      filter((peer) => !givenUp.has(peer)),
+      mergeMap((peer) => untilAcked(peer, { version, slowPeersDueMs, isSafe }, flush), maxExchangesInFlight),
+      tap({
+        complete: () => {
+          for (const peer of behind) if (!hasWrites(peer)) givenUp.add(peer)
+        },
+      }),
+    )
   })
 
 /**
@@ -137,9 +145,7 @@ export const flushWrites = (
 const untilAcked = (
   peer: Replica,
   { version, slowPeersDueMs, isSafe }: Goal,
-  ask: Exchange,
-  state: PushState,
-  scheduler: SchedulerLike,
+  { ask, state, scheduler }: Flush,
 ): Observable<never> => {
   const { own, peers, roundTrips, settings, now } = state
   const startMs = now.awakeMs

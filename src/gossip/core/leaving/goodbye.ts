@@ -14,7 +14,6 @@ import {
   reportUnconfirmed,
   withKeeper,
 } from './last-writes.js'
-import type { LeavePhases } from './leave-phases.js'
 
 /**
  * How many peers also get the goodbye over a new connection. After a brief outage, existing connections may be stuck
@@ -26,7 +25,11 @@ const newRouteGoodbyes = 3
 const maxRepeatedBytes = 4096
 
 /** Marks this node as left, reports any writes that may be lost, and returns its final messages. */
-export const sayGoodbye = (state: PushState, leaving: LeavePhases, alsoTo: readonly Sender[]): Outgoing[] => {
+export const sayGoodbye = (
+  state: PushState,
+  flushTargets: readonly Replica[],
+  alsoTo: readonly Sender[],
+): Outgoing[] => {
   const { own, peers, writes, now, random, settings } = state
   writes.release()
   // While our name is contested, peers don't know our generation, and another process may be using the name.
@@ -35,7 +38,7 @@ export const sayGoodbye = (state: PushState, leaving: LeavePhases, alsoTo: reado
     return []
   }
   // A target that failed while we waited for it may only be paused. If so, it reads our last messages when it resumes.
-  const failed = leaving.flushTargets.filter((peer) => peer.status === 'failed' && peers.get(peer.name) === peer)
+  const failed = flushTargets.filter((peer) => peer.status === 'failed' && peers.get(peer.name) === peer)
   const recipients = [...withKeeper(state, peers.live.pick(random, settings.goodbyeFanout)), ...failed]
   const needsOnlyGoodbye = (peer: Replica): boolean => isNearlyComplete(state, peer.sent.ackedVersion)
   // A target that isn't a recipient gets our writes anyway, unless it can pull a small map from those that are.
@@ -45,7 +48,6 @@ export const sayGoodbye = (state: PushState, leaving: LeavePhases, alsoTo: reado
     .map((peer) => lastPushesFor(state, peer))
   reportUnconfirmed(state, recipients)
 
-  leaving.saidGoodbye()
   own.leave(now.monotonicMs)
   const ackedVersions = [...recipients, ...alsoTo].map(({ name }) => peers.get(name)?.sent.ackedVersion ?? 0)
   const message = goodbyeMessage(state, Math.min(own.maxVersion, ...ackedVersions))

@@ -6,8 +6,8 @@ const mutants: readonly (Mutant & { readonly kind: HistoryKind; readonly rule: s
   {
     name: 'leave-awaits-no-acknowledgment',
     file: 'leaving/flush.ts',
-    text: 'fitsInGoodbye(state) || !mayAnnounce(state)',
-    replacement: 'true',
+    text: '!fitsInGoodbye(state) && mayAnnounce(state)',
+    replacement: 'false',
     kind: 'leaves',
     rule: 'every peer that can take the last writes gets them',
   },
