@@ -1,7 +1,7 @@
 // A job's record describes its latest run. Records are totally ordered, so all nodes agree on which is newer.
 import * as t from 'io-ts'
 import { Format } from '../../gossip/for-features.js'
-import type { MapEntry } from '../shared-map/for-features.js'
+import { type MapEntry, type MapPolicy, sharedMapPolicy } from '../shared-map/for-features.js'
 import type { JobStatus } from './types.js'
 
 const maxPredecessors = 5
@@ -139,7 +139,7 @@ export const envelopeOf = (entry: MapEntry | undefined): { readonly epoch: numbe
  * Orders entries by progress rather than timestamp, so a late write about an older run has no effect. Within an epoch,
  * a record we can't read beats any that we could write, so we can't replace it until it expires and a new epoch begins.
  */
-export const byProgress = (one: MapEntry, other: MapEntry): number => {
+const byProgress = (one: MapEntry, other: MapEntry): number => {
   const first = envelopeOf(one)
   const second = envelopeOf(other)
   const byEnvelope = first.epoch - second.epoch || first.format - second.format
@@ -148,6 +148,17 @@ export const byProgress = (one: MapEntry, other: MapEntry): number => {
   const b = recordOf(other)
   if (a === undefined || b === undefined) return Number(a === undefined) - Number(b === undefined)
   return compareRecords(a, b) || Number(a.isStored ?? false) - Number(b.isStored ?? false)
+}
+
+export const recordsPolicy: MapPolicy = {
+  ...sharedMapPolicy,
+  order: byProgress,
+  ordersTombstones: true,
+  usesMarks: false,
+  usesTtls: false,
+  growsWhenFull: true, // a record barely grows, and refusing it would stop a job that's already scheduled or running
+  syncsWithStore: false, // jobs write their own rows
+  awaitsSilentReplicas: false, // jobs must keep running during a partition
 }
 
 /** Converts a record to its public status, or returns `undefined` if this release can't read it. */

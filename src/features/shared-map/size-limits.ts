@@ -18,7 +18,7 @@ type Context = MapContext & { readonly expiring: ReadonlyMap<string, MapEntry> }
  * `horizonAt`). A full map still accepts writes that don't make it larger, such as deleting a key that it has.
  */
 export const checkLimits = (context: Context, entry: MapEntry, maxMapBytes: number | undefined): void => {
-  const { name, namespace, table, expiring } = context
+  const { name, namespace, policy, table, expiring } = context
   const replaced = table.get(entry.key)
   const refuse = (limit: NonNullable<ValueError['limit']>, reason: string): never => {
     const message = `cannot ${entry.value === undefined ? 'delete' : 'set'} ${show(entry.key)} in shared map "${name}" (${limit.name} = ${limit.max}): ${reason}`
@@ -29,8 +29,7 @@ export const checkLimits = (context: Context, entry: MapEntry, maxMapBytes: numb
     refuse({ name: 'maxValueBytes', max: maxEntryBytes }, `the entry is too large (${bytes} bytes including the key)`)
   if (entry.value === undefined && replaced !== undefined) return
   const { sums } = table
-  // Job records, which have a custom order, have no alarms.
-  const hasAlarm = entry.visibleUntil !== undefined && table.isLastWriterWins
+  const hasAlarm = entry.visibleUntil !== undefined && policy.usesTtls
   const footprint = sums.footprints.of(entry, bytes) + (hasAlarm ? alarmBytes : 0)
   const alarmsBytes = expiring.size * alarmBytes
   // A footprint is never smaller than the JSON, so this covers both limits.
@@ -48,8 +47,7 @@ export const checkLimits = (context: Context, entry: MapEntry, maxMapBytes: numb
   }
   const hasTooMuchJson = bytes > countedBytes && sums.bytesAfter(horizonMs) + bytes - countedBytes > defaultMapBytes
   if (maxMapBytes === undefined && hasTooMuchJson) refuseAsFull(defaultMapBytes)
-  // A job's record barely grows, and refusing it would stop a job that's already scheduled or running.
-  if (growth <= 0 || (!table.isLastWriterWins && counted !== undefined)) return
+  if (growth <= 0 || (policy.growsWhenFull && counted !== undefined)) return
   const maxHeapBytes = maxMapBytes ?? defaultHeapBytes()
   if (heapBytes > maxHeapBytes) refuseAsFull(maxHeapBytes)
 }

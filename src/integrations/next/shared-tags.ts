@@ -8,7 +8,7 @@ import { fnv, mixed } from '../../lib/pure/hash.js'
 import { randomId } from '../../lib/random.js'
 import { show } from '../../lib/show.js'
 import { startTimeout$ } from '../../features/common/introduction.js'
-import { createFeatureMap, type InternalReplicatedOptions } from '../../features/shared-map/for-features.js'
+import { createFeatureMap, type MapPolicy, sharedMapPolicy } from '../../features/shared-map/for-features.js'
 import type { SharedMap } from '../../features/shared-map/index.js'
 
 /** Lets Next.js serve a stale entry for up to `expire` seconds while regenerating it. */
@@ -26,6 +26,15 @@ export const everything = '_N_T_/layout'
 
 /** How long a revalidation waits for the other instances. */
 const replicationTimeoutMs = 1000
+
+const tagsPolicy: MapPolicy = {
+  ...sharedMapPolicy,
+  // A map emits no changes until it's ready, so don't wait for a lost source. `#readMap` makes up for what's missing.
+  awaitsSilentReplicas: false,
+  acceptsPartialCopy: true,
+  // Next.js exits without a goodbye, so an unreachable instance is usually just one that a deploy has replaced.
+  confirmsWhenCutOff: true,
+}
 
 /** How far the build machine's clock may be ahead of the instances' clocks. */
 const maxClockErrorMs = 10_000
@@ -94,8 +103,7 @@ export class SharedTags {
     private readonly maxTags = 10_000,
   ) {
     this.#namespace = gossip.namespace('next')
-    // A map emits no changes until it's ready, so don't wait for a lost source. `#readMap` makes up for what's missing.
-    this.#map = createFeatureMap(gossip, 'grapevine-rx.next', { delaysReady: false, acceptsPartialCopy: true })
+    this.#map = createFeatureMap(gossip, 'grapevine-rx.next', { delaysReady: false }, tagsPolicy)
     this.#map.changes$.subscribe(({ key, value, previous }) => {
       if (value !== undefined) this.#receive(key, value)
       // A concurrent write can replace an entry with an older one, or delete an entry that's newer than the watermark.
@@ -148,10 +156,8 @@ export class SharedTags {
       this.warn('a revalidation does not fit in the shared map, so all instances will expire their caches', cause)
       this.#expireEverywhere()
     }
-    // Next.js exits without a goodbye, so an unreachable instance is usually just one that a deploy has replaced.
-    const options: InternalReplicatedOptions = { timeoutMs: replicationTimeoutMs, ignoresUnreachable: true }
     await this.#map
-      .replicated(options)
+      .replicated({ timeoutMs: replicationTimeoutMs })
       .catch((cause: unknown) => this.warn('a revalidation may reach some instances late', cause))
   }
 

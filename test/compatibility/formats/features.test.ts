@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { firstValueFrom } from 'rxjs'
 import { ConfigError, type Diagnostic, type Json } from '../../../src/gossip/index.js'
 import { createJobs, JobError } from '../../../src/features/jobs/index.js'
-import { byProgress, jobsFormat, recordsName } from '../../../src/features/jobs/record.js'
+import { jobsFormat, recordsName, recordsPolicy } from '../../../src/features/jobs/record.js'
 import { rankedByScore } from '../../../src/lib/pure/hash.js'
 import { createMessages } from '../../../src/features/messages/index.js'
 import { createPresence } from '../../../src/features/presence/index.js'
@@ -123,7 +123,7 @@ describe('the jobs format', () => {
   const golden = goldenExamples(jobsFormat)
   const completed = golden['once:import'] as Record<string, Json>
   const withRecord = (key: string, record: Json, ttlMs = Infinity): MapReplica => {
-    const replica = new MapReplica(start('other'), recordsName, { order: byProgress })
+    const replica = new MapReplica(start('other'), recordsName, {}, recordsPolicy)
     replica.write(key, record, replica.namespace.clock().wallMs + ttlMs)
     return replica
   }

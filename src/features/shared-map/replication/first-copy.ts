@@ -6,9 +6,6 @@ import type { MapReplicaSet, RemoteReplica } from './replica-set.js'
 
 export interface FirstCopyContext extends MapStoreContext {
   readonly storage: DurableStorage | undefined
-  /** Whether to wait for a replica that becomes unreachable before it has responded at all. */
-  readonly awaitsSilentReplicas: boolean
-  readonly acceptsPartialCopy: boolean
 }
 
 /** A replica that is itself still pulling entries. */
@@ -39,7 +36,7 @@ export class FirstCopy {
     private readonly context: FirstCopyContext,
     private readonly replicaSet: MapReplicaSet,
   ) {
-    if (!context.awaitsSilentReplicas) return
+    if (!context.policy.awaitsSilentReplicas) return
     replicaSet.changed$.pipe(filter(() => !this.isComplete)).subscribe(() => {
       for (const { id } of replicaSet.live.values()) this.#seen.add(id)
     })
@@ -54,7 +51,7 @@ export class FirstCopy {
    * the source has gone.
    */
   get awaitedSources(): RemoteReplica[] {
-    if (this.isComplete || this.context.acceptsPartialCopy) return []
+    if (this.isComplete || this.context.policy.acceptsPartialCopy) return []
     const { live, unreachable } = this.replicaSet
     const isSilent = (replica: RemoteReplica): boolean =>
       this.#seen.has(replica.id) && !this.#pulled.has(replica.id) && unreachable.includes(replica)
@@ -65,7 +62,7 @@ export class FirstCopy {
 
   /** The failed replicas that may still be running, and whose entries we need but haven't pulled. */
   get unheardSources(): RemoteReplica[] {
-    if (this.isComplete || !this.context.awaitsSilentReplicas) return []
+    if (this.isComplete || !this.context.policy.awaitsSilentReplicas) return []
     return this.replicaSet.unreachable.filter(({ id }) => !this.#pulled.has(id) && this.#isNeeded(id))
   }
 

@@ -62,9 +62,9 @@ export class MarkExchange {
 
   /** Returns the field to add to a `compare` request. `isRoutine` means that nothing is waiting for the comparison. */
   forRequest(replica: RemoteReplica, isRoutine: boolean): CompareRequest {
-    const { table, namespace } = this.context
+    const { policy, namespace } = this.context
     const isDue = namespace.clock().monotonicMs >= (this.#askedMs.get(replica) ?? -Infinity) + askIntervalMs
-    return table.isLastWriterWins && (isDue || !isRoutine) ? { marksSince: this.#adopted.get(replica) ?? 0 } : {}
+    return policy.usesMarks && (isDue || !isRoutine) ? { marksSince: this.#adopted.get(replica) ?? 0 } : {}
   }
 
   /** Returns the field to add to a `compare` response. */

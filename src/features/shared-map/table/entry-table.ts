@@ -4,6 +4,7 @@ import { perform } from '../../../lib/pure/operators.js'
 import type { Namespace } from '../../../gossip/index.js'
 import { fnv, mixed } from '../../../lib/pure/hash.js'
 import { slices$ } from '../../common/slices.js'
+import { type MapPolicy, sharedMapPolicy } from '../policy.js'
 import { bytesOf, erased, isDeletion, isSameWrite, type MapEntry, type WriteId } from './entries.js'
 import { bucketCount, EntrySums, horizonAt, minuteMs } from './entry-sums.js'
 import { WriterMarks } from './writer-marks.js'
@@ -26,12 +27,6 @@ const maxKeptBytes = 4096
  */
 const hasEndedBy = ({ expiresAt = Infinity, visibleUntil = 0 }: MapEntry, wallMs: number): boolean =>
   Math.max(expiresAt, visibleUntil) <= wallMs
-
-/**
- * Returns a positive number if `a` wins, a negative one if `b` wins, or 0 to let the last write win. All nodes must use
- * the same order.
- */
-export type EntryOrder = (a: MapEntry, b: MapEntry) => number
 
 /** Emitted when the table accepts an entry. Expiries and tombstone purges don't count as changes. */
 export interface MapEntryChange {
@@ -62,14 +57,9 @@ export class EntryTable {
 
   /** @param isVisible Protects a value whose TTL is still running although the clock has jumped far past its expiry. */
   constructor(
-    private readonly order?: EntryOrder,
+    readonly policy: MapPolicy = sharedMapPolicy,
     private readonly isVisible: (entry: MapEntry) => boolean = () => false,
   ) {}
-
-  /** Marks are only kept for the default order, since no tombstone is sure to win under a custom one. */
-  get isLastWriterWins(): boolean {
-    return this.order === undefined
-  }
 
   get(key: string): MapEntry | undefined {
     return this.#buckets[bucketOf(key)]?.get(key)
@@ -89,7 +79,7 @@ export class EntryTable {
 
   /** Returns a positive number if `a` is the winning write, a negative one if `b` is, or 0 if they're the same write. */
   compare(a: MapEntry, b: MapEntry): number {
-    return this.order?.(a, b) || a.stamp - b.stamp || a.writerId - b.writerId
+    return this.policy.order(a, b) || a.stamp - b.stamp || a.writerId - b.writerId
   }
 
   wins(entry: MapEntry, current: MapEntry): boolean {
@@ -116,11 +106,10 @@ export class EntryTable {
     entries.set(entry.key, entry)
     if (previous !== undefined) this.sums.remove(bucket, previous)
     this.sums.add(bucket, entry)
-    if (previous !== undefined && this.isLastWriterWins) this.#noteUncovered(entry, previous)
+    if (previous !== undefined && this.policy.usesMarks) this.#noteUncovered(entry, previous)
     // The store or a peer may send back a tombstone that we've already purged, and normally we purge it again right
-    // away. With a custom order (used by jobs), even an old tombstone can beat a new write. We then keep it until the
-    // next sweep, because the writer has to read it in order to write an entry that wins.
-    if (this.isLastWriterWins && hasEndedBy(entry, this.#purgeLimitMs())) this.#purgeSurplus(bucket)
+    // away. If it can beat a new write, we keep it until the next collection, so that the writer can read it.
+    if (!this.policy.ordersTombstones && hasEndedBy(entry, this.#purgeLimitMs())) this.#purgeSurplus(bucket)
     if (previous !== undefined || entries.has(entry.key)) this.#changes.next({ entry, previous, isFromFile })
     return entries.get(entry.key) ?? entry
   }
@@ -154,7 +143,7 @@ export class EntryTable {
   #replaces(entry: MapEntry, current: MapEntry): boolean {
     if (this.wins(entry, current)) return true
     const knowsBetter = current.isDated === true && entry.isDated === undefined && entry.value !== undefined
-    return knowsBetter && this.isLastWriterWins && isSameWrite(entry, current)
+    return knowsBetter && this.policy.usesTtls && isSameWrite(entry, current)
   }
 
   #noteUncovered(entry: MapEntry, previous: MapEntry): void {
@@ -203,9 +192,9 @@ export class EntryTable {
     ]
   }
 
-  /** Returns a tombstone in a form that's small enough to keep, if there is one. A custom order needs the value. */
+  /** Returns a tombstone in a form that's small enough to keep, if there is one. Ordering it needs the value. */
   #smallFormOf(entry: MapEntry): MapEntry | undefined {
-    const forms = this.isLastWriterWins && entry.value !== undefined ? [entry, erased(entry)] : [entry]
+    const forms = !this.policy.ordersTombstones && entry.value !== undefined ? [entry, erased(entry)] : [entry]
     return forms.find((form) => bytesOf(form) <= maxKeptBytes)
   }
 

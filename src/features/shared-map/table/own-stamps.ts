@@ -43,7 +43,7 @@ export class OwnStamps {
    * covered until the clock gets there.
    */
   publish(): Mark | undefined {
-    if (this.#highest === 0 || !this.table.isLastWriterWins) return undefined
+    if (this.#highest === 0 || !this.table.policy.usesMarks) return undefined
     this.#published = Math.max(this.#published, Math.min(this.#highest, this.#nowUs() + 999))
     const mark: Mark = [this.#writerId, this.#published]
     this.table.marks.add([mark])
@@ -57,7 +57,7 @@ export class OwnStamps {
   writeAs(writerId: number): void {
     const { table } = this
     const isMarkable = (entry: MapEntry): boolean => entry.writerId === this.#writerId && entry.value !== undefined
-    const values = table.isLastWriterWins && this.#highest > 0 ? [...table.entries()].filter(isMarkable) : []
+    const values = table.policy.usesMarks && this.#highest > 0 ? [...table.entries()].filter(isMarkable) : []
     this.#switchTo(writerId)
     for (const entry of values) {
       const stamp = entry.stamp + 1
