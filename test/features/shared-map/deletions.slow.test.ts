@@ -290,6 +290,42 @@ it('a replica whose clock has briefly jumped ahead gets back the live values tha
   expect([b.entries().size, a.entries().size > 0]).toEqual([keys.length, true])
 })
 
+describe('after a clock jump has purged recent tombstones,', () => {
+  it.each(['a peer', 'its file'])('a replica that has the map from %s keeps their values deleted', async (source) => {
+    const [a] = deployment.joinAll('a', 'b')
+    a.set('revoked', true)
+    await cluster.settle(a.replicated())
+    cluster.network.partition(['b'])
+    revokeAndPurge(a)
+    for (const host of cluster.names) cluster.time(host).step(-twoHoursMs)
+    cluster.advanceBy(30_000)
+    deployment.join('next', fileOf('next'))
+    cluster.advanceBy(3000)
+    await deployment.on('next').replicated({ peers: 0 })
+    cluster.crash('a')
+    if (source === 'its file') {
+      cluster.crash('next')
+      deployment.join('next', fileOf('next'), { seeds: ['b'], options: { bootstrap: { aloneAfterMs: 1000 } } })
+    }
+    cluster.network.heal()
+    cluster.advanceBy(60_000)
+    expect(['next', 'b'].map((host) => contentOf(deployment.on(host)))).toEqual([{}, {}])
+    await crashWhenSaved('next')
+  })
+
+  it('a new write reaches that replica and its copy, and neither reports it as old', () => {
+    const a = deployment.join('a')
+    cluster.time('a').step(twoHoursMs)
+    revokeAndPurge(a)
+    cluster.time('a').step(-2 * twoHoursMs)
+    const [copy, writer] = deployment.joinAll('copy', 'writer')
+    writer.set('new', true)
+    cluster.advanceBy(30_000)
+    expect([a.get('new'), copy.get('new')]).toEqual([true, true])
+    expect(deployment.diagnosticsOf('map-outdated')).toEqual([])
+  })
+})
+
 describe('a live value with a TTL', () => {
   const dayMs = 86_400_000
   const stepAll = (ms: number): void => {

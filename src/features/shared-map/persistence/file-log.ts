@@ -73,7 +73,7 @@ export class FileLog {
     const invalid = (): Error => new Error(`the line at byte ${this.#bytes} is ${hasNewline ? 'invalid' : 'cut off'}`)
     if (this.#bytes === 0) {
       if (!headerCodec.is(json)) throw invalid()
-      table.purgedUntilMs = Math.max(table.purgedUntilMs, json.purgedUntilMs)
+      table.inheritPurge(json.purgedUntilMs)
       this.#isMarkedPartial = json.isPartial === true
       this.hasFullCopy ||= !this.#isMarkedPartial
     } else {

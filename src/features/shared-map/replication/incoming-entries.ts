@@ -3,6 +3,7 @@ import { BoundedMap } from '../../../lib/pure/bounded-map.js'
 import { show } from '../../../lib/show.js'
 import type { MapContext } from '../context.js'
 import { afterWait, type MapEntry, valueAt } from '../table/entries.js'
+import { horizonAt } from '../table/entry-sums.js'
 import { buriedIfOutdated } from '../table/outdated.js'
 import type { FirstCopy } from './first-copy.js'
 import type { Pauses } from './pauses.js'
@@ -52,7 +53,8 @@ export class IncomingEntries {
   #reportOutdated(entries: readonly MapEntry[], peer: PeerName): void {
     const { table, namespace, name } = this.context
     const { wallMs } = namespace.clock()
-    const isOld = (entry: MapEntry) => entry.stamp / 1000 <= table.purgedUntilMs && valueAt(entry, wallMs) !== undefined
+    const oldUntilMs = Math.min(table.purgedUntilMs, horizonAt(wallMs)) // a fast clock may have purged into the future
+    const isOld = (entry: MapEntry) => entry.stamp / 1000 <= oldUntilMs && valueAt(entry, wallMs) !== undefined
     const isUnknown = (entry: MapEntry) => table.get(entry.key) === undefined && !table.marks.covers(entry)
     const returning = entries.filter((entry) => isOld(entry) && isUnknown(entry))
     const key = returning[0]?.key

@@ -68,7 +68,7 @@ export class Pulls {
     const { table } = this.context
     const differing = hashes === undefined ? [] : differingBuckets(hashesAfter(this.context, horizonMs).buckets, hashes)
     if (purgedUntilMs === undefined || this.firstCopy.isComplete) return this.#pull$(replica, differing, bury)
-    table.purgedUntilMs = Math.max(table.purgedUntilMs, purgedUntilMs)
+    table.inheritPurge(purgedUntilMs)
     const noteFullCopy = (): void => this.firstCopy.complete()
     // If a bucket's hash matches, all we can be missing from it is old tombstones. Those aren't worth pulling in
     // parallel, so use fewer, larger groups when almost all buckets match.

@@ -40,8 +40,7 @@ export interface MapEntryChange {
 export class EntryTable {
   readonly sums = new EntrySums()
   readonly marks = new WriterMarks()
-  /** The expiry (in Unix ms) of the newest tombstone purged by us or by a replica whose entries we've pulled. */
-  purgedUntilMs = 0
+  #purgedUntilMs = 0
   /** Each bucket's map is created lazily. */
   readonly #buckets = new Array<Map<string, MapEntry> | undefined>(bucketCount)
   /** For each entry, an earlier value of its key that no mark covered, such as one that we loaded from a store. */
@@ -60,6 +59,11 @@ export class EntryTable {
     readonly policy: MapPolicy = sharedMapPolicy,
     private readonly isVisible: (entry: MapEntry) => boolean = () => false,
   ) {}
+
+  /** The expiry (in Unix ms) of the newest tombstone purged by us or by a replica whose entries we've pulled. */
+  get purgedUntilMs(): number {
+    return this.#purgedUntilMs
+  }
 
   get(key: string): MapEntry | undefined {
     return this.#buckets[bucketOf(key)]?.get(key)
@@ -116,8 +120,16 @@ export class EntryTable {
 
   /** Records how far a peer or a row's writer has purged. Its clock may be ahead, so we stop at our own horizon. */
   adoptPurge(untilMs: number, wallMs: number): void {
-    this.purgedUntilMs = Math.max(this.purgedUntilMs, Math.min(untilMs, horizonAt(wallMs)))
+    this.#purgedUntilMs = Math.max(this.#purgedUntilMs, Math.min(untilMs, horizonAt(wallMs)))
     this.marks.exempt(untilMs)
+  }
+
+  /**
+   * Records how far the file or replica that we're copying in full has purged. We lack the same tombstones as it does,
+   * whatever our clock says, so stopping at our horizon would let their values return.
+   */
+  inheritPurge(untilMs: number): void {
+    this.#purgedUntilMs = Math.max(this.#purgedUntilMs, untilMs)
   }
 
   /** Purges tombstones a minute after they pass our horizon, so comparisons in progress aren't affected. */
@@ -208,7 +220,7 @@ export class EntryTable {
   #purge(bucket: number, entry: MapEntry): void {
     this.#buckets[bucket]?.delete(entry.key)
     this.sums.remove(bucket, entry)
-    this.purgedUntilMs = Math.max(this.purgedUntilMs, entry.expiresAt ?? 0)
+    this.#purgedUntilMs = Math.max(this.#purgedUntilMs, entry.expiresAt ?? 0)
     this.marks.exempt(this.purgedUntilMs)
   }
 }
