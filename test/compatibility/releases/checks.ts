@@ -194,6 +194,12 @@ const nestCalls = (fleet: Fleet): Check => ({
   },
 })
 
+/** Returns the checks whose data survives a restart of the whole cluster. */
+export const storageChecksOf = (fleet: Fleet): Readonly<Record<string, Check>> => ({
+  'file of a map': ownMap(fleet, 'file'),
+  'store of a map': ownMap(fleet, 'store'),
+})
+
 /** Returns all the checks, keyed by feature name. */
 export const checksOf = (fleet: Fleet): Readonly<Record<string, Check>> => ({
   values: spreading(
@@ -214,8 +220,7 @@ export const checksOf = (fleet: Fleet): Readonly<Record<string, Check>> => ({
     (replica) => replica.call('presence'),
   ),
   'shared map': sharedMap(fleet),
-  'file of a map': ownMap(fleet, 'file'),
-  'store of a map': ownMap(fleet, 'store'),
+  ...storageChecksOf(fleet),
   jobs: jobs(fleet),
   'rate limits': rateLimits(fleet),
   'Socket.IO': socketIo(fleet),

@@ -1,6 +1,6 @@
 import { stripVTControlCharacters } from 'node:util'
 import { defer, firstValueFrom, timeout } from 'rxjs'
-import { type Check, checksOf } from './checks.js'
+import { type Check, checksOf, storageChecksOf } from './checks.js'
 import { Fleet, names, type Site } from './fleet.js'
 
 /** Describes the first stage of a deploy that failed. */
@@ -25,33 +25,52 @@ const maxStepMs = 70_000
 
 type Tasks = Readonly<Record<string, () => Promise<unknown> | undefined>>
 
+type Checks = Readonly<Record<string, Check>>
+
+interface Step {
+  readonly stage: string
+  readonly tasks: Tasks
+}
+
 /**
  * Starts a cluster on the previous release, upgrades the processes one by one to the current build, then rolls them
  * back. Checks every feature after each replacement, and returns the first failure, if any.
  */
-export const upgradeAndRollBack = async ({ previous, today }: Builds, site: Site): Promise<Breakage | undefined> => {
+export const upgradeAndRollBack = ({ previous, today }: Builds, site: Site): Promise<Breakage | undefined> => {
   const fleet = new Fleet(site)
   const checks = checksOf(fleet)
-  const eachCheck = (run: (check: Check) => Promise<unknown> | undefined): Tasks =>
-    Object.fromEntries(Object.entries(checks).map(([feature, check]) => [feature, () => run(check)]))
-  const step = (stage: string, tasks: Tasks) => ({ stage, tasks })
-  const replacement = (stage: string, name: string, bundle: string) => [
-    step(stage, { leave: () => fleet.stop(name), ...eachCheck((check) => check.duringLeave?.(name)) }),
-    step(stage, { start: () => fleet.start(name, bundle) }),
-    step(
-      stage,
-      eachCheck((check) => check.atRest(stage)),
-    ),
+  const replacement = (stage: string, name: string, bundle: string): Step[] => [
+    { stage, tasks: { leave: () => fleet.stop(name), ...tasksOf(checks, (check) => check.duringLeave?.(name)) } },
+    { stage, tasks: { start: () => fleet.start(name, bundle) } },
+    { stage, tasks: tasksOf(checks, (check) => check.atRest(stage)) },
   ]
-  const steps = [
-    ...names.map((name) => step('start', { start: () => fleet.start(name, previous) })),
-    step(
-      'start',
-      eachCheck((check) => check.atRest('start')),
-    ),
+  return runSteps(fleet, checks, [
+    ...startAll(fleet, checks, 'start', previous),
     ...names.flatMap((name) => replacement(`upgrade of ${name}`, name, today)),
     ...names.flatMap((name) => replacement(`rollback of ${name}`, name, previous)),
-  ]
+  ])
+}
+
+/** Stops a cluster that ran the previous release, and checks that the current build finds everything that it stored. */
+export const restartWithStoredData = ({ previous, today }: Builds, site: Site): Promise<Breakage | undefined> => {
+  const fleet = new Fleet(site)
+  const checks = storageChecksOf(fleet)
+  return runSteps(fleet, checks, [
+    ...startAll(fleet, checks, 'start', previous),
+    ...names.map((name) => ({ stage: 'stop', tasks: { leave: () => fleet.stop(name) } })),
+    ...startAll(fleet, checks, 'restart', today),
+  ])
+}
+
+const tasksOf = (checks: Checks, run: (check: Check) => Promise<unknown> | undefined): Tasks =>
+  Object.fromEntries(Object.entries(checks).map(([feature, check]) => [feature, () => run(check)]))
+
+const startAll = (fleet: Fleet, checks: Checks, stage: string, bundle: string): Step[] => [
+  ...names.map((name) => ({ stage, tasks: { start: () => fleet.start(name, bundle) } })),
+  { stage, tasks: tasksOf(checks, (check) => check.atRest(stage)) },
+]
+
+const runSteps = async (fleet: Fleet, checks: Checks, steps: readonly Step[]): Promise<Breakage | undefined> => {
   try {
     for (const { stage, tasks } of steps) {
       const errors = await errorsOf(tasks)

@@ -4,21 +4,32 @@ import { join } from 'node:path'
 import { reservePorts } from '../../support/ports.js'
 import { usePostgres } from '../../support/postgres.js'
 import { breakingChanges } from './breaking-changes.js'
-import { buildApplication, type Edit, extractOldestRelease, root } from './builds.js'
-import { type Breakage, upgradeAndRollBack } from './deploy.js'
+import {
+  buildApplication,
+  type Edit,
+  extractRelease,
+  oldestCompatibleRelease,
+  oldestStoringRelease,
+  root,
+} from './builds.js'
+import { type Breakage, restartWithStoredData, upgradeAndRollBack } from './deploy.js'
 
 const timeoutMs = 600_000
 const { admin, connectionString } = usePostgres()
 
-const deployWith = async (edits: readonly Edit[]): Promise<Breakage | undefined> => {
+const deployWith = async (
+  edits: readonly Edit[],
+  release = oldestCompatibleRelease,
+  deploy = upgradeAndRollBack,
+): Promise<Breakage | undefined> => {
   const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-releases-'))
   const builds = { previous: join(folder, 'previous.cjs'), today: join(folder, 'today.cjs') }
   try {
-    extractOldestRelease(join(folder, 'previous'))
+    extractRelease(release, join(folder, 'previous'))
     await buildApplication(join(folder, 'previous'), builds.previous)
     await buildApplication(root, builds.today, edits)
     await admin.query('DROP SCHEMA public CASCADE; CREATE SCHEMA public')
-    return await upgradeAndRollBack(builds, { folder, connectionString, firstPort: await reservePorts() })
+    return await deploy(builds, { folder, connectionString, firstPort: await reservePorts() })
   } finally {
     rmSync(folder, { recursive: true })
   }
@@ -30,7 +41,13 @@ test(
   timeoutMs,
 )
 
-// These tests check that the test above catches breaking changes. CI skips them because they wait for timeouts, and
+test(
+  'the maps that the oldest storing release saved open whole after a full restart',
+  async () => expect(await deployWith([], oldestStoringRelease, restartWithStoredData)).toBeUndefined(),
+  timeoutMs,
+)
+
+// These tests check that the rolling upgrade catches breaking changes. CI skips them because they wait for timeouts, and
 // their patches have to be kept in sync with the source.
 if (process.env['BREAKING_CHANGES'] !== undefined) {
   test.each(breakingChanges)(

@@ -149,7 +149,7 @@ describe('after a full restart from a store,', () => {
     for (const content of restartAndHeal({ store: { ...store, load } })) expect(content).not.toHaveProperty('revoked')
   })
 
-  it('a deleted value stays deleted if the map is copied from a peer without marks, such as an older release', () => {
+  it('a deleted value stays deleted if the map is copied from a peer without marks', () => {
     const a = isolate()
     revokeAndPurge(a)
     a.set(neighbours[0]!, true, { ttlMs: 1000 })

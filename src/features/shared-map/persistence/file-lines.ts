@@ -9,8 +9,8 @@ export interface LineContent extends MarkList {
 const noMarks: MarkList = { marks: [], exemptUntilMs: 0 }
 
 /**
- * Returns a line of marks. It also has to be a valid list of entries, for releases that don't know about marks.
- * They read it as a deletion from 1970 followed by an entry that loses to it, and ignore that entry's extra fields.
+ * Returns a line of marks. The file format only has lists of entries, so the line is a deletion from 1970, followed by
+ * an entry that loses to it and has the marks in extra fields.
  */
 const marksLineOf = (position: number, { marks, exemptUntilMs }: MarkList): string =>
   JSON.stringify([

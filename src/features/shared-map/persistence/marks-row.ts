@@ -22,7 +22,7 @@ import { buckets } from '../table/entry-table.js'
 import { type MarkList, markListCodec } from '../table/writer-marks.js'
 import { type BucketRows, rowTypeOf } from './bucket-rows.js'
 
-/** Releases that don't use marks ignore this row, because its ID isn't a bucket's number. */
+/** The row's ID, which can't clash with a bucket's number. */
 const rowId = 'marks'
 /** How often to save marks that have risen. A crash of every replica loses the rest, which only weakens later deletions. */
 const saveIntervalMs = 60_000

@@ -17,26 +17,21 @@ const waitingJoiner = () => {
 }
 
 describe("a node's starting entry", () => {
-  // An older reader that has no room for the node's values never reaches the entry's deletion.
-  it('has a TTL while the node only waits for members, and is renewed in time', () => {
+  it('has no TTL while the node waits for members', () => {
     const { cluster, readiness } = waitingJoiner()
-    for (let second = 0; second < 25; second++) {
-      cluster.advanceBy(1000)
-      const { kind, deadlineMs = Infinity } = startingEntry(cluster, 'reader', 'joiner') ?? {}
-      expect([kind, deadlineMs < Infinity]).toEqual(['set', true])
-    }
+    cluster.advanceBy(25_000)
+    expect(startingEntry(cluster, 'reader', 'joiner')).toMatchObject({ kind: 'set', deadlineMs: Infinity })
     expect(readiness).toEqual(new Set([false]))
   })
 
-  it('still counts if it expires while the node hangs, until the node has started', () => {
+  it('still counts if the node gave it a TTL that expires during a hang', () => {
     const { cluster, readiness } = waitingJoiner()
+    const { writes } = cluster.node('joiner')
+    writes.publish({ key: startingKey, value: true, deadlineMs: cluster.time('joiner').clock().monotonicMs + 10_000, bytes: 32 })
+    cluster.advanceBy(1000)
     cluster.pause('joiner')
     cluster.advanceBy(15_000)
     expect([startingEntry(cluster, 'reader', 'joiner')?.kind, readiness]).toEqual(['expired', new Set([false])])
-    cluster.resume('seed')
-    cluster.resume('joiner')
-    cluster.advanceBy(5000)
-    expect(readiness).toEqual(new Set([false, true]))
   })
 
   it('has no TTL if the application delays readiness', () => {
