@@ -8,6 +8,7 @@ const request = new AsyncLocalStorage()
 const stores = {}
 const record = (callback) => {
   stores[callback] ??= request.getStore()
+  request.enterWith(callback) // later callbacks mustn't see this store either
   return true
 }
 

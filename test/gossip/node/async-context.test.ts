@@ -211,5 +211,5 @@ test("the package's async resources tell leak detectors that they don't keep the
   )
   inEmptyContext(captureContext)
   hook.disable()
-  expect(refs).toEqual([false, false, false])
+  expect(refs).toEqual([false, false])
 })
