@@ -33,7 +33,7 @@ export class OversizedEvents {
   /** Rethrows the error from sending `message` if the message was too large, unless clients may be to blame. */
   rethrow(cause: unknown, message: unknown): void {
     const explainedSize = Math.max(maxGrowth * this.#largestInput, maxTotalGrowth * this.#totalInput)
-    if (isPayloadRefusal(cause) && isLargerThan(message, explainedSize)) throw cause
+    if (isPayloadRefusal(cause) && sizeOf(message, explainedSize) > explainedSize) throw cause
   }
 
   #noteInput(size: number): void {
@@ -43,47 +43,36 @@ export class OversizedEvents {
 }
 
 /**
- * Whether a value's approximate size as JSON exceeds `maxSize`. It makes no copy, and stops once it knows. Each buffer
- * counts once, because a client's message can refer to one attachment any number of times.
+ * Returns a value's approximate size as JSON, and stops counting once that exceeds `maxSize`. It doesn't recurse, because
+ * a client may nest values very deeply. Each buffer counts once, because a client's message can refer to one attachment
+ * any number of times.
  */
-const isLargerThan = (value: unknown, maxSize: number): boolean => {
+const sizeOf = (value: unknown, maxSize = Infinity): number => {
   let size = 0
-  const buffers = new Set<object>()
-  const exceeds = (original: unknown): boolean => {
+  /** What each object adds when it appears again. */
+  const repeatSizes = new Map<unknown, number>()
+  function* partsOf(original: unknown): Generator<unknown> {
+    const startSize = size
     const part = afterToJson(original)
-    if (isBinary(part)) {
-      size += buffers.has(part) ? 1 : part.byteLength
-      buffers.add(part)
-    } else if (typeof part !== 'object' || part === null) size += Buffer.byteLength(String(part)) + 1
+    if (typeof part === 'object' && part !== null) repeatSizes.set(original, 1)
+    if (isBinary(part)) size += part.byteLength
+    else if (typeof part !== 'object' || part === null) size += Buffer.byteLength(String(part)) + 1
     else {
       size += 2
-      if (Array.isArray(part) ? part.some(exceeds) : Object.entries(part).some((entry) => entry.some(exceeds)))
-        return true
+      yield* Array.isArray(part) ? part : Object.entries(part).flat()
+      repeatSizes.set(original, size - startSize)
     }
-    return size > maxSize
   }
+  const path = [partsOf(value)]
   try {
-    return exceeds(value)
-  } catch {
-    return false // a client may have nested it deeply enough to overflow the stack
-  }
-}
-
-/** Returns a value's approximate size in bytes. It doesn't recurse, because a client may nest values very deeply. */
-const sizeOf = (value: unknown): number => {
-  let size = 0
-  const parts = [value]
-  const visited = new Set<object>()
-  while (parts.length > 0) {
-    const part = parts.pop()
-    if (typeof part !== 'object' || part === null) size += Buffer.byteLength(String(part)) + 1
-    else if (!visited.has(part)) {
-      visited.add(part)
-      size += 2
-      if (ArrayBuffer.isView(part) || part instanceof ArrayBuffer) size += part.byteLength
-      else
-        for (const child of Array.isArray(part) ? (part as unknown[]) : Object.entries(part).flat()) parts.push(child)
+    for (let parts = path.at(-1); parts !== undefined && size <= maxSize; parts = path.at(-1)) {
+      const next = parts.next()
+      if (next.done === true) path.pop()
+      else if (repeatSizes.has(next.value)) size += repeatSizes.get(next.value) ?? 0
+      else path.push(partsOf(next.value))
     }
+  } catch {
+    // A getter or `toJSON` threw, so the rest can't be measured.
   }
   return size
 }
