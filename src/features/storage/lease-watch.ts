@@ -15,7 +15,7 @@ import { parseJson } from '../../lib/pure/json.js'
 import type { StoreClient } from './store-client.js'
 
 /**
- * The most a lease can age in one poll. A longer gap between polls may mean that the database was down, and the holder
+ * The most a lease can age in one poll. A longer interval between polls may mean that the database was down, and the holder
  * couldn't have renewed its lease during that time.
  */
 export const maxAgeStepMs = 3000

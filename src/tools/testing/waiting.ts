@@ -1,7 +1,7 @@
 // Advances virtual time until something happens. `SimulatedCluster` documents these functions.
 import { firstValueFrom, isObservable, type Observable } from 'rxjs'
 import { ConfigError } from '../../lib/errors.js'
-import { aTime, holds, type VirtualScheduler } from './virtual-scheduler.js'
+import { aTime, isMet, type VirtualScheduler } from './virtual-scheduler.js'
 
 export const runUntil = (
   scheduler: VirtualScheduler,
@@ -11,7 +11,7 @@ export const runUntil = (
 ): number | undefined => {
   checkSteps(withinMs, stepMs)
   const startMs = scheduler.now()
-  while (!holds(condition)) {
+  while (!isMet(condition)) {
     const leftMs = startMs + withinMs - scheduler.now()
     if (leftMs <= 0) return undefined
     scheduler.advanceBy(Math.min(stepMs, leftMs))
@@ -27,7 +27,7 @@ export const runUntilAsync = async (
 ): Promise<number | undefined> => {
   checkSteps(withinMs, stepMs)
   const startMs = scheduler.now()
-  while (!holds(condition)) {
+  while (!isMet(condition)) {
     const leftMs = startMs + withinMs - scheduler.now()
     if (leftMs <= 0) return undefined
     await scheduler.advanceByAsync(Math.min(stepMs, leftMs))

@@ -94,7 +94,7 @@ export class BucketRows {
   }
 
   /** Whether the rows have every entry that the table had after the given change, or a newer one. */
-  holdChangesUpTo(change: number): boolean {
+  haveChangesUpTo(change: number): boolean {
     return this.unreadable.size === 0 && [...this.#unstored.values()].every(({ first }) => first > change)
   }
 

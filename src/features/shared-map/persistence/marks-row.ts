@@ -99,7 +99,7 @@ export class MarksRow {
    */
   saveNow$(earlier: MarksSnapshot): Observable<unknown> {
     const checks$ = interval(closingCheckIntervalMs, this.context.namespace.scheduler).pipe(startWith(0))
-    const isCaughtUp = this.rows.holdChangesUpTo(this.rows.lastChange)
+    const isCaughtUp = this.rows.haveChangesUpTo(this.rows.lastChange)
     return this.#saveOnceCovered$(isCaughtUp ? this.snapshot() : earlier, checks$)
   }
 
@@ -112,7 +112,7 @@ export class MarksRow {
   #saveOnceCovered$({ version, list, lastChange }: MarksSnapshot, checks$: Observable<unknown>): Observable<unknown> {
     if (version <= this.#savedVersion) return EMPTY
     return checks$.pipe(
-      filter(() => this.rows.holdChangesUpTo(lastChange)),
+      filter(() => this.rows.haveChangesUpTo(lastChange)),
       take(1),
       switchMap(() => (version <= this.#savedVersion ? EMPTY : this.#save$(list))),
       tap((isSaved) => {

@@ -171,7 +171,7 @@ export class StoreSync implements DurableStorage {
     const earlier = this.#marksRow.snapshot()
     const saved$ = defer(() => {
       const isFailing = (this.#writer.failure ?? this.#poller.failure) !== undefined || this.#rows.unreadable.size > 0
-      const hasGivenUp = this.#uncommitted.size > 0 && !this.#rows.holdChangesUpTo(earlier.lastChange)
+      const hasGivenUp = this.#uncommitted.size > 0 && !this.#rows.haveChangesUpTo(earlier.lastChange)
       return this.#hasRestoredMarks && !isFailing && !hasGivenUp && isSaver() ? this.#marksRow.saveNow$(earlier) : EMPTY
     }).pipe(
       catchError(() => EMPTY), // `StoreClient` has reported it

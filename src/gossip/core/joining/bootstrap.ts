@@ -55,7 +55,7 @@ export const bootstrap = (state: BootstrapState, startMs: number): void => {
  * creating a second cluster, all of the following must hold:
  *
  * 1. We're one of our own seeds, or the fixed seed list is empty. Other nodes leave bootstrapping to their seeds.
- * 2. We've tried every other address and ruled out a cluster there; see `mayHoldCluster`.
+ * 2. We've tried every other address and ruled out a cluster there; see `mayRunCluster`.
  * 3. We've waited `settleMs`, unless all seeds are fixed addresses on this machine or a store has elected us.
  *
  * If two nodes start together, the later one reaches the earlier one in step 2, so they form a single cluster.
@@ -65,7 +65,7 @@ export const bootstrapMs = (state: BootstrapState, startMs: number): number => {
   const { seeds, peers, joining, claim, settings } = state
   const mayBeInCluster =
     knowsMember(state) || (peers.live.size > 0 && joining.lacksReply) || claim.incumbent !== undefined
-  if (!seeds.list || mayBeInCluster || seeds.others.some((seed) => mayHoldCluster(state, seed))) return Infinity
+  if (!seeds.list || mayBeInCluster || seeds.others.some((seed) => mayRunCluster(state, seed))) return Infinity
   if (settings.aloneAfterMs !== undefined) return startMs + settings.aloneAfterMs
   const mayGrow = seeds.isDiscovered || seeds.list.some(({ name }) => name !== undefined)
   if (seeds.isElected || (seeds.others.length === 0 && !mayGrow)) return -Infinity
@@ -81,7 +81,7 @@ export const bootstrapMs = (state: BootstrapState, startMs: number): number => {
  * In that case we only rule out a cluster if the port is closed. Even then we wait first, because a network policy that
  * isn't ready also refuses connections. One timer covers all addresses, so a new address doesn't extend the wait.
  */
-export const mayHoldCluster = ({ now, settings, seeds }: State<'seeds'>, seed: Seed): boolean => {
+export const mayRunCluster = ({ now, settings, seeds }: State<'seeds'>, seed: Seed): boolean => {
   const { entry, result, refusal } = seed
   if (refusal !== undefined && now.awakeMs < refusal.lastMs + refusalLastsMs) {
     return !refusal.isOtherCluster || (!entry.isInRange && now.awakeMs - refusal.sinceMs < otherClusterMs)

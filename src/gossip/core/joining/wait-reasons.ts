@@ -2,7 +2,7 @@ import { formatAddress } from '../../../lib/pure/address.js'
 import { awaitedPeers, knowsMember, mayBootstrap } from '../state/join-progress.js'
 import type { State } from '../state/node-state.js'
 import type { Seed } from '../state/peers/seeds.js'
-import { mayHoldCluster } from './bootstrap.js'
+import { mayRunCluster } from './bootstrap.js'
 
 const maxReportedNames = 3
 
@@ -14,7 +14,7 @@ export const reasonToWait = (state: State<'own' | 'peers' | 'joining' | 'seeds'>
     return `it has found the cluster, but is still fetching values from ${names}`
   }
   if (!seeds.list) return 'the "seeds" source has not provided a list yet'
-  const blocking = seeds.others.filter((seed) => mayHoldCluster(state, seed))
+  const blocking = seeds.others.filter((seed) => mayRunCluster(state, seed))
   const refusing = blocking.filter(({ refusal }) => refusal !== undefined)
   if (refusing.length > 0) {
     return `${listOf(refusing)} rejected it; fix the mismatch described in the "refused-by-peer" diagnostic, or remove the seed`

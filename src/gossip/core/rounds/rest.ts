@@ -11,7 +11,7 @@ const roundsUntilRest = 16
  * The longest that a resting node goes without an exchange, in rounds. It bounds the wait for a missed push. It also
  * spreads our exchanges evenly, so that some neighbor is always about to probe us.
  */
-const maxGapRounds = 1.2
+const maxIntervalRounds = 1.2
 
 /**
  * One contact in this many goes to a random peer instead of a neighbor. Our neighbors may have no room for some peer's
@@ -39,7 +39,7 @@ export class Rest {
   get roundIntervalMs(): number {
     const usualMs = this.state.settings.roundIntervalMs
     if (this.#neighbors.length === 0) return usualMs
-    return Math.round(Math.max(usualMs, Math.min(maxGapRounds * usualMs, this.#dueInMs)))
+    return Math.round(Math.max(usualMs, Math.min(maxIntervalRounds * usualMs, this.#dueInMs)))
   }
 
   /** Whether a neighbor is due, to the nearest round. */

@@ -31,7 +31,7 @@ import { sourceAddressesFor } from './routes.js'
 const addressCheckMs = 5000
 const promptCheckMs = 100
 
-/** How long the advertised address can be missing before we warn. A shorter gap is probably just an outage. */
+/** How long the advertised address can be missing before we warn. A shorter absence is probably just an outage. */
 const missingAddressMs = 30_000
 
 /**

@@ -7,7 +7,7 @@ import { NodeLink } from './nodes.js'
 import { View } from './view.js'
 
 /** Events of the same kind are grouped into one row if they're this close together, as in a partition or deploy. */
-const burstGapMs = 30_000
+const burstIntervalMs = 30_000
 const minBurstSize = 3
 const rowsPerPage = 50
 
@@ -165,7 +165,7 @@ const rowsOf = (events: readonly LoggedEvent[]): Row[] => {
   const latestOfKind = new Map<string, Row>()
   for (const event of events) {
     const burst = event.kind === 'status' ? undefined : latestOfKind.get(event.kind)
-    if (burst !== undefined && event.at - (burst.events.at(-1)?.at ?? 0) <= burstGapMs) burst.events.push(event)
+    if (burst !== undefined && event.at - (burst.events.at(-1)?.at ?? 0) <= burstIntervalMs) burst.events.push(event)
     else {
       const row = { first: event, events: [event] }
       bursts.push(row)

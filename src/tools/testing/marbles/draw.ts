@@ -14,7 +14,7 @@ interface Row {
   readonly isCrowded: boolean
 }
 
-/** Longer gaps are written as a duration, such as `90s`. */
+/** Longer silences are written as a duration, such as `90s`. */
 const maxDashes = 80
 
 const crowdedAdvice =
@@ -59,17 +59,17 @@ const rowOf = (moments: readonly Moment[], columnMs: number): Row => {
 
 /** Draws a row, padding it with spaces (which take no time) to line up with the other row. */
 const drawRow = (row: Row, other: Row, { columnMs, lengthMs }: Axis): string => {
-  const gap = (columns: number): string =>
+  const silence = (columns: number): string =>
     columns > maxDashes ? ` ${duration(columns * columnMs)} ` : '-'.repeat(Math.max(columns, 0))
   const usedColumns = [...new Set([...row.cells.keys(), ...other.cells.keys()])].sort((a, b) => a - b)
   let text = ''
   let nextColumn = 0
   for (const column of usedColumns) {
     const cell = row.cells.get(column) ?? '-'
-    text += gap(column - nextColumn) + cell.padEnd(other.cells.get(column)?.length ?? 0)
+    text += silence(column - nextColumn) + cell.padEnd(other.cells.get(column)?.length ?? 0)
     nextColumn = column + 1
   }
-  return (text + gap(Math.ceil(lengthMs / columnMs) - nextColumn)).trimEnd()
+  return (text + silence(Math.ceil(lengthMs / columnMs) - nextColumn)).trimEnd()
 }
 
 /**

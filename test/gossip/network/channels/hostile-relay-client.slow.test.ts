@@ -42,7 +42,7 @@ const startCluster = () => {
       return channel.open((salt) => connection$.pipe(mergeMap((one) => answer$(one, salt)))).destroy
     })
   const inside$ = (carrier: PeerChannel) =>
-    tunnel$(connections, carrier, { isDialler: true, remote: '', via: c.name, hold: () => undefined })
+    tunnel$(connections, carrier, { isDialler: true, remote: '', via: c.name, noteBuffered: () => undefined })
   const toRelay$ = (connection$ = connections.dial$(c.address)) => channel$(c.name, relayService, connection$)
   /** Opens a tunnel to `c` itself, claiming to come from the address `remote`. */
   const claiming$ = (remote: string) =>

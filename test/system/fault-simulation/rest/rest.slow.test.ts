@@ -25,8 +25,8 @@ const mutants: readonly (Mutant & { readonly kind: HistoryKind; readonly rule: s
   {
     name: 'rest-allows-long-gaps',
     file: 'rounds/rest.ts',
-    text: 'maxGapRounds = 1.2',
-    replacement: 'maxGapRounds = 8',
+    text: 'maxIntervalRounds = 1.2',
+    replacement: 'maxIntervalRounds = 8',
     kind: 'calm',
     rule: 'a node takes part in an exchange at least every 1.4 s',
   },

@@ -103,8 +103,8 @@ export class PushTarget {
   }
 }
 
-/** A gap between two pulls is counted as at most this many rounds. A longer gap may just mean that one side stalled. */
-const maxGapRounds = 0.25
+/** The interval between two pulls is counted as at most this many rounds. A longer one may just mean that one side stalled. */
+const maxIntervalRounds = 0.25
 
 /** The rate is an average over at most this many rounds. */
 const memoryRounds = 4
@@ -146,7 +146,7 @@ export class Congestion {
   pulled(writes: number, isTruncated: boolean, nowMs: number): void {
     const { roundIntervalMs } = this.settings
     const isContinued = this.awaitsPull(nowMs)
-    const gapMs = nowMs - (this.#truncatedMs ?? -Infinity)
+    const intervalMs = nowMs - (this.#truncatedMs ?? -Infinity)
     this.#truncatedMs = isTruncated ? nowMs : undefined
     if (!isContinued) {
       this.#behindMs = 0
@@ -155,8 +155,8 @@ export class Congestion {
       return
     }
     const kept = Math.min(1, (memoryRounds * roundIntervalMs) / this.#spanMs)
-    this.#behindMs += Math.min(gapMs, maxGapRounds * roundIntervalMs)
+    this.#behindMs += Math.min(intervalMs, maxIntervalRounds * roundIntervalMs)
     this.#writes = kept * this.#writes + writes
-    this.#spanMs = kept * this.#spanMs + gapMs
+    this.#spanMs = kept * this.#spanMs + intervalMs
   }
 }

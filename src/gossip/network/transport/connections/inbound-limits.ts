@@ -85,7 +85,7 @@ export class InboundLimits {
   }
 
   /** Records the size of a socket's incomplete frame, and closes connections if the budget is used up. */
-  hold(socket: Socket, bytes: number): void {
+  noteBuffered(socket: Socket, bytes: number): void {
     const group = this.#groupOf(socket)
     const inbound = group.sockets.get(socket)
     if (inbound === undefined) return

@@ -5,7 +5,7 @@ import type { Route } from '../transport.js'
  * already queued (one, two, three, or more). Another connection only helps if the address points to several nodes, or
  * if a proxy never forwarded the earlier connections. Otherwise, it just lengthens the queue.
  */
-const newRouteGapsMs = [0, 1000, 4000, 10_000]
+const newRouteIntervalsMs = [0, 1000, 4000, 10_000]
 
 /**
  * Tracks connections that the remote machine has accepted but its process hasn't answered yet.
@@ -53,7 +53,7 @@ export class QueuedConnections<Connection extends { readonly address: string; re
    */
   sharedRoute(address: string, nowMs: number): Connection | undefined {
     const routes = [...this.#sinceMs.keys()].filter((other) => other.address === address && other.route === 'new')
-    const gapMs = newRouteGapsMs[Math.min(routes.length, newRouteGapsMs.length) - 1] ?? 0
-    return routes.some((route) => this.isQueuedAfter(route, nowMs - gapMs)) ? routes[0] : undefined
+    const intervalMs = newRouteIntervalsMs[Math.min(routes.length, newRouteIntervalsMs.length) - 1] ?? 0
+    return routes.some((route) => this.isQueuedAfter(route, nowMs - intervalMs)) ? routes[0] : undefined
   }
 }
