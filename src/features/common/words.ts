@@ -1,17 +1,26 @@
 // Labels and formatters shared by the CLI and the dashboard. This file also runs in browsers.
+import { printable } from '../../lib/printable.js'
 import { formatDuration } from '../../lib/pure/clock.js'
 
-/** The states shown for a member, most urgent first. A live member is starting, draining or ready. */
-export const memberStates = ['failed', 'starting', 'draining', 'ready', 'left'] as const
+/** The states shown for a member, most urgent first. A live member is starting, draining, standing down or ready. */
+export const memberStates = ['failed', 'starting', 'draining', 'standing-down', 'ready', 'left'] as const
 
-export const stateOf = (member: {
+interface Member {
   readonly status: 'alive' | 'failed' | 'left'
   readonly isReady: boolean
   readonly isDraining: boolean
-}): (typeof memberStates)[number] => {
+  readonly standDowns?: readonly string[] | undefined
+}
+
+export const stateOf = (member: Member): (typeof memberStates)[number] => {
   if (member.status !== 'alive') return member.status
+  if (member.standDowns !== undefined) return 'standing-down'
   return member.isDraining ? 'draining' : member.isReady ? 'ready' : 'starting'
 }
+
+/** Returns a member's state along with its reasons for standing down, escaped. */
+export const describeState = (member: Member): string =>
+  member.standDowns === undefined ? stateOf(member) : `standing down: ${printable(member.standDowns.join(', '))}`
 
 const inWholeSeconds = (ms: number): string => formatDuration(Math.round(ms / 1000) * 1000)
 

@@ -12,6 +12,7 @@ import { rateLimitFormat, registration, schema } from './protocol.js'
 export interface Member extends Pick<Peer, 'name' | 'zone' | 'isReady'> {
   readonly id: number
   readonly isLeaving: boolean
+  readonly isStandingDown: boolean
 }
 
 /** Tracks the processes that share a rate limit and provides messaging between them. */
@@ -105,10 +106,18 @@ export class Cluster {
     this.splitReason = failed.length >= live.length ? 'at least half of the processes are unreachable' : undefined
 
     const members: Member[] = []
-    for (const { name, zone, isReady, isDraining } of live) {
+    for (const { name, zone, isReady, isDraining, standDowns } of live) {
+      const isStandingDown = standDowns !== undefined
       const value = this.node.value(name, this.channel)
       if (registration.is(value))
-        members.push({ name, zone, isReady, id: value.id, isLeaving: isDraining || value.isClosing })
+        members.push({
+          name,
+          zone,
+          isReady,
+          isStandingDown,
+          id: value.id,
+          isLeaving: (isDraining && !isStandingDown) || value.isClosing,
+        })
       else
         this.splitReason = rateLimitFormat.explain({
           subject: name,

@@ -92,15 +92,18 @@ export class Table {
 
   /**
    * Reassigns slots after a membership change. If a slot's holders are unchanged, they still outscore the members they
-   * beat last time, so we only compare them with new or changed members.
+   * beat last time, so we only compare them with new or changed members. That doesn't hold during a stand-down,
+   * when owners and backups come from different lists.
    */
   #follow(members: readonly Member[]): void {
     const before = this.#members
     const added = members.filter((member) => !isUnchanged(member, before.get(member.name)))
     if (added.length === 0 && members.length === before.size) return
     this.#members = new Map(members.map((member) => [member.name, member]))
+    const hasStandDown = members.some(({ isStandingDown }) => isStandingDown)
     for (const slot of this.slots) {
-      const keepsHolders = slot.holders.every((holder) => isUnchanged(holder, this.#members.get(holder.name)))
+      const keepsHolders =
+        !hasStandDown && slot.holders.every((holder) => isUnchanged(holder, this.#members.get(holder.name)))
       this.#place(slot, keepsHolders ? [...slot.holders, ...added] : members)
     }
   }
@@ -109,14 +112,16 @@ export class Table {
   #place(slot: Slot, members: readonly Member[]): void {
     const staying = members.filter(({ isLeaving }) => !isLeaving)
     const ready = staying.filter(({ isReady }) => isReady)
-    // Only assign slots to starting or leaving processes as a last resort.
+    // Only assign slots to processes that aren't ready as a last resort.
     const candidates = [ready, staying].find(({ length }) => length > 0) ?? members
     const best = (eligible: readonly Member[]): Member | undefined => {
       const names = eligible.map(({ name }) => name)
       return eligible[names.indexOf(highestScoring(String(slot.index), names) ?? '')]
     }
     const owner = best(candidates)
-    const others = candidates.filter((member) => member !== owner)
+    // A process that stands down keeps its copies, so it can still be the backup.
+    const keepers = candidates === ready ? staying.filter((one) => one.isReady || one.isStandingDown) : candidates
+    const others = keepers.filter((member) => member !== owner)
     const backup = best(others.filter(({ zone }) => zone !== owner?.zone)) ?? best(others)
     // Also replicate to a starting process that will own this slot once it's ready.
     const holders = [owner, backup, best(staying)]
@@ -127,8 +132,12 @@ export class Table {
   }
 }
 
-const isUnchanged = ({ id, zone, isReady, isLeaving }: Member, other: Member | undefined): boolean =>
-  id === other?.id && zone === other.zone && isReady === other.isReady && isLeaving === other.isLeaving
+const isUnchanged = ({ id, zone, isReady, isLeaving, isStandingDown }: Member, other: Member | undefined): boolean =>
+  id === other?.id &&
+  zone === other.zone &&
+  isReady === other.isReady &&
+  isLeaving === other.isLeaving &&
+  isStandingDown === other.isStandingDown
 
 export const liveSharesOf = ({ text, originMs }: StoredCounter, nowMs: number): Counter =>
   decode(text, originMs).filter(({ expiresMs }) => expiresMs + graceMs > nowMs)

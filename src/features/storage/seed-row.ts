@@ -2,7 +2,7 @@
 import * as t from 'io-ts'
 import { formatAddress } from '../../lib/pure/address.js'
 import type { Peer } from '../../gossip/index.js'
-import { Format } from '../../gossip/for-features.js'
+import { Format, isExiting } from '../../gossip/for-features.js'
 
 export const seedsFormat = new Format('store-seeds', 1)
 /** The row type for seeds. Rows are keyed by cluster name, so clusters that share a store stay separate. */
@@ -94,7 +94,7 @@ export const asMember: SeedRule = (view) => {
 export const whenLeaving: SeedRule = (view) => {
   const entries = withoutLeftPeers(view)
   if (countLive(entries, view.peers) > 0) return view.listed === undefined ? undefined : entries
-  const hasStayingPeer = view.peers.some(({ status, isDraining }) => status === 'alive' && !isDraining)
+  const hasStayingPeer = view.peers.some((peer) => peer.status === 'alive' && !isExiting(peer))
   return hasStayingPeer ? [...entries, view.own] : entries
 }
 

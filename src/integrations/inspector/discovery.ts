@@ -2,6 +2,7 @@
 import * as t from 'io-ts'
 import { type Address, formatAddress } from '../../lib/pure/address.js'
 import type { Gossip } from '../../gossip/index.js'
+import { isExiting } from '../../gossip/for-features.js'
 import { isLoopback, isWildcard } from '../../lib/hosts.js'
 import type { NodeView } from './message.js'
 
@@ -24,7 +25,7 @@ export const announce = (gossip: Gossip, { host, port }: Address): (() => void) 
 export const otherInspectors = (gossip: Gossip): NodeView['otherInspectors'] => {
   const namespace = gossip.namespace('inspector')
   return [...gossip.peers.values()]
-    .filter(({ status, isDraining }) => status === 'alive' && !isDraining)
+    .filter((peer) => peer.status === 'alive' && !isExiting(peer))
     .sort((one, other) => other.generation - one.generation)
     .flatMap(({ name, address: { host } }) => {
       const bound = namespace.value(name, 'address')

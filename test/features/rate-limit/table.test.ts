@@ -9,6 +9,7 @@ const member = fc.record({
   zone: fc.constantFrom('east', 'west', 'north'),
   restarts: fc.nat(1),
   isReady: fc.boolean(),
+  isStandingDown: fc.constantFrom(false, false, true),
   isLeaving: fc.constantFrom(false, false, true),
   isLive: fc.constantFrom(true, true, true, false),
 })
@@ -29,4 +30,15 @@ test('slot placement depends only on the current members, not on the order of me
     expect(placementAfter(views)).toEqual(placementAfter(views.slice(-1)))
   })
   await fc.assert(isOrderless, { numRuns: 25 })
+})
+
+test('a process that stands down owns no slot, but is still the backup', () => {
+  const cluster = new Cluster(new SimulatedCluster().start('a'), 'rate-limit.api', 'api', 100)
+  const members: Member[] = [
+    { name: 'b', id: 1, zone: 'east', isReady: true, isStandingDown: false, isLeaving: false },
+    { name: 'c', id: 2, zone: 'east', isReady: false, isStandingDown: true, isLeaving: false },
+  ]
+  const { slots } = new Table(Object.assign(cluster, { members$: from([members]) }))
+  const placements = slots.map(({ owner, holders }) => `${owner} of ${holders.map(({ name }) => name).join()}`)
+  expect(new Set(placements)).toEqual(new Set(['b of b,c']))
 })

@@ -1,5 +1,5 @@
 import { defer, EMPTY, filter, interval, map, merge, type Observable, takeUntil, takeWhile } from 'rxjs'
-import { isLoneLocalNode } from '../../../gossip/for-features.js'
+import { isExiting, isLoneLocalNode } from '../../../gossip/for-features.js'
 import { type DurableStorage, handoverSaveMs } from '../persistence/durable-storage.js'
 import type { MapStoreContext } from '../persistence/store-sync.js'
 import type { OwnWrites } from './own-writes.js'
@@ -67,6 +67,6 @@ export class Handover {
   /** Whether another replica will keep running. */
   get #hasSuccessor(): boolean {
     const { peers } = this.context.gossip
-    return [...this.context.replicaSet.live.keys()].some((name) => peers.get(name)?.isDraining !== true)
+    return [...this.context.replicaSet.live.keys()].some((name) => !isExiting(peers.get(name)))
   }
 }

@@ -1,6 +1,7 @@
 import { DiagnosticPrinter, stderrLog } from './diagnostic-printer.js'
 import { Draining } from './draining.js'
 import type { Driver } from './driver.js'
+import { StandDowns } from './stand-downs.js'
 import { StatusTracker } from './status.js'
 import { Streams } from './streams.js'
 import { TypedValues } from './typed-values.js'
@@ -15,5 +16,6 @@ export const createParts = (driver: Driver, isSimulated: boolean) => {
   const streams = new Streams(driver, values, printer)
   const tracker = new StatusTracker(driver, streams)
   const draining = new Draining(driver, tracker.stopped$, streams.effects$('flushed'))
-  return { driver, streams, tracker, values, own: new OwnValues(values, driver), draining }
+  const standDowns = new StandDowns(driver, streams, tracker)
+  return { driver, streams, tracker, values, own: new OwnValues(values, driver), draining, standDowns }
 }

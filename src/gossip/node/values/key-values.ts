@@ -1,18 +1,30 @@
-import { defer, filter, type Observable } from 'rxjs'
+import { filter, Observable } from 'rxjs'
 import { type Json, jsonEqual } from '../../../lib/pure/json.js'
 import type { GossipNode } from '../../core/node.js'
 import type { PeerState } from '../../core/state/maps/peer-state.js'
 import type { PeerName } from '../../core/state/messages/message.js'
 import { changes } from '../runtime/streams.js'
 import { byName } from './members.js'
+import { OpenTables } from './open-tables.js'
 import type { NodeParts } from '../runtime/node-parts.js'
 
-interface KeyQuery {
+export interface KeyQuery {
+  /** Queries with the same id have the same result. */
+  readonly id: string
   readonly key: string
   /** The live members that pass the `counts` filter. */
   readonly members: () => readonly PeerState[]
   readonly counts: (member: PeerState) => boolean
   readonly jsonOf: (member: PeerState, key: string) => Json | undefined
+}
+
+type ByMember = ReadonlyMap<PeerName, unknown>
+
+interface KeyTable {
+  readonly isCurrent: boolean
+  readonly values: ByMember
+  /** Reads what the current step has changed, and returns whether `values` differs. */
+  update(): boolean
 }
 
 interface Row {
@@ -27,13 +39,10 @@ const areSameRows = (a: readonly Row[], b: readonly Row[]): boolean =>
   a.length === b.length && a.every(({ name, json }, i) => name === b[i]?.name && jsonEqual(json, b[i].json))
 
 /**
- * Implements `values$` for a single key. After a write, we only read the writer's value again. Validating every
+ * Holds every member's value for a key. After a write, we only read the writer's value again. Validating every
  * member's value would make the cost per second grow with the square of the cluster size.
  */
-export const keyValues$ = (
-  { key, members, counts, jsonOf }: KeyQuery,
-  { driver, streams, values }: NodeParts,
-): Observable<ReadonlyMap<PeerName, unknown>> => {
+const keyTable = ({ key, members, counts, jsonOf }: KeyQuery, { driver, streams, values }: NodeParts): KeyTable => {
   const rowOf = (member: PeerState, before?: Row): Row | undefined => {
     const json = jsonOf(member, key)
     // Compare by identity, since an equal value can have its properties in another order.
@@ -55,18 +64,49 @@ export const keyValues$ = (
     return added.length === 0 ? kept : [...added, ...kept].sort(byName)
   }
 
-  return defer(() => {
-    let rows: readonly Row[] | undefined
-    let memberChanges = -1
-    return streams.state$([key, changes.peers, changes.self], () => {
-      // Our own value can expire between steps, and so can everyone's once the node is stopping.
-      const { node, isStopping } = driver
-      const hasSameMembers = memberChanges === streams.memberChanges && node !== undefined && !isStopping
-      memberChanges = streams.memberChanges
+  let rows: readonly Row[] | undefined
+  let byMember: ByMember | undefined
+  let seen: { readonly memberChanges: number; readonly step: number; readonly ownJson: Json | undefined } | undefined
+  const ownJson = (): Json | undefined => driver.node && jsonOf(driver.node.own, key)
+  // Our own value can expire between steps, and so can everyone's once the node is stopping.
+  const hasSameMembers = (): boolean => seen?.memberChanges === streams.memberChanges && !driver.isStopping
+  return {
+    get isCurrent() {
+      const hasAllWrites = seen?.step === streams.stepCount || [...streams.writersOf(key)].length === 0
+      return hasSameMembers() && hasAllWrites && seen?.ownJson === ownJson()
+    },
+    get values() {
+      return (byMember ??= new Map(rows?.map(({ name, value }) => [name, value])))
+    },
+    update() {
+      const { node } = driver
       const before = rows
-      rows = before && hasSameMembers ? refresh(before, node) : rowsOf(members()).sort(byName)
-      // `distinctUntilChanged` would hold on to the rows it last emitted, which is a second copy of the values.
-      return before && areSameRows(before, rows) ? undefined : new Map(rows.map(({ name, value }) => [name, value]))
-    })
-  }).pipe(filter((byMember) => byMember !== undefined))
+      rows = before && node && hasSameMembers() ? refresh(before, node) : rowsOf(members()).sort(byName)
+      seen = { memberChanges: streams.memberChanges, step: streams.stepCount, ownJson: ownJson() }
+      const hasChanged = before === undefined || !areSameRows(before, rows)
+      // Also drop the map if an equal value has replaced one of its values, or it would be a second copy.
+      if (hasChanged || rows.some(({ json }, i) => json !== before[i]?.json)) byMember = undefined
+      return hasChanged
+    },
+  }
+}
+
+/** Implements `values` and `values$`. Each subscriber has its own table, which the getter borrows if it's current. */
+export const keyStreams = (parts: NodeParts) => {
+  const tables = new OpenTables<KeyTable>()
+  const follow$ = (query: KeyQuery): Observable<ByMember> =>
+    new Observable<ByMember | undefined>((subscriber) => {
+      const table = keyTable(query, parts)
+      tables.add(query.id, table)
+      subscriber.add(() => tables.delete(query.id, table))
+      const followed = [query.key, changes.peers, changes.self]
+      parts.streams.state$(followed, () => (table.update() ? table.values : undefined)).subscribe(subscriber)
+    }).pipe(filter((byMember) => byMember !== undefined))
+  const read = (query: KeyQuery): ByMember => {
+    const open = tables.current(query.id)
+    const table = open ?? keyTable(query, parts)
+    if (open === undefined) table.update()
+    return table.values
+  }
+  return { follow$, read }
 }

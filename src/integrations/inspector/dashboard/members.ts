@@ -98,7 +98,15 @@ export class Members {
           first: firstEntries(entries(), text, maxValues),
           count: entries().size,
         })
-        const texts = [node.name, node.status, node.condition, node.address, node.zone, ...node.roles]
+        const texts = [
+          node.name,
+          node.status,
+          node.condition,
+          node.address,
+          node.zone,
+          ...node.roles,
+          ...(node.standDowns ?? []),
+        ]
         if (texts.some((text) => text.toLowerCase().includes(wanted)))
           return [{ node, values: computed(() => valuesWith('')) }]
         const found = untracked(() => valuesWith(wanted))

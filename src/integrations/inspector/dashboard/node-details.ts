@@ -1,7 +1,7 @@
 import { Component, computed, inject, input } from '@angular/core'
 import { explainFailure } from '../../../gossip/core/state/events.js'
 import { formatDuration } from '../../../lib/pure/clock.js'
-import { formatCount, stateOf } from '../../../features/common/words.js'
+import { describeState, formatCount } from '../../../features/common/words.js'
 import { formatTime } from './format.js'
 import { History } from './history.js'
 import { Nodes } from './nodes.js'
@@ -50,7 +50,7 @@ export class NodeDetails {
       .events()
       .reduce((sum, { peer, lostMessages = 0 }) => sum + (peer === name ? lostMessages : 0), 0)
     const facts: (readonly [string, string])[] = [
-      ['Status', `${status} since ${this.timeOf(since)}${status === 'alive' ? `, ${stateOf(node)}` : ''}`],
+      ['Status', `${status} since ${this.timeOf(since)}${status === 'alive' ? `, ${describeState(node)}` : ''}`],
       ['Address', address],
       ['Zone', zone],
       ['Roles', roles.join(', ') || 'none'],

@@ -1,7 +1,7 @@
 import { Component, computed, inject, Injectable, input } from '@angular/core'
 import { injectCluster, type MemberView } from '../../angular/index.js'
 import { formatDuration } from '../../../lib/pure/clock.js'
-import { formatAge, stateOf } from '../../../features/common/words.js'
+import { describeState, formatAge, stateOf } from '../../../features/common/words.js'
 import { byName } from './format.js'
 import { History } from './history.js'
 import { labelsOf } from './labels.js'
@@ -15,6 +15,7 @@ export const conditions = [
   'relayed',
   'starting',
   'draining',
+  'standing-down',
   'recovered',
   'restarted',
   'ready',
@@ -59,7 +60,7 @@ export class Nodes {
         if (phi !== undefined && phi >= suspectPhi) return ['silent', `silent, phi ${phi.toFixed(1)}`]
         if (lagMs >= notableLagMs) return ['behind', `${formatDuration(lagMs)} behind`]
         if (measured.relayedPeers.includes(name)) return ['relayed', 'relayed']
-        if (!isReady) return [stateOf(member), stateOf(member)]
+        if (!isReady) return [stateOf(member), describeState(member)]
         const hasFailed = lastFailure !== undefined && lastFailure.at >= from
         if (hasFailed && lastFailure.generation === generation)
           return ['recovered', `recovered ${formatAge(now - since)}`]

@@ -46,6 +46,7 @@ export class Summary {
     const inSpan = `in the last ${formatDuration(now - Math.max(from, recordedSince))}`
     const count = (isWanted: (node: Node) => boolean): number => this.#nodes.all().filter(isWanted).length
     const failed = count(({ status }) => status === 'failed')
+    const down = count(({ standDowns }) => standDowns !== undefined)
     const problems = this.#history.events().filter(isProblem)
     const lastFailureAt = Math.max(...problems.filter(({ kind }) => kind === 'failed').map(({ at }) => at))
     const diagnostics = problems.filter((event) => event.severity !== undefined && lastAtOf(event) >= from)
@@ -60,7 +61,7 @@ export class Summary {
       {
         name: 'Alive',
         value: count(({ status }) => status === 'alive'),
-        note: `${count(({ isDraining }) => isDraining)} draining`,
+        note: `${count(({ isDraining }) => isDraining) - down} draining${down > 0 ? `, ${down} standing down` : ''}`,
         mark: '',
       },
       {

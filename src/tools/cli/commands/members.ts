@@ -6,7 +6,7 @@ import { type Json, jsonEqual } from '../../../lib/pure/json.js'
 import { type Emit, handle } from '../../../lib/pure/operators.js'
 import { generationStartMs } from '../../../gossip/core/state/generation.js'
 import type { Gossip, MembershipEvent, Peer, UnknownValues, Update } from '../../../gossip/index.js'
-import { memberStates, stateOf } from '../../../features/common/words.js'
+import { describeState, memberStates, stateOf } from '../../../features/common/words.js'
 import { clusterCommand, type ClusterFlags, observe, warnOfSilence } from '../cluster.js'
 import { type AddCommand, collect, parseTypedAssignment } from '../command.js'
 import { jsonText, keyText, lineOf, type TextTable, tableOf, valueText } from '../text.js'
@@ -107,7 +107,7 @@ type MemberFilter = (member: Peer, gossip: Pick<Gossip, 'value'>) => boolean
 
 /**
  * Builds a filter from the flags. Call it before connecting, since it can throw a `UsageError`. The `alive` status
- * matches starting, ready and draining members.
+ * matches every live member, whether or not it's ready.
  */
 export const memberFilter = ({ name = '*', role, status, where = [] }: FilterFlags): MemberFilter => {
   const hasName = matching(name)
@@ -123,7 +123,11 @@ export const memberFilter = ({ name = '*', role, status, where = [] }: FilterFla
 }
 
 /** A member as printed by the CLI. Derived from `Peer`, so the compiler complains if we overlook a new field. */
-export interface Member extends Omit<Required<Peer>, 'address' | 'generation' | 'since' | 'lastFailure'> {
+export interface Member extends Omit<
+  Required<Peer>,
+  'address' | 'generation' | 'since' | 'standDowns' | 'lastFailure'
+> {
+  readonly standDowns?: Peer['standDowns']
   /** `host:port` */
   readonly address: string
   /** Stops counting when the member fails or leaves. */
@@ -134,13 +138,14 @@ export interface Member extends Omit<Required<Peer>, 'address' | 'generation' | 
 export const membersOf = (gossip: Gossip, isSelected: MemberFilter): Member[] =>
   [...gossip.members.values()]
     .filter((member) => isSelected(member, gossip))
-    .map(({ name, address, zone, status, isReady, isDraining, roles, since, generation }) => ({
+    .map(({ name, address, zone, status, isReady, isDraining, standDowns, roles, since, generation }) => ({
       name,
       address: formatAddress(address),
       zone,
       status,
       isReady,
       isDraining,
+      standDowns,
       roles,
       uptimeMs: Math.max(0, (status === 'alive' ? Date.now() : since) - generationStartMs(generation)),
       values: Object.fromEntries(gossip.entries(name)),
@@ -151,7 +156,7 @@ export const memberColumns = {
   ADDRESS: ({ address }) => address,
   /** Blank for the default zone, because that would only repeat the address. */
   ZONE: ({ address, zone }) => (parseAddress(address)?.host === zone ? undefined : keyText(zone)),
-  STATUS: stateOf,
+  STATUS: describeState,
   ROLES: ({ roles }) => roles.map(keyText).join(','),
   UPTIME: ({ uptimeMs }) => formatDuration(uptimeMs),
 } satisfies TextTable<Member>
