@@ -1,0 +1,100 @@
+import { type Instant, suspendedMsBetween } from '../../../lib/pure/clock.js'
+import type { PeerName } from '../../core/state/messages/message.js'
+import type { KnownPeer } from '../contract/host.js'
+import { noRoster, type Roster } from './roster.js'
+
+/** What one check concludes. Times are on the monotonic clock. */
+export interface Contact {
+  readonly at: Instant
+  readonly roster: Roster
+  /** Until when we're in contact without further answers. */
+  readonly untilMs: number
+  /** When we last noticed a suspend. The monotonic clock misses it, so we can't tell the age of earlier answers. */
+  readonly resumedMs: number
+  /** The peers to probe now. */
+  readonly due: readonly KnownPeer[]
+}
+
+export interface View {
+  readonly self: PeerName
+  readonly at: Instant
+  /** For how long an answer counts, from when we sent the question. */
+  readonly validMs: number
+  readonly peers: ReadonlyMap<PeerName, KnownPeer>
+  /** The newest roster that a live peer publishes. */
+  readonly newest: Roster
+}
+
+const checksPerValidity = 8
+/** With this few peers, there are hardly any to ask in place of a slow one, so we renew answers twice as often. */
+const fewPeers = 6
+
+export const holdsAt = ({ at, untilMs }: Contact, now: Instant): boolean =>
+  now.monotonicMs < untilMs && suspendedMsBetween(at, now) === 0
+
+export const holds = (contact: Contact): boolean => holdsAt(contact, contact.at)
+
+export const noContact = (at: Instant): Contact => ({
+  at,
+  roster: noRoster,
+  untilMs: -Infinity,
+  resumedMs: -Infinity,
+  due: [],
+})
+
+/** Returns the delay until the next check, which is never after the contact expires. */
+export const nextCheckMs = (contact: Contact, validMs: number): number =>
+  Math.ceil(Math.min(validMs / checksPerValidity, holds(contact) ? contact.untilMs - contact.at.monotonicMs : Infinity))
+
+/** Decides whether a majority has answered recently, who counts toward it from now on, and whom to ask next. */
+export const nextContact = (before: Contact, { self, at, validMs, peers, newest }: View): Contact => {
+  const wasInContact = holdsAt(before, at)
+  const resumedMs = suspendedMsBetween(before.at, at) > 0 ? at.monotonicMs : before.resumedMs
+  const answeredMs = (name: PeerName): number => {
+    // We count as of our last check, so that a pause ends the contact even if we need nobody else for a majority.
+    const ms = name === self ? before.at.monotonicMs : (peers.get(name)?.liveness.reachedMonotonicMs ?? -Infinity)
+    return ms < resumedMs ? -Infinity : Math.min(ms, at.monotonicMs)
+  }
+  const mayRun = (name: PeerName): boolean => !hasEnded(peers.get(name))
+  const roster = !wasInContact && newest.epoch > before.roster.epoch ? newest : before.roster
+  const voters = (roster.epoch === 0 ? [self, ...peers.keys()] : roster.voters).filter(mayRun).sort()
+  const live = [...peers.keys()].filter((name) => peers.get(name)?.status === 'alive' && mayRun(name))
+  const everyone = [...new Set([self, ...voters, ...live])].sort()
+  // Newcomers can't give a small side its majority, but peers may already count them, so we need both majorities.
+  const reachedMs = Math.min(answeredMs(self), majorityMs(voters, answeredMs), majorityMs(everyone, answeredMs))
+  const isConfirmed = at.monotonicMs - reachedMs < validMs
+
+  // A join or failure only changes the roster once a majority has answered since, which never happens on a small side.
+  const staysOrJoins = (name: PeerName): boolean => {
+    const peer = peers.get(name)
+    if (peer === undefined) return name === self
+    return peer.statusSinceMs < reachedMs ? peer.status === 'alive' : voters.includes(name)
+  }
+  const next = isConfirmed ? everyone.filter(staysOrJoins) : voters
+  const isNewEpoch = isConfirmed && String(next) !== String(roster.voters)
+
+  // Half a check early, so that a timer's jitter doesn't postpone a probe to the next check.
+  const renewalMs = validMs / (everyone.length - 1 <= fewPeers ? 4 : 2) - validMs / checksPerValidity / 2
+  const isOverdue = before.at.monotonicMs - reachedMs > renewalMs
+  const others = everyone.filter((name) => name !== self).sort((one, other) => answeredMs(other) - answeredMs(one) || 0)
+  const asked = isOverdue ? others : others.slice(0, Math.floor(everyone.length / 2))
+  return {
+    at,
+    roster: { epoch: isNewEpoch ? Math.max(roster.epoch, newest.epoch) + 1 : roster.epoch, voters: next },
+    untilMs: Math.max(wasInContact ? before.untilMs : -Infinity, reachedMs + validMs),
+    resumedMs,
+    due: asked.filter((name) => at.monotonicMs - answeredMs(name) > renewalMs).flatMap((name) => peers.get(name) ?? []),
+  }
+}
+
+const hasEnded = (peer: KnownPeer | undefined): boolean =>
+  peer !== undefined && (peer.status === 'left' || peer.liveness.hasExited || peer.liveness.isPortClosed)
+
+/** Returns the latest time since which most of the sorted `names` have answered, or half of them including the first. */
+const majorityMs = (names: readonly PeerName[], answeredMs: (name: PeerName) => number): number => {
+  const times = names.map(answeredMs)
+  const latestFirst = times.toSorted((one, other) => other - one || 0)
+  const timeOf = (count: number): number => latestFirst[count - 1] ?? Infinity
+  const halfMs = Math.min(timeOf(Math.ceil(names.length / 2)), times[0] ?? Infinity)
+  return Math.max(timeOf(Math.floor(names.length / 2) + 1), halfMs)
+}

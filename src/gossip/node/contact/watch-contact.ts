@@ -1,0 +1,123 @@
+import {
+  defer,
+  distinctUntilChanged,
+  endWith,
+  expand,
+  filter,
+  map,
+  merge,
+  mergeMap,
+  Observable,
+  of,
+  share,
+  startWith,
+  switchMap,
+  takeUntil,
+  timer,
+} from 'rxjs'
+import { checkNode } from '../../../lib/arguments.js'
+import { ConfigError } from '../../../lib/errors.js'
+import { exhaustMapBy } from '../../../lib/pure/operators.js'
+import { isPlainEqual } from '../../../lib/pure/plain-equal.js'
+import { defaultPauseToleranceMs, timeToRefute } from '../../core/state/tuning.js'
+import { type Host, hostFor, type KnownPeer } from '../contract/host.js'
+import type { Gossip } from '../contract/types.js'
+import { written$ } from '../runtime/background-write.js'
+import { GuardedSubscriber } from '../runtime/guarded-subscriber.js'
+import { type Contact, holds, holdsAt, nextCheckMs, nextContact, noContact } from './majority.js'
+import { newestRoster, publishRoster } from './roster.js'
+
+/** Tells a node whether it can reach most of its cluster. Returned by {@link watchContact}. @experimental */
+export interface ContactWatch {
+  /**
+   * Whether a majority of the members, counting this node, has answered it in the last 2 s (at most half of
+   * `pauseToleranceMs`). It reads the clock, so it's correct immediately after a pause. It's `false` until the node knows
+   * its members, and once it has stopped.
+   */
+  readonly isInContact: boolean
+  /** Emits `isInContact` on subscription and when it changes. When the node stops, it ends on `false` and completes. */
+  readonly isInContact$: Observable<boolean>
+}
+
+type WatchedNode = Pick<Gossip, 'name' | 'namespace' | 'status$' | 'statusDetails' | 'suspect'>
+
+const watches = new WeakMap<WatchedNode, ContactWatch>()
+
+/**
+ * Lets a node that's cut off stop its work before its peers declare it failed and take over. It's advice, not a lock.
+ * Call it on every node, before `start`. From then on, the node probes half of the members once or twice a second.
+ * Later calls return the same object.
+ *
+ * @throws `ConfigError` for an observer; `LifecycleError` if the node has stopped.
+ * @example watchContact(gossip).isInContact$.pipe(switchMap((isInContact) => (isInContact ? work$ : EMPTY))).subscribe()
+ * @see docs/guides/ownership.md
+ * @experimental
+ */
+export const watchContact = (gossip: WatchedNode): ContactWatch => {
+  checkNode('watchContact', gossip)
+  if (hostFor(gossip).settings.isObserver)
+    throw new ConfigError("watchContact needs a member, because observers don't probe peers; use createGossip")
+  const watch = watches.get(gossip) ?? createWatch(gossip)
+  watches.set(gossip, watch)
+  return watch
+}
+
+/** Returns for how long an answer counts. Peers must need at least 0.6 s longer than this to declare us failed. */
+const validMsOf = ({ pauseToleranceMs, roundIntervalMs }: Host['settings']): number => {
+  const isOutageTolerated = pauseToleranceMs > defaultPauseToleranceMs(roundIntervalMs)
+  // Otherwise, peers take a cut for a crash after a connection's 2 s timeout and the time to refute.
+  const beforeCrashMs = isOutageTolerated ? Infinity : 1400 + timeToRefute.crash.rounds * roundIntervalMs
+  return Math.min(pauseToleranceMs / 2, beforeCrashMs)
+}
+
+const createWatch = (gossip: WatchedNode): ContactWatch => {
+  const host = hostFor(gossip)
+  const namespace = gossip.namespace('contact')
+  const { clock, scheduler } = namespace
+  const validMs = validMsOf(host.settings)
+  let latest: Contact | undefined
+
+  const check = (): Contact => {
+    const at = clock()
+    const peers = new Map(Array.from(host.knownPeers(), (peer) => [peer.name, peer]))
+    const newest = newestRoster(namespace, peers.values())
+    return nextContact(latest ?? noContact(at), { self: gossip.name, at, validMs, peers, newest })
+  }
+  const advance = (): Contact => (latest = check())
+  const contacts$ = namespace.membersKnown$.pipe(
+    map(advance),
+    expand((contact) => timer(nextCheckMs(contact, validMs), scheduler).pipe(map(advance))),
+    takeUntil(gossip.status$.pipe(filter((status) => status === 'stopped'))),
+    share({ resetOnComplete: false }),
+  )
+  // Probing a failed peer shows whether it has exited or is back, but `suspect` only probes live ones.
+  const probe$ = ({ name, status }: KnownPeer): Observable<unknown> =>
+    status === 'alive' ? of(gossip.suspect(name)) : namespace.exchange$(name)
+  const probes$ = contacts$.pipe(
+    mergeMap(({ due }) => due),
+    exhaustMapBy(({ name, status }) => `${status} ${name}`, probe$),
+  )
+  const writes$ = contacts$.pipe(
+    map(({ roster }) => roster),
+    filter(({ epoch }) => epoch > 0),
+    distinctUntilChanged(isPlainEqual),
+    switchMap((roster) => written$(namespace, () => publishRoster(namespace, roster))),
+  )
+  merge(probes$, writes$).subscribe()
+
+  const read = (): boolean => {
+    if (latest === undefined || gossip.statusDetails.status === 'stopped') return false
+    if (holdsAt(latest, clock())) return true
+    // Answers may have arrived since the last check. A loss is left for the timer to record, so the stream can't miss it.
+    const contact = check()
+    if (holds(contact)) latest = contact
+    return holds(contact)
+  }
+  const readings$ = defer(() => contacts$.pipe(map(holds), startWith(read()), endWith(false), distinctUntilChanged()))
+  return {
+    get isInContact() {
+      return read()
+    },
+    isInContact$: new Observable((subscriber) => readings$.subscribe(new GuardedSubscriber(subscriber, namespace))),
+  }
+}

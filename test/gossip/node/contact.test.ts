@@ -1,0 +1,221 @@
+import { finalize } from 'rxjs'
+import { ConfigError, type Gossip, LifecycleError, record, watchContact } from '../../../src/gossip/index.js'
+import {
+  replay,
+  SimulatedCluster,
+  type SimulatedClusterOptions,
+  withCluster,
+} from '../../../src/tools/testing/index.js'
+
+/** Starts a cluster whose nodes all watch, and are named by single letters. */
+const watching = (letters: string, setup: SimulatedClusterOptions = {}) => {
+  const cluster = new SimulatedCluster(setup)
+  const start = (name: string, seed = letters[0]!): void => {
+    const gossip = cluster.start(name, { seeds: [seed], machine: name })
+    gossip.diagnostics$.subscribe()
+    watchContact(gossip)
+  }
+  for (const name of letters) start(name)
+  cluster.advanceBy(10_000)
+  /** Returns the names of the nodes that are in contact after some time. */
+  const inContactAfter = (ms: number): string => {
+    cluster.advanceBy(ms)
+    return cluster.names.filter((name) => watchContact(cluster.gossip(name)).isInContact).join('')
+  }
+  return { cluster, start, inContactAfter }
+}
+
+describe('watchContact', () => {
+  it.each([undefined, null, {}, 'a'])('rejects %j in place of a node', (wrong) => {
+    const call = () => watchContact(wrong as Gossip)
+    expect(call).toThrow(ConfigError)
+    expect(call).toThrow(/first argument of watchContact.*createGossip/)
+  })
+
+  it('rejects an observer', () => {
+    const observer = new SimulatedCluster().prepare('o', { seeds: ['a'], options: { observer: true } })
+    expect(() => watchContact(observer)).toThrow(/needs a member, because observers/)
+  })
+
+  it('rejects a node that has stopped', () => {
+    const gossip = new SimulatedCluster().start('a')
+    void gossip.stop()
+    expect(() => watchContact(gossip)).toThrow(LifecycleError)
+  })
+
+  it('returns the same object on every call', () => {
+    const gossip = new SimulatedCluster().prepare('a')
+    expect(watchContact(gossip)).toBe(watchContact(gossip))
+  })
+
+  it.each([
+    ['before it has started', false, [false, 'complete']],
+    ['after it was in contact', true, [false, true, false, 'complete']],
+  ])('ends on false when the node stops %s', (_, isStarted, expected) => {
+    const cluster = new SimulatedCluster()
+    const gossip = cluster.prepare('a')
+    const contact = watchContact(gossip)
+    const follow = (): unknown[] => {
+      const seen: unknown[] = []
+      contact.isInContact$.subscribe({ next: (value) => seen.push(value), complete: () => seen.push('complete') })
+      return seen
+    }
+    const early = follow()
+    if (isStarted) cluster.run('a')
+    cluster.advanceBy(5000)
+    void gossip.stop()
+    expect([early, follow(), contact.isInContact]).toEqual([expected, [false, 'complete'], false])
+  })
+
+  it("reports a subscriber's failing teardown, and still completes the others", () => {
+    const { cluster } = watching('a')
+    const gossip = cluster.gossip('a')
+    const seen: unknown[] = []
+    gossip.diagnostics$.subscribe(({ kind }) => seen.push(kind))
+    const { isInContact$ } = watchContact(gossip)
+    isInContact$.pipe(finalize(() => JSON.parse('{') as void)).subscribe()
+    isInContact$.subscribe({ complete: () => seen.push('complete') })
+    void gossip.stop()
+    expect(seen.toSorted()).toEqual(['complete', 'handler-failed'])
+  })
+
+  it('is false while the node is looking for its cluster', () => {
+    const cluster = new SimulatedCluster()
+    const contact = watchContact(cluster.start('a', { seeds: ['nobody'] }))
+    cluster.advanceBy(10_000)
+    expect(contact.isInContact).toBe(false)
+  })
+
+  it('can be drawn in a marble test', () => {
+    withCluster({ nodes: ['a', 'b', 'c'], columnMs: 1000 }, ({ cluster, timeline, expectStream }) => {
+      const { isInContact$ } = watchContact(cluster.gossip('c'))
+      timeline('--------p-----', { p: () => cluster.network.partition(['c']) })
+      expectStream(isInContact$, { subscription: '------^', withinMs: 1500 }).toBe('------t--f----', {
+        t: true,
+        f: false,
+      })
+    })
+  })
+
+  it('counts the live peers of a replayed node as answering', () => {
+    const { cluster } = watching('abc')
+    const lines: string[] = []
+    record(cluster.gossip('c'), { keys: 'all' }).subscribe((line) => lines.push(line))
+    cluster.advanceBy(5000)
+    cluster.crash('b')
+    cluster.advanceBy(10_000)
+    const later = new SimulatedCluster()
+    const seen: boolean[] = []
+    watchContact(replay(later, lines.join(''))).isInContact$.subscribe((value) => seen.push(value))
+    later.advanceBy(15_000)
+    expect(seen.slice(seen.indexOf(true))).toEqual([true])
+  })
+
+  it('is false early enough with slow rounds, where a cut is declared a crash long before pauseToleranceMs', () => {
+    const { cluster, inContactAfter } = watching('abc', { options: { tuning: { roundIntervalMs: 10_000 } } })
+    expect(inContactAfter(120_000)).toBe('abc')
+    cluster.network.partition(['c'])
+    let failedMs = Infinity
+    for (const name of 'ab')
+      cluster.gossip(name).failures$.subscribe(() => (failedMs = Math.min(failedMs, cluster.now())))
+    cluster.runUntil(() => inContactAfter(0) === 'ab', 60_000)
+    const falseMs = cluster.now()
+    cluster.runUntil(() => failedMs < Infinity, 120_000)
+    expect(failedMs).toBeLessThan(Infinity)
+    expect(failedMs - falseMs).toBeGreaterThanOrEqual(500)
+  })
+})
+
+describe('the smaller side of a partition', () => {
+  it('is the one without the first name if the split is even', () => {
+    const { cluster, inContactAfter } = watching('badc')
+    cluster.network.partition(['a', 'd'])
+    expect(inContactAfter(2000)).toBe('ad')
+  })
+
+  it('stays false after forgetting its peers, and so do processes that start there, until the partition heals', () => {
+    const { cluster, start, inContactAfter } = watching('abc', { options: { tuning: { failedGraceMs: 20_000 } } })
+    cluster.network.partition(['a', 'b'])
+    expect(inContactAfter(40_000)).toBe('ab')
+    expect(cluster.gossip('c').peers.size).toBe(0)
+    for (const name of 'def') start(name, 'c')
+    expect(inContactAfter(5000)).toBe('ab')
+    cluster.leave('c')
+    start('g', 'd')
+    expect(inContactAfter(5000)).toBe('ab')
+    cluster.network.heal()
+    start('h', 'a')
+    // The sides have forgotten each other, so it takes a common seed to merge them.
+    cluster.start('bridge', { seeds: ['a', 'd'] })
+    watchContact(cluster.gossip('bridge'))
+    expect(inContactAfter(60_000)).toBe('abdefghbridge')
+  })
+
+  it('turns true after the heal, even if a deploy has replaced the whole larger side', () => {
+    const { cluster, start, inContactAfter } = watching('abc')
+    cluster.network.partition(['c'])
+    cluster.advanceBy(10_000)
+    for (const name of 'de') start(name)
+    cluster.advanceBy(3000)
+    for (const name of 'ab') cluster.leave(name)
+    expect(inContactAfter(5000)).toBe('de')
+    for (const name of 'ab') cluster.switchOff(name)
+    cluster.network.heal()
+    watchContact(cluster.start('f', { seeds: ['c', 'd'] }))
+    expect(inContactAfter(60_000)).toBe('cdef')
+  })
+
+  it("doesn't gain a majority from a node that moves over from a larger side that has carried on", () => {
+    const { cluster, inContactAfter } = watching('abcde')
+    cluster.network.partition(['d', 'e'])
+    expect(inContactAfter(15_000)).toBe('abc')
+    cluster.network.partition(['c', 'd', 'e'])
+    cluster.advanceBy(2000)
+    expect(new Set(Array.from({ length: 300 }, () => inContactAfter(100)))).toEqual(new Set(['ab']))
+  })
+})
+
+// docs/internals/decisions.md explains why a node can't tell these from histories that need the opposite answer.
+describe('the known limits', () => {
+  it('both sides stay true if a firewall rejects their connections, as if the other side had crashed', () => {
+    const { cluster, inContactAfter } = watching('ab')
+    for (const name of 'ab') cluster.network.blockInbound(name, 'reject')
+    cluster.resetConnections('a')
+    expect(inContactAfter(15_000)).toBe('ab')
+    expect([...'ab'].map((name) => [...cluster.gossip(name).peers.values()][0]?.status)).toEqual(['failed', 'failed'])
+  })
+
+  it('a seed that restarts alone behind a partition is true, as if it were the first node of a new cluster', () => {
+    const { cluster, inContactAfter } = watching('abc')
+    cluster.network.partition(['a'])
+    expect(inContactAfter(10_000)).toBe('bc')
+    watchContact(cluster.restart('a'))
+    expect(inContactAfter(10_000)).toBe('bca')
+  })
+
+  it('a three-way split stops everyone', () => {
+    const { cluster, inContactAfter } = watching('abc')
+    cluster.network.partition(['a'], ['b'])
+    expect([inContactAfter(2000), inContactAfter(30_000)]).toEqual(['', ''])
+  })
+
+  it('losing the first of two machines stops the other, and new names, until the lost name is back', () => {
+    const { cluster, start, inContactAfter } = watching('ab')
+    cluster.switchOff('a')
+    expect(inContactAfter(10_000)).toBe('')
+    start('c', 'b')
+    expect(inContactAfter(10_000)).toBe('')
+    cluster.switchOn('a')
+    start('a', 'b')
+    expect(inContactAfter(10_000)).toBe('bca')
+  })
+
+  it('after a majority of the machines is lost for good, restarting all survivors together ends the wait', () => {
+    const { cluster, start, inContactAfter } = watching('abcde')
+    for (const name of 'cde') cluster.switchOff(name)
+    expect(inContactAfter(20_000)).toBe('')
+    for (const name of 'ab') cluster.crash(name)
+    for (const name of 'ab') start(name)
+    expect(inContactAfter(10_000)).toBe('ab')
+  })
+})
