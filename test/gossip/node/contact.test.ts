@@ -73,7 +73,7 @@ describe('watchContact', () => {
     const seen: unknown[] = []
     gossip.diagnostics$.subscribe(({ kind }) => seen.push(kind))
     const { isInContact$ } = watchContact(gossip)
-    isInContact$.pipe(finalize(() => JSON.parse('{') as void)).subscribe()
+    isInContact$.pipe(finalize(() => void JSON.parse('{'))).subscribe()
     isInContact$.subscribe({ complete: () => seen.push('complete') })
     void gossip.stop()
     expect(seen.toSorted()).toEqual(['complete', 'handler-failed'])
@@ -115,14 +115,12 @@ describe('watchContact', () => {
     const { cluster, inContactAfter } = watching('abc', { options: { tuning: { roundIntervalMs: 10_000 } } })
     expect(inContactAfter(120_000)).toBe('abc')
     cluster.network.partition(['c'])
-    let failedMs = Infinity
-    for (const name of 'ab')
-      cluster.gossip(name).failures$.subscribe(() => (failedMs = Math.min(failedMs, cluster.now())))
+    const failures: number[] = []
+    for (const name of 'ab') cluster.gossip(name).failures$.subscribe(({ at }) => failures.push(at))
     cluster.runUntil(() => inContactAfter(0) === 'ab', 60_000)
     const falseMs = cluster.now()
-    cluster.runUntil(() => failedMs < Infinity, 120_000)
-    expect(failedMs).toBeLessThan(Infinity)
-    expect(failedMs - falseMs).toBeGreaterThanOrEqual(500)
+    cluster.runUntil(() => failures.length > 0, 120_000)
+    expect(failures[0]! - falseMs).toBeGreaterThanOrEqual(500)
   })
 })
 
@@ -182,7 +180,7 @@ describe('the known limits', () => {
     for (const name of 'ab') cluster.network.blockInbound(name, 'reject')
     cluster.resetConnections('a')
     expect(inContactAfter(15_000)).toBe('ab')
-    expect([...'ab'].map((name) => [...cluster.gossip(name).peers.values()][0]?.status)).toEqual(['failed', 'failed'])
+    expect(['a', 'b'].map((name) => [...cluster.gossip(name).peers.values()][0]?.status)).toEqual(['failed', 'failed'])
   })
 
   it('a seed that restarts alone behind a partition is true, as if it were the first node of a new cluster', () => {

@@ -8,11 +8,11 @@ import {
   merge,
   mergeMap,
   Observable,
-  of,
   share,
   startWith,
   switchMap,
   takeUntil,
+  tap,
   timer,
 } from 'rxjs'
 import { checkNode } from '../../../lib/arguments.js'
@@ -20,12 +20,12 @@ import { ConfigError } from '../../../lib/errors.js'
 import { exhaustMapBy } from '../../../lib/pure/operators.js'
 import { isPlainEqual } from '../../../lib/pure/plain-equal.js'
 import { defaultPauseToleranceMs, timeToRefute } from '../../core/state/tuning.js'
-import { type Host, hostFor, type KnownPeer } from '../contract/host.js'
+import { type Host, hostFor } from '../contract/host.js'
 import type { Gossip } from '../contract/types.js'
 import { written$ } from '../runtime/background-write.js'
 import { GuardedSubscriber } from '../runtime/guarded-subscriber.js'
 import { type Contact, holds, holdsAt, nextCheckMs, nextContact, noContact } from './majority.js'
-import { newestRoster, publishRoster } from './roster.js'
+import { newestRoster, publishRoster, type Roster } from './roster.js'
 
 /** Tells a node whether it can reach most of its cluster. Returned by {@link watchContact}. @experimental */
 export interface ContactWatch {
@@ -83,24 +83,30 @@ const createWatch = (gossip: WatchedNode): ContactWatch => {
     const newest = newestRoster(namespace, peers.values())
     return nextContact(latest ?? noContact(at), { self: gossip.name, at, validMs, peers, newest })
   }
-  const advance = (): Contact => (latest = check())
+  const advance = (): Contact => {
+    latest = check()
+    return latest
+  }
   const contacts$ = namespace.membersKnown$.pipe(
     map(advance),
     expand((contact) => timer(nextCheckMs(contact, validMs), scheduler).pipe(map(advance))),
     takeUntil(gossip.status$.pipe(filter((status) => status === 'stopped'))),
     share({ resetOnComplete: false }),
   )
-  // Probing a failed peer shows whether it has exited or is back, but `suspect` only probes live ones.
-  const probe$ = ({ name, status }: KnownPeer): Observable<unknown> =>
-    status === 'alive' ? of(gossip.suspect(name)) : namespace.exchange$(name)
   const probes$ = contacts$.pipe(
     mergeMap(({ due }) => due),
-    exhaustMapBy(({ name, status }) => `${status} ${name}`, probe$),
+    tap(({ name }) => gossip.suspect(name)),
+    // `suspect` ignores failed peers, but we need to know whether they have exited or are back.
+    filter(({ status }) => status === 'failed'),
+    exhaustMapBy(
+      ({ name }) => name,
+      ({ name }) => namespace.exchange$(name),
+    ),
   )
   const writes$ = contacts$.pipe(
     map(({ roster }) => roster),
     filter(({ epoch }) => epoch > 0),
-    distinctUntilChanged(isPlainEqual),
+    distinctUntilChanged<Roster>(isPlainEqual),
     switchMap((roster) => written$(namespace, () => publishRoster(namespace, roster))),
   )
   merge(probes$, writes$).subscribe()
