@@ -3,7 +3,7 @@
 import 'reflect-metadata'
 import { Injectable } from '@nestjs/common'
 import { Test, type TestingModuleBuilder } from '@nestjs/testing'
-import type { MembershipEvent } from 'grapevine-rx'
+import { type MembershipEvent, watchContact } from 'grapevine-rx'
 import { createMessages } from 'grapevine-rx/messages'
 import {
   GossipHealthIndicator,
@@ -88,6 +88,9 @@ const module = await Test.createTestingModule({ imports: [GossipTestingModule.fo
 await module.init()
 const messages = module.get<MessagesService>(MessagesService)
 console.log('the price is', await firstValueFrom(messages.requestAny('price')))
+const contact = watchContact(module.get<GossipService<{ load: number }>>(GossipService))
+cluster.advanceBy(5000)
+console.log('in contact:', contact.isInContact)
 messages.broadcast('news', 'unconfirmed') // an unconfirmed message makes leaving wait for a timer
 await module.close()
 console.log('the peer sees', (await cluster.settle(other.membership$)).kind)

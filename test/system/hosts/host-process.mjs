@@ -16,6 +16,10 @@ export class HostProcess {
   hasJoined = false
   lacksSeeds = false
   startError = undefined
+  /** The latest value of `isInContact$`, and when it was emitted. All hosts share one wall clock. */
+  contact = undefined
+  /** When each peer was last reported as failed. */
+  failedAt = {}
 
   constructor(host, overrides = {}) {
     this.name = host.name

@@ -3,7 +3,7 @@
 import { PerformanceObserver } from 'node:perf_hooks'
 import { createInterface } from 'node:readline'
 import { clearInterval, setInterval } from 'node:timers'
-import { createGossip } from 'grapevine-rx'
+import { createGossip, watchContact } from 'grapevine-rx'
 import { BehaviorSubject } from 'rxjs'
 import { startAccounting } from './accounting.mjs'
 
@@ -12,7 +12,9 @@ const keys = new BehaviorSubject([key])
 const gossip = createGossip({ ...options, encryptionKeys: keys })
 const print = (line) => console.log(JSON.stringify(line))
 
+const failedAt = {}
 gossip.membership$.subscribe(({ kind, peer }) => {
+  if (kind === 'failed') print({ state: { failedAt: Object.assign(failedAt, { [peer]: Date.now() }) } })
   if (kind === 'failed' || kind === 'restarted') print({ problem: `${peer} ${kind}` })
 })
 gossip.diagnostics$.subscribe(({ kind, message }) => {
@@ -36,6 +38,10 @@ const accounting = hasMessages ? await startAccounting(gossip, print) : undefine
 createInterface(process.stdin.unref()).on('line', (line) => {
   const command = JSON.parse(line)
   if (command.keys !== undefined) keys.next(command.keys)
+  else if (command.watchesContact)
+    watchContact(gossip).isInContact$.subscribe((isInContact) =>
+      print({ state: { contact: { isInContact, at: Date.now() } } }),
+    )
   else if (command.messages !== undefined) accounting[command.messages]()
   else if (command.isWriting) writer = setInterval(() => gossip.set('time', Date.now()), 100)
   else clearInterval(writer)

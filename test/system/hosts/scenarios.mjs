@@ -74,6 +74,27 @@ const partition = async ({ network, hosts, nodes, until }) => {
   await until('they find each other again', () => isWhole(nodes))
 }
 
+const lostContact = async ({ network, hosts, nodes, until }) => {
+  const isInContact = ({ contact }) => contact?.isInContact === true
+  for (const node of nodes) node.command({ watchesContact: true })
+  await until('each node watches its contact, and has it', () => nodes.every(isInContact))
+  const [small, large] = halves(nodes)
+  const [smallHosts, largeHosts] = halves(hosts)
+  const cutAt = Date.now()
+  for (const host of smallHosts) network.cut(host, largeHosts)
+  await until('two hosts stop hearing the other three, which report them as failed', () => isWhole(large))
+  const failedAt = Math.min(...large.flatMap((node) => small.map(({ name }) => node.failedAt[name])))
+  const marginMs = failedAt - Math.max(...small.map(({ contact }) => contact.at))
+  if (small.some(isInContact) || !(marginMs >= 500))
+    throw new Error(`the two hosts did not lose contact 500 ms before the first failure (margin: ${marginMs} ms)`)
+  if (large.some(({ contact }) => contact.at > cutAt)) throw new Error('one of the three hosts lost contact')
+  network.heal()
+  await until(
+    `they lost contact ${marginMs} ms earlier, and regain it`,
+    () => isWhole(nodes) && nodes.every(isInContact),
+  )
+}
+
 const keyRotation = ({ nodes, withoutProblems, waitFor }) =>
   withoutProblems('from plain to a key, to another key and back, with 50 writes a second', async () => {
     const first = randomBytes(32).toString('base64')
@@ -107,6 +128,7 @@ export const scenarios = [
   badLinks,
   crash,
   partition,
+  lostContact,
   frozenAndReplaced,
   leaveWithoutDns,
 ]

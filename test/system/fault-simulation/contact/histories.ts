@@ -13,6 +13,8 @@ export const rules = {
 
 export interface Setup {
   readonly size?: number
+  /** The chance that a member watches. By default, it's 1 in most histories. */
+  readonly watchingShare?: number
   readonly createOld?: typeof createGossip
   /** Receives each cut's margin, in milliseconds. */
   readonly onMargin?: (ms: number) => void
@@ -27,40 +29,48 @@ const isTrue = ({ contact, emitted }: Watcher): boolean => contact.isInContact &
 const isCalm = (watcher: Watcher): boolean => !watcher.hasAlarmed && isTrue(watcher)
 
 /** Starts a cluster, which may then come to rest, and has all of its members or just a few of them watch. */
-const settle = async (world: World, size: number): Promise<void> => {
+const settle = async (world: World, size: number, watchingShare?: number): Promise<void> => {
   const { cluster, dice } = world
   for (let i = 0; i < size; i++) await world.start()
   const isWhole = (): boolean => world.members.every(({ gossip }) => gossip.peers.size === size - 1)
   cluster.runUntil(isWhole, 60_000)
   cluster.advanceBy(dice.one([5000, 20_000]))
   // Probes speed up the peers' failure detection, so the margin is smallest if everyone watches.
-  const isEveryone = size > 12 || dice.chance(0.7)
-  world.watch(world.members.filter((_, i) => isEveryone || i === 0 || dice.chance(0.3)))
+  const share = watchingShare ?? (size > 12 || dice.chance(0.7) ? 1 : 0.3)
+  world.watch(world.members.filter((_, i) => i === 0 || dice.chance(share)))
   if (dice.chance(0.5)) world.addLoad()
   world.run(dice.between(2000, 3000))
 }
 
-/** Picks fewer than half of the members, or half of them without the first name. */
-const smallerSide = ({ dice, members }: World): Member[] => {
+/** Picks fewer than half of the members, or half of them without the first name. At least one of them can watch. */
+const smallerSide = (world: World): Member[] => {
+  const { dice, members } = world
   const most = Math.floor(members.length / 2)
   const size = dice.one([1, most, dice.between(1, most)])
   const [first] = members.map(({ gossip }) => gossip.name).sort()
   const candidates = members.filter(({ gossip }) => 2 * size < members.length || gossip.name !== first)
-  return dice.some(candidates, size)
+  const watcher = dice.one(candidates.filter((member) => world.canWatch(member)))
+  const rest = candidates.filter((member) => member !== watcher)
+  return [watcher, ...dice.some(rest, size - 1)]
 }
 
 const tunings = [{}, {}, {}, {}, { pauseToleranceMs: 2500 }, { pauseToleranceMs: 8000 }]
 
-const cuts: History = async (seed, { size, createOld, onMargin }) => {
+const cuts: History = async (seed, { size, watchingShare, createOld, onMargin }) => {
   const world = new World(seed, size === undefined ? tunings[seed % tunings.length] : {}, createOld)
   const { cluster, dice } = world
-  await settle(world, size ?? dice.between(2, 9))
+  await settle(world, size ?? dice.between(2, 9), watchingShare)
+  const smallSide = smallerSide(world)
+  // Both sides need a watcher, or there would be nothing to check.
+  const largeSide = world.members.filter((member) => !smallSide.includes(member))
+  for (const side of [smallSide, largeSide]) world.watch(side.filter((member) => world.canWatch(member)).slice(0, 1))
+  world.run(1000)
   const stallMs = dice.one([0, 0, 100])
   if (stallMs > 0) world.addStalls(stallMs)
   world.run(dice.between(0, 1000))
 
-  const small = smallerSide(world).map(({ host }) => host)
-  const large = world.members.map(({ host }) => host).filter((host) => !small.includes(host))
+  const small = smallSide.map(({ host }) => host)
+  const large = largeSide.map(({ host }) => host)
   const direction = dice.one(['both', 'both', 'out', 'in'])
   if (direction === 'both') cluster.network.partition(small)
   for (const inside of small) {
@@ -85,7 +95,7 @@ const cuts: History = async (seed, { size, createOld, onMargin }) => {
   // Only watchers can tell a new process about the members that it has never met.
   const alarmedMs = world.nowMs
   world.run(dice.one([0, 10_000]))
-  const newcomers = cutOff.length > 0 && direction === 'both' ? dice.between(0, 3) : 0
+  const newcomers = direction === 'both' ? dice.between(0, 3) : 0
   for (let i = 0; i < newcomers; i++) {
     const newcomer = await world.start(cutOff)
     small.push(newcomer.host)
@@ -139,7 +149,7 @@ const changes: History = async (seed, { size, createOld }) => {
     }
   }
   const leave = ({ gossip }: Member): void => void gossip.leave()
-  const events = {
+  const events: Record<'deploy' | 'scaleUp' | 'scaleDown' | 'crash' | 'loseMachine', () => unknown> = {
     deploy: async () => {
       for (const member of world.members.slice(0, 4)) {
         await join()
@@ -201,7 +211,8 @@ const silences: History = async (seed, { size }) => {
     cluster.advanceBy(5000)
     return { ...result, after: messages.length }
   }
-  const [called, uncalled] = [await run(true), await run(false)]
+  const called = await run(true)
+  const uncalled = await run(false)
   // A watcher sends at least one probe per second, whereas failure detection rarely probes a healthy peer.
   return broken({ silent: called.before === uncalled.before && uncalled.probes < 0.5 && called.after > uncalled.after })
 }

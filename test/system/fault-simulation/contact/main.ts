@@ -29,7 +29,9 @@ const costOf = async (size: number): Promise<string> => {
 
 const search = async (kind: HistoryKind, size: number | undefined): Promise<string> => {
   let leastMs = Infinity
-  const onMargin = (ms: number): void => void (leastMs = Math.min(leastMs, ms))
+  const onMargin = (ms: number): void => {
+    leastMs = Math.min(leastMs, ms)
+  }
   const violations = await violationsIn(kind, seeds, { onMargin, ...(size !== undefined && { size }) })
   if (violations.length > 0) process.exitCode = 1
   const margin = leastMs < Infinity ? `, smallest margin ${Math.round(leastMs)} ms` : ''

@@ -50,7 +50,7 @@ export class World {
 
   async start(neighbors: readonly Member[] = this.members): Promise<Member> {
     // The random letter makes any member the first by name.
-    const host = `${this.dice.one([...'abcdefgh'])}${this.#started++}`
+    const host = `${this.dice.one(['a', 'b', 'c', 'd', 'e'])}${this.#started++}`
     const seeds = neighbors.slice(-3).map(({ gossip }) => gossip.name)
     const member =
       this.createOld !== undefined && this.#started % 2 === 0
@@ -62,9 +62,14 @@ export class World {
     return member
   }
 
-  /** Starts watching on those of the members that can. */
+  canWatch({ host }: Member): boolean {
+    return this.cluster.names.includes(host)
+  }
+
+  /** Starts watching on those of the members that can, unless they already do. */
   watch(members: readonly Member[]): void {
-    for (const member of members.filter(({ host }) => this.cluster.names.includes(host))) {
+    for (const member of members) {
+      if (!this.canWatch(member) || this.watchers.some(({ host }) => host === member.host)) continue
       const contact = watchContact(member.gossip)
       const watcher: Watcher = { ...member, contact, emitted: [], lastTrueMs: -Infinity, hasAlarmed: false }
       contact.isInContact$.subscribe((isInContact) => {
@@ -105,12 +110,13 @@ export class World {
 
   /** Advances time, reading every getter along the way. */
   run(forMs: number, isDone = (): boolean => false): void {
-    for (const endMs = this.nowMs + forMs; this.nowMs < endMs && !isDone(); this.cluster.advanceBy(sampleMs)) {
+    for (const endMs = this.nowMs + forMs; this.nowMs < endMs && !isDone();) {
       for (const chore of this.chores) chore()
       for (const watcher of this.watchers) {
         if (watcher.contact.isInContact) watcher.lastTrueMs = this.nowMs
         else watcher.hasAlarmed ||= watcher.lastTrueMs > -Infinity
       }
+      this.cluster.advanceBy(sampleMs)
     }
   }
 

@@ -1,0 +1,118 @@
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import { buildSync } from 'esbuild'
+import type { createGossip } from '../../../../src/gossip/index.js'
+import { extractRelease } from '../../../compatibility/releases/builds.js'
+import type { Mutant } from '../mutants/mutants.js'
+import { runMutant } from '../mutants/run.js'
+import { type HistoryKind, rules, seedsUpTo, violationsIn } from './histories.js'
+
+test.each([
+  ['cuts', 6, 'the smaller side reads false in time and stays false, and the larger side stays true'],
+  ['pauses', 6, 'the getter is false right after a long pause or a suspend'],
+  ['changes', 4, 'deploys, scale-downs and crashes cause no false alarm'],
+  ['losses', 3, '5% packet loss causes no false alarm'],
+  ['silences', 2, "nothing is sent until it's called"],
+] as const)(
+  'watchContact in %s (%i random histories): %s',
+  async (kind, seeds, _) => expect(await violationsIn(kind, seedsUpTo(seeds))).toEqual([]),
+  600_000,
+)
+
+// Simulating 50 watchers takes too long for CI, so `main.ts` does that.
+test.each([
+  { size: 2, seeds: 4 },
+  { size: 20, seeds: 1 },
+  { size: 50, seeds: 1, watchingShare: 0.1 },
+])(
+  'watchContact reads false in time after a random cut among $size nodes',
+  async ({ seeds, ...setup }) => expect(await violationsIn('cuts', seedsUpTo(seeds), setup)).toEqual([]),
+  600_000,
+)
+
+describe("watchContact among peers of a release that doesn't have it", () => {
+  const release = 'da8751d71048e5dffbb608788d04071106b6e05b'
+  let folder: string
+  let createOld: typeof createGossip
+  beforeAll(() => {
+    mkdirSync('node_modules/.cache', { recursive: true })
+    folder = mkdtempSync(resolve('node_modules/.cache/contact-'))
+    extractRelease(release, join(folder, 'release'))
+    const outfile = join(folder, 'gossip.cjs')
+    const entryPoints = [join(folder, 'release/src/gossip/index.ts')]
+    buildSync({ entryPoints, outfile, bundle: true, platform: 'node', packages: 'external', logLevel: 'error' })
+    const old = jest.requireActual<{ createGossip: typeof createGossip }>(outfile)
+    if ('watchContact' in old) throw new Error(`${outfile} was built from the current source`)
+    createOld = old.createGossip
+  }, 120_000)
+  afterAll(() => rmSync(folder, { recursive: true }))
+
+  test.each(['cuts', 'pauses', 'changes', 'losses'] as const)(
+    'keeps its promises in random %s',
+    async (kind) => expect(await violationsIn(kind, seedsUpTo(2), { createOld, size: 5 })).toEqual([]),
+    600_000,
+  )
+})
+
+const majority = '../node/contact/majority.ts'
+const watch = '../node/contact/watch-contact.ts'
+const mutants: readonly (Mutant & { readonly kind: HistoryKind; readonly rule: string })[] = [
+  {
+    name: 'answers-count-for-the-whole-tolerance',
+    file: watch,
+    text: 'Math.min(pauseToleranceMs / 2, beforeCrashMs)',
+    replacement: 'pauseToleranceMs',
+    kind: 'cuts',
+    rule: rules.margin,
+  },
+  {
+    name: 'newcomer-inherits-no-roster',
+    file: majority,
+    text: 'newest.epoch > before.roster.epoch',
+    replacement: 'false',
+    kind: 'cuts',
+    rule: rules.staysFalse,
+  },
+  {
+    name: 'getter-reads-no-clock',
+    file: watch,
+    text: 'holdsAt(latest, clock())',
+    replacement: 'holds(latest)',
+    kind: 'pauses',
+    rule: rules.pause,
+  },
+  {
+    name: 'contact-survives-a-suspend',
+    file: majority,
+    text: ' && suspendedMsBetween(at, now) === 0',
+    replacement: '',
+    kind: 'pauses',
+    rule: rules.pause,
+  },
+  {
+    name: 'exited-peers-still-vote',
+    file: majority,
+    text: ' || peer.liveness.hasExited || peer.liveness.isPortClosed',
+    replacement: '',
+    kind: 'changes',
+    rule: rules.noFalseAlarm,
+  },
+  {
+    name: 'every-node-probes-unasked',
+    file: 'wiring/detection.ts',
+    text: 'silentPeers(heartbeats$, state),',
+    replacement: 'heartbeats$.pipe(filterMap(() => state.peers.live.pick(state.random, 1)[0])),',
+    kind: 'silences',
+    rule: rules.silent,
+  },
+]
+
+test.each(mutants)(
+  'random $kind catch the mutant $name',
+  async (mutant) => {
+    const contents = `import { isViolated } from './histories.js'
+      process.stdout.write(String(await isViolated('${mutant.kind}', 100, ${JSON.stringify(mutant.rule)})))`
+    expect(await runMutant(mutant, { stdin: { contents, resolveDir: __dirname } })).toBe('true')
+  },
+  600_000,
+)
