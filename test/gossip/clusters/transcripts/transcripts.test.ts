@@ -1,5 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { useUnshiftedSeeds } from '../../../support/unshifted-seeds.js'
 import { Transcript } from './transcript.js'
 
 /**
@@ -15,6 +16,8 @@ const expectFile = (name: string, { text }: Transcript): void => {
 }
 
 describe('golden transcripts (regenerate with UPDATE_TRANSCRIPTS=1)', () => {
+  useUnshiftedSeeds()
+
   /** Starts a transcript with three nodes that have found each other. */
   const begin = (title: string) => {
     const transcript = new Transcript(title)
