@@ -2,4 +2,4 @@
 const { xoroshiro128plus } = require('../../node_modules/pure-rand/lib/generator/xoroshiro128plus.js')
 
 // Read the variable on each call, because `useUnshiftedSeeds` changes it.
-exports.xoroshiro128plus = (seed) => xoroshiro128plus(seed + Number(process.env.SEED_SHIFT ?? 0))
+exports.xoroshiro128plus = (seed) => xoroshiro128plus(Number(seed) + Number(process.env.SEED_SHIFT ?? 0))

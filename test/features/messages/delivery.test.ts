@@ -223,13 +223,17 @@ describe('queue limits', () => {
 
   test("a burst that overflows one namespace doesn't cause a loss or gap in another", () => {
     const options = { maxUnackedBytes: 4096 }
-    const { cluster, a, b } = startThree(options)
+    const { cluster, a, b, c } = startThree(options)
     const [sender, receiver] = ['a', 'b'].map((host) => attach(cluster, host, { ...options, namespace: 'library' }))
     cluster.advanceBy(1000)
     for (let i = 0; i < 20; i++) a.broadcast('x', kilobyte)
     sender!.broadcast('x', 'unharmed')
     cluster.advanceBy(1000)
-    expect([b.received.at(-1), receiver!.received]).toEqual([{ peer: a.name, count: 16 }, ['unharmed']])
+    // The fourth broadcast reaches the limit, so only the peer that it's queued for first gets it.
+    expect([b.received.at(-1), c.received.at(-1)]).toEqual(
+      expect.arrayContaining([16, 17].map((count) => ({ peer: a.name, count }))),
+    )
+    expect(receiver!.received).toEqual(['unharmed'])
   })
 
   test('a paused peer sees a gap once its queue exceeds an eighth of the limit, while a healthy peer gets everything', () => {

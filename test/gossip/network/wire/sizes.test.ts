@@ -21,6 +21,12 @@ const suspicionBytes = (message: Message): number => {
 }
 const probeBytes = (message: Message): number =>
   message.type === 'rumor' ? sum((message.probes ?? []).map(jsonSizes.indirectProbe)) : 0
+/** The space that a node reserves for a reply's optional fields. */
+const replyFieldBytes = (message: Message): number => {
+  if (message.type !== 'reply') return 0
+  const fields = { ttls: message.remainingMs, wait: message.awaitsMembersMs, held: message.heldMs }
+  return sum(Object.entries(fields).map(([key, field]) => (field === undefined ? 0 : jsonSizes.entry(key, field))))
+}
 const sum = (numbers: readonly number[]): number => numbers.reduce((a, b) => a + b, 0)
 
 describe('jsonBytes returns the encoded size', () => {
@@ -95,7 +101,7 @@ describe('jsonSizes', () => {
           jsonSizes.envelope(m.cluster, m.sender, m.type === 'digest' ? m.to : 'a:1') +
           declinedBytes(m) +
           keyList +
-          (m.type === 'reply' && m.remainingMs !== undefined ? jsonSizes.entry('ttls', m.remainingMs) : 0) +
+          replyFieldBytes(m) +
           sum((keys ?? []).map(jsonSizes.name)) +
           suspicionBytes(m) +
           probeBytes(m) +
