@@ -165,7 +165,10 @@ describe('when a lease expires,', () => {
     // Heal well before the transport would replace the connection, which would lose the push.
     cluster.advanceBy(2500)
     cluster.network.heal()
+    // Keep the reader from fetching the expiry before the push arrives.
+    cluster.network.setLink('reader', 'writer', { loss: 1 })
     cluster.until(() => reader.updates.length > 0, 10_000)
+    cluster.network.heal()
     cluster.advanceBy(2000)
     expect(reader.updatesOf('writer')).toEqual(['set lease@1', 'expired lease@2'])
   })

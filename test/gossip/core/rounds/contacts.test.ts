@@ -14,8 +14,8 @@ interface Cluster {
   readonly fanout?: number
 }
 
-/** Enough rounds to measure a probability. */
-const manyDraws = 1000
+/** Enough rounds to measure a probability of up to 0.25: the tests' tolerance of 0.03 is five standard deviations. */
+const manyDraws = 5200
 
 /**
  * Runs `draws` rounds and returns each round's contacts. `share` gives the average number of contacts per round that
