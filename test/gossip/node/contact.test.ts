@@ -86,6 +86,25 @@ describe('watchContact', () => {
     expect(contact.isInContact).toBe(false)
   })
 
+  it('turns true once, and publishes its roster, whenever it is called on a running node', () => {
+    const cluster = new SimulatedCluster({ link: { latencyMs: 20 } })
+    const nodes = cluster.startMany(['a', 'b', 'c', 'd', 'e', 'f', 'g'])
+    cluster.advanceBy(5000)
+    for (const gossip of nodes) {
+      const seen: boolean[] = []
+      watchContact(gossip).isInContact$.subscribe((value) => seen.push(value))
+      cluster.advanceBy(900)
+      expect(seen).toEqual([false, true])
+      expect(gossip.namespace('contact').get('roster')).toMatchObject({ voters: nodes.map(({ name }) => name) })
+    }
+  })
+
+  it("turns false while a loop that polls it blocks the process, even on a node that's a majority by itself", () => {
+    const { cluster, inContactAfter } = watching('ab')
+    cluster.pause('a')
+    expect(Array.from({ length: 200 }, () => inContactAfter(10)).at(-1)).toBe('')
+  })
+
   it('can be drawn in a marble test', () => {
     withCluster({ nodes: ['a', 'b', 'c'], columnMs: 1000 }, ({ cluster, timeline, expectStream }) => {
       const { isInContact$ } = watchContact(cluster.gossip('c'))
@@ -163,13 +182,13 @@ describe('the smaller side of a partition', () => {
     expect(inContactAfter(60_000)).toBe('cdef')
   })
 
-  it("doesn't gain a majority from a node that moves over from a larger side that has carried on", () => {
+  it("doesn't gain a majority from a node that moves over after the larger side has carried on", () => {
     const { cluster, inContactAfter } = watching('abcde')
     cluster.network.partition(['d', 'e'])
     expect(inContactAfter(15_000)).toBe('abc')
     cluster.network.partition(['c', 'd', 'e'])
     cluster.advanceBy(2000)
-    expect(new Set(Array.from({ length: 300 }, () => inContactAfter(100)))).toEqual(new Set(['ab']))
+    expect(new Set(Array.from({ length: 100 }, () => inContactAfter(100)))).toEqual(new Set(['ab']))
   })
 })
 

@@ -9,7 +9,7 @@ export interface Contact {
   readonly roster: Roster
   /** Until when we're in contact without further answers. */
   readonly untilMs: number
-  /** When we last noticed a suspend. The monotonic clock misses it, so we can't tell the age of earlier answers. */
+  /** When we started, or last noticed a suspend, which the monotonic clock misses. Earlier answers don't count. */
   readonly resumedMs: number
   /** The peers to probe now. */
   readonly due: readonly KnownPeer[]
@@ -38,7 +38,7 @@ export const noContact = (at: Instant): Contact => ({
   at,
   roster: noRoster,
   untilMs: -Infinity,
-  resumedMs: -Infinity,
+  resumedMs: at.monotonicMs,
   due: [],
 })
 
@@ -50,9 +50,14 @@ export const nextCheckMs = (contact: Contact, validMs: number): number =>
 export const nextContact = (before: Contact, { self, at, validMs, peers, newest }: View): Contact => {
   const wasInContact = holdsAt(before, at)
   const resumedMs = suspendedMsBetween(before.at, at) > 0 ? at.monotonicMs : before.resumedMs
+  // A peer that's just back may bring a newer roster, so its answer can't restore our contact before we have its values.
+  const isUnread = ({ status, statusSinceMs, maxVersion, heardVersion }: KnownPeer): boolean =>
+    status === 'failed' || (maxVersion < heardVersion && at.monotonicMs - statusSinceMs < validMs)
   const answeredMs = (name: PeerName): number => {
+    const peer = peers.get(name)
+    if (!wasInContact && peer !== undefined && isUnread(peer)) return -Infinity
     // We count as of our last check, so that a pause ends the contact even if we need nobody else for a majority.
-    const ms = name === self ? before.at.monotonicMs : (peers.get(name)?.liveness.reachedMonotonicMs ?? -Infinity)
+    const ms = name === self ? before.at.monotonicMs : (peer?.liveness.reachedMonotonicMs ?? -Infinity)
     return ms < resumedMs ? -Infinity : Math.min(ms, at.monotonicMs)
   }
   const mayRun = (name: PeerName): boolean => !hasEnded(peers.get(name))
@@ -71,7 +76,7 @@ export const nextContact = (before: Contact, { self, at, validMs, peers, newest 
     return peer.statusSinceMs < reachedMs ? peer.status === 'alive' : voters.includes(name)
   }
   const next = isConfirmed ? everyone.filter(staysOrJoins) : voters
-  const isNewEpoch = isConfirmed && String(next) !== String(roster.voters)
+  const isNewEpoch = isConfirmed && (roster.epoch === 0 || String(next) !== String(roster.voters))
 
   // Half a check early, so that a timer's jitter doesn't postpone a probe to the next check.
   const renewalMs = validMs / (everyone.length - 1 <= fewPeers ? 4 : 2) - validMs / checksPerValidity / 2

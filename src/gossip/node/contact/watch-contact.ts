@@ -116,7 +116,7 @@ const createWatch = (gossip: WatchedNode): ContactWatch => {
     if (holdsAt(latest, clock())) return true
     // Answers may have arrived since the last check. A loss is left for the timer to record, so the stream can't miss it.
     const contact = check()
-    if (holds(contact)) latest = contact
+    if (holds(contact)) latest = { ...latest, untilMs: contact.untilMs }
     return holds(contact)
   }
   const readings$ = defer(() => contacts$.pipe(map(holds), startWith(read()), endWith(false), distinctUntilChanged()))

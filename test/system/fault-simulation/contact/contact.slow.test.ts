@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { buildSync } from 'esbuild'
 import type { createGossip } from '../../../../src/gossip/index.js'
-import { extractRelease } from '../../../compatibility/releases/builds.js'
+import { extractRelease, oldestCompatibleRelease } from '../../../compatibility/releases/builds.js'
 import type { Mutant } from '../mutants/mutants.js'
 import { runMutant } from '../mutants/run.js'
 import { type HistoryKind, rules, seedsUpTo, violationsIn } from './histories.js'
@@ -30,19 +30,17 @@ test.each([
   600_000,
 )
 
-describe("watchContact among peers of a release that doesn't have it", () => {
-  const release = 'da8751d71048e5dffbb608788d04071106b6e05b'
+describe('watchContact among peers of the oldest compatible release', () => {
   let folder: string
   let createOld: typeof createGossip
   beforeAll(() => {
     mkdirSync('node_modules/.cache', { recursive: true })
     folder = mkdtempSync(resolve('node_modules/.cache/contact-'))
-    extractRelease(release, join(folder, 'release'))
+    extractRelease(oldestCompatibleRelease, join(folder, 'release'))
     const outfile = join(folder, 'gossip.cjs')
     const entryPoints = [join(folder, 'release/src/gossip/index.ts')]
     buildSync({ entryPoints, outfile, bundle: true, platform: 'node', packages: 'external', logLevel: 'error' })
     const old = jest.requireActual<{ createGossip: typeof createGossip }>(outfile)
-    if ('watchContact' in old) throw new Error(`${outfile} was built from the current source`)
     createOld = old.createGossip
   }, 120_000)
   afterAll(() => rmSync(folder, { recursive: true }))
