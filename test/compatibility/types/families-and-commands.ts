@@ -41,6 +41,14 @@ export const one$ = gossip.values$(`lease:${job}`)
 type ByMember = ReadonlyMap<string, string>
 export type Family = Expect<Equal<ObservedValueOf<typeof family$>, ReadonlyMap<`lease:${string}`, ByMember>>>
 export type One = Expect<Equal<ObservedValueOf<typeof one$>, ByMember>>
+export const family = gossip.family('lease:*', { role: 'worker' })
+export const one = gossip.values(`lease:${job}`)
+export type FamilyGetter = Expect<Equal<typeof family, ObservedValueOf<typeof family$>>>
+export type OneGetter = Expect<Equal<typeof one, ByMember>>
+// @ts-expect-error -- a key is not a family
+gossip.family('load')
+// @ts-expect-error -- no such key
+gossip.values('laod')
 // @ts-expect-error -- no such family
 gossip.family$('leese:*')
 // @ts-expect-error -- a key is not a family

@@ -52,6 +52,24 @@ const busyShareOf = async (page: Page): Promise<number> => {
   return ((await busySeconds()) - before) / ((Date.now() - beginMs) / 1000)
 }
 
+it("the dashboard shows a stand-down's reasons as text, within a phone's width", async () => {
+  await using ada = createGossip({ cluster: 'dashboard', name: 'ada' })
+  await ada.start()
+  await using bob = createGossip({ cluster: 'dashboard', name: 'bob', seeds: [`127.0.0.1:${ada.address.port}`] })
+  await bob.start()
+  const reasons = ['<b>database</b>', 'x'.repeat(64)].map((name) => bob.standDown(name))
+  const { page, errors } = await open((await inspect(ada)).url)
+  await page.getByRole('row', { name: /bob standing down: <b>database<\/b>, x/ }).waitFor()
+  await page.getByText('0 draining, 1 standing down').waitFor()
+  expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(360)
+  await page.locator('member-table').getByRole('link', { name: 'bob' }).click()
+  await page.locator('node-details dd', { hasText: 'standing down: <b>database</b>' }).waitFor()
+  expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(360)
+  for (const reason of reasons) reason.unsubscribe()
+  await page.locator('node-details dd', { hasText: ', ready' }).waitFor()
+  expect(errors).toEqual([])
+}, 120_000)
+
 it('on a phone, the dashboard shows values and failure reasons, offers a recording and reconnects after a restart', async () => {
   const options = { cluster: 'dashboard', tuning: { roundIntervalMs: 200, heartbeatIntervalMs: 200 } }
   await using ada = createGossip({ ...options, name: 'ada' })

@@ -86,6 +86,20 @@ const other = cluster.start('other')
 createMessages(other).answer('price', () => 42)
 const module = await Test.createTestingModule({ imports: [GossipTestingModule.forRoot(cluster)] }).compile()
 await module.init()
+const gossip = module.get<GossipService>(GossipService)
+await gossip.ready()
+gossip.set('room:1', 3)
+const maintenance = gossip.standDown('maintenance')
+const { node, status } = module.get(GossipHealthIndicator).isHealthy().gossip
+console.log(
+  node,
+  'is',
+  status,
+  'with',
+  gossip.values('room:1').size,
+  gossip.family('room:*', { includeDraining: false }).size,
+)
+maintenance.unsubscribe()
 const messages = module.get<MessagesService>(MessagesService)
 console.log('the price is', await firstValueFrom(messages.requestAny('price')))
 const contact = watchContact(module.get<GossipService<{ load: number }>>(GossipService))

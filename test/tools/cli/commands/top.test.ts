@@ -36,6 +36,15 @@ test('`top` lists failed members first, truncates long lines, and stops scrollin
   expect(view.visibleNames).toEqual(['ada', 'bob', 'dan'])
 })
 
+test('`top` shows why a member stands down, with control characters escaped', () => {
+  const ada = memberOf('ada', { isReady: false, isDraining: true, standDowns: ['\u001b[2J', 'database'] })
+  expect(screenOf(newView(), [ada, memberOf('bob')], 60).slice(0, 3)).toEqual([
+    'shop: 1 standing-down, 1 ready, as seen by ada',
+    expect.stringMatching(/^NAME +STATUS/),
+    'ada   standing down: \\u001b[2J, database  5 s',
+  ])
+})
+
 test("`top` shows a member's zone unless it's the same as the host", () => {
   const screen = screenOf(newView(), [memberOf('ada', { zone: 'east' }), memberOf('bob')])
   expect(screen.slice(1, 4)).toEqual([
