@@ -31,7 +31,7 @@ export interface Jobs extends AsyncDisposable {
    * invalid, or a `LifecycleError` if you call `close` or the node stops first.
    *
    * Work that outlasts the shutdown timeout is interrupted, which counts as an attempt, so with `maxAttempts: 1`, start
-   * long jobs only while `gossip.status` is `ready`. Every run prolongs the shutdown, so stop timers that call `once`
+   * long jobs only while `gossip.isReady` is true. Every run prolongs the shutdown, so stop timers that call `once`
    * with `delayLeave`. The first `drain({ timeoutMs })` waits up to 5 s for a pending call to start; await later calls
    * before closing what they need.
    *

@@ -12,6 +12,8 @@ import {
   type Unsubscribable,
 } from 'rxjs'
 import { ConfigError, createGossip, type Gossip, record as recordNode } from '../../../src/gossip/index.js'
+import { withKeeper } from '../../../src/gossip/core/leaving/last-writes.js'
+import { whenLeaving } from '../../../src/features/storage/seed-row.js'
 import { stateOf } from '../../../src/features/common/words.js'
 import { replay, SimulatedCluster, withCluster } from '../../../src/tools/testing/index.js'
 import { record } from '../../support/virtual-cluster.js'
@@ -184,6 +186,30 @@ describe('standDown', () => {
     expect([a.peers.get(b.name)?.standDowns?.[0], a.value(b.name, 'load')]).toEqual(['pppppppp', 1])
     expect(a.peers.get(b.name)?.standDowns).not.toContain('ssssssss')
     expect(b.statusDetails.standDowns).toHaveLength(4)
+  })
+
+  test('counts as staying for the last writes and the seed row, until the node drains', () => {
+    const { cluster, a, b, c } = setUp()
+    const own = { address: 'a:7000' } as never
+    const reliedOn = () => {
+      cluster.advanceBy(500)
+      const node = cluster.node('a')
+      const goodbyeTo = withKeeper(node as never, [node.peers.get('c')!]).map(({ name }) => name)
+      return [goodbyeTo, whenLeaving({ own, listed: own, others: [], hasSeeds: true, peers: [...a.peers.values()] })]
+    }
+    void c.drain()
+    b.standDown('maintenance')
+    expect(reliedOn()).toEqual([['c', 'b'], [own]])
+    void b.drain()
+    expect(reliedOn()).toEqual([['c'], []])
+  })
+
+  test('is visible to an observer, such as the CLI', () => {
+    const { cluster, b } = setUp()
+    b.standDown('maintenance')
+    const observer = cluster.start('o', { options: { observer: true }, seeds: ['a'] })
+    cluster.advanceBy(5000)
+    expect(observer.members.get('b')?.standDowns).toEqual(['maintenance'])
   })
 
   test('applies to an observer, which publishes nothing', () => {

@@ -21,6 +21,8 @@ it('observe reports the same metrics as the inspector until the node stops', asy
   observe(gossip, meter)
   await inspect(gossip, { registry })
   await gossip.start()
+  await gossip.ready()
+  const maintenance = gossip.standDown('maintenance')
 
   const metrics = await collect()
   const names = metrics.map(({ descriptor: { name, unit }, ...metric }) => {
@@ -34,6 +36,12 @@ it('observe reports the same metrics as the inspector until the node stops', asy
     ['failed', 0],
     ['left', 0],
   ])
+
+  const standDowns = async () =>
+    (await collect()).find(({ descriptor }) => descriptor.name === 'grapevine.standing_down')?.dataPoints
+  expect(await standDowns()).toMatchObject([{ attributes: { reason: 'maintenance' }, value: 1 }])
+  maintenance.unsubscribe()
+  expect(await standDowns()).toMatchObject([{ attributes: { reason: 'maintenance' }, value: 0 }])
 
   await gossip.stop()
   await collect()
