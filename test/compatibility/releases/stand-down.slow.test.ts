@@ -23,7 +23,7 @@ test('a node without standDown sees a stand-down as a drain that ends, and a dra
     env: { ...process.env, NODE_PATH: join(root, 'node_modules') },
     stdio: 'pipe',
   })
-  const views = new ReplaySubject<unknown>()
+  const views = new ReplaySubject<unknown>(Infinity)
   old.child.on('message', (view) => views.next(view))
   let count = 0
   const expectNext = async (view: string): Promise<void> =>

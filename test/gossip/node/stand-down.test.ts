@@ -7,7 +7,7 @@ import {
   NEVER,
   Observable,
   of,
-  Subject,
+  type Subject,
   throwError,
   type Unsubscribable,
 } from 'rxjs'
@@ -21,7 +21,9 @@ import { record } from '../../support/virtual-cluster.js'
 const setUp = () => {
   const cluster = new SimulatedCluster({ encode: true })
   const start = (name: string) => cluster.start(name, { options: { name } })
-  const [a, b, c] = [start('a'), start('b'), start('c')]
+  const a = start('a')
+  const b = start('b')
+  const c = start('c')
   cluster.advanceBy(5000)
   return { cluster, a, b, c }
 }
@@ -86,7 +88,8 @@ describe('standDown', () => {
     const details = record(d.statusDetails$)
     const warmUp = d.standDown('warm-up')
     expect(details).toEqual([{ status: 'idle' }, { status: 'idle', standDowns: ['warm-up'] }])
-    const [states, readiness] = [statesOf(a, 'd'), record(d.isReady$)]
+    const states = statesOf(a, 'd')
+    const readiness = record(d.isReady$)
     cluster.run('d')
     cluster.advanceBy(5000)
     expect([states, readiness, d.status]).toEqual([['standing-down'], [false], 'ready'])
@@ -102,7 +105,9 @@ describe('standDown', () => {
     const { cluster, a, b } = setUp()
     const first = b.standDown('first')
     cluster.advanceBy(500)
-    const [states, ownStates, readiness] = [statesOf(a, 'b'), statesOf(b, 'b'), record(b.isReady$)]
+    const states = statesOf(a, 'b')
+    const ownStates = statesOf(b, 'b')
+    const readiness = record(b.isReady$)
     void b.drain()
     first.unsubscribe()
     cluster.advanceBy(500)
@@ -149,11 +154,11 @@ describe('standDown', () => {
     expect(a.peers.get('b')?.isReady).toBe(true)
   })
 
-  test('agrees with its peers after any flapping and partitions, and never looks like a drain', () => {
+  test('agrees with its peers after any flapping and partitions, and never looks like a drain', async () => {
     const steps = fc.array(fc.tuple(fc.constantFrom('x', 'y', 'cut', 'heal'), fc.constantFrom(0, 1, 300, 9000)), {
       maxLength: 15,
     })
-    fc.assert(
+    await fc.assert(
       fc.property(steps, (actions) => {
         const { cluster, a, b } = setUp()
         const states = statesOf(a, 'b')
@@ -247,7 +252,8 @@ describe("standDown's stream", () => {
     ['starts with false', new BehaviorSubject(false), [true]],
   ])('decides readiness until you unsubscribe if it %s', (_, isNeeded$, expected) => {
     const { cluster, b } = setUp()
-    const [readiness, problems] = [record(b.isReady$), problemsOf(b)]
+    const readiness = record(b.isReady$)
+    const problems = problemsOf(b)
     const reason = b.standDown('database', isNeeded$)
     cluster.advanceBy(1000)
     expect(b.isReady).toBe(expected.length === 1)
@@ -290,7 +296,8 @@ describe("standDown's stream", () => {
       }
     })
     b.standDown('database', isNeeded$)
-    const [readiness, problems] = [record(b.isReady$), problemsOf(b)]
+    const readiness = record(b.isReady$)
+    const problems = problemsOf(b)
     await cluster.settle(b.stop())
     b.standDown('late', isNeeded$).unsubscribe()
     expect([log, readiness, b.statusDetails]).toEqual([

@@ -20,7 +20,7 @@ const expectedValues = (gossip: Gossip, key: string, { includeDraining = true }:
     .map(({ name }) => [name, gossip.value(name, key)])
     .filter(([, value]) => value !== undefined)
 
-test('values and family match the other getters inside every subscriber and between steps', () => {
+test('values and family match the other getters inside every subscriber and between steps', async () => {
   const actions = {
     set: (cluster, name) => cluster.gossip(name).set('room:1', cluster.random()),
     lease: (cluster, name) => cluster.gossip(name).set('room:1', 'leased', { ttlMs: 700 }),
@@ -34,7 +34,7 @@ test('values and family match the other getters inside every subscriber and betw
     fc.tuple(fc.constantFrom(...names), fc.constantFrom('a', 'b'), fc.constantFrom(0, 300, 1000)),
     { minLength: 8, maxLength: 16 },
   )
-  fc.assert(
+  await fc.assert(
     fc.property(steps, fc.boolean(), (history, includeDraining) => {
       const { cluster, a } = setUp()
       const options = { includeDraining }

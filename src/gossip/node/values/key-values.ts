@@ -1,4 +1,4 @@
-import { filter, Observable } from 'rxjs'
+import { defer, filter, finalize, type Observable } from 'rxjs'
 import { type Json, jsonEqual } from '../../../lib/pure/json.js'
 import type { GossipNode } from '../../core/node.js'
 import type { PeerState } from '../../core/state/maps/peer-state.js'
@@ -76,7 +76,8 @@ const keyTable = ({ key, members, counts, jsonOf }: KeyQuery, { driver, streams,
       return hasSameMembers() && hasAllWrites && seen?.ownJson === ownJson()
     },
     get values() {
-      return (byMember ??= new Map(rows?.map(({ name, value }) => [name, value])))
+      byMember ??= new Map(rows?.map(({ name, value }) => [name, value]))
+      return byMember
     },
     update() {
       const { node } = driver
@@ -95,13 +96,15 @@ const keyTable = ({ key, members, counts, jsonOf }: KeyQuery, { driver, streams,
 export const keyStreams = (parts: NodeParts) => {
   const tables = new OpenTables<KeyTable>()
   const follow$ = (query: KeyQuery): Observable<ByMember> =>
-    new Observable<ByMember | undefined>((subscriber) => {
+    defer(() => {
       const table = keyTable(query, parts)
       tables.add(query.id, table)
-      subscriber.add(() => tables.delete(query.id, table))
-      const followed = [query.key, changes.peers, changes.self]
-      parts.streams.state$(followed, () => (table.update() ? table.values : undefined)).subscribe(subscriber)
-    }).pipe(filter((byMember) => byMember !== undefined))
+      const ifChanged = (): ByMember | undefined => (table.update() ? table.values : undefined)
+      return parts.streams.state$([query.key, changes.peers, changes.self], ifChanged).pipe(
+        filter((byMember) => byMember !== undefined),
+        finalize(() => tables.delete(query.id, table)),
+      )
+    })
   const read = (query: KeyQuery): ByMember => {
     const open = tables.current(query.id)
     const table = open ?? keyTable(query, parts)
