@@ -189,6 +189,11 @@ export default defineConfig(
           property: 'random',
           message: 'Only src/lib/random.ts may use Math.random. Use the injected generator.',
         },
+        {
+          object: 'Promise',
+          property: 'try',
+          message: "Angular 20's zone.js replaces Promise with one that lacks it.",
+        },
       ],
     },
   },

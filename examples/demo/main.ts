@@ -2,6 +2,7 @@
 //
 // They all use the default settings. The parent measures from sending a command to receiving a report, so the times are
 // upper bounds. The demo takes about 30 seconds (longer on a busy machine), and exits with 0 only if all checks pass.
+import { styleText } from 'node:util'
 import { defaults } from 'grapevine-rx'
 import { falseAlarms } from './chapters/false-alarms.js'
 import { expire } from './chapters/expire.js'
@@ -14,7 +15,7 @@ import { write } from './chapters/write.js'
 import { Fleet } from './fleet.js'
 import { Journal } from './journal.js'
 import { Results } from './results.js'
-import { colors, Timeline } from './timeline.js'
+import { Timeline } from './timeline.js'
 
 let interrupted = false
 const journal = new Journal()
@@ -24,9 +25,11 @@ const stage: Stage = { fleet, journal, timeline, results: new Results() }
 
 async function play(): Promise<void> {
   console.log(
-    `${colors.bold('grapevine-rx')}: five processes, default settings (a gossip round every ${defaults.tuning.roundIntervalMs} ms)`,
+    `${styleText('bold', 'grapevine-rx')}: five processes, default settings (a gossip round every ${defaults.tuning.roundIntervalMs} ms)`,
   )
-  console.log(colors.dim('The parent process measures each time, from sending a command to receiving the report.'))
+  console.log(
+    styleText('dim', 'The parent process measures each time, from sending a command to receiving the report.'),
+  )
   await findEachOther(stage)
   await write(stage)
   await expire(stage)
@@ -49,10 +52,10 @@ async function main(): Promise<number> {
   )
   if (isInterrupted()) return new Promise<never>(() => {}) // the signal handler will exit
   await fleet.killAll()
-  if (failed !== undefined) console.log(`\n${colors.red(failed)}`)
+  if (failed !== undefined) console.log(`\n${styleText('red', failed)}`)
   stage.results.print()
   const ok = failed === undefined && stage.results.ok
-  const summary = ok ? colors.green('All checks passed') : colors.red('Some checks failed')
+  const summary = ok ? styleText('green', 'All checks passed') : styleText('red', 'Some checks failed')
   console.log(`\n${summary} (${(performance.now() / 1000).toFixed(0)} s).`)
   return ok ? 0 : 1
 }

@@ -1,4 +1,5 @@
-import { called, colors, pad } from './timeline.js'
+import { styleText } from 'node:util'
+import { called, pad } from './timeline.js'
 
 /** The demo's checklist. An item passes only if every relevant process confirms it. */
 const claims = {
@@ -46,22 +47,22 @@ export class Results {
   }
 
   print(): void {
-    console.log(`\n${colors.bold('Timings')}`)
-    console.log(colors.dim(cells('', ['first', 'median', 'last'], '')))
+    console.log(`\n${styleText('bold', 'Timings')}`)
+    console.log(styleText('dim', cells('', ['first', 'median', 'last'], '')))
     for (const { label, timesMs, note } of this.#rows) {
       console.log(cells(label, [Math.min(...timesMs), median(timesMs), Math.max(...timesMs)].map(inMs), note))
     }
-    console.log(`\n${colors.bold('Checklist')}`)
+    console.log(`\n${styleText('bold', 'Checklist')}`)
     for (const [claim, words] of Object.entries(claims)) {
       const missing = this.#missing.get(claim as Claim) ?? ['the demo did not get that far']
-      console.log(`  ${missing.length === 0 ? colors.green('✓') : colors.red('✗')} ${words}`)
-      for (const what of missing) console.log(`      ${colors.red(what)}`)
+      console.log(`  ${missing.length === 0 ? styleText('green', '✓') : styleText('red', '✗')} ${words}`)
+      for (const what of missing) console.log(`      ${styleText('red', what)}`)
     }
   }
 }
 
 const cells = (label: string, times: readonly string[], note: string): string =>
-  `  ${pad(label, 28)}${times.map((time) => time.padStart(10)).join('')}   ${colors.dim(note)}`
+  `  ${pad(label, 28)}${times.map((time) => time.padStart(10)).join('')}   ${styleText('dim', note)}`
 
 const inMs = (ms: number): string => (Number.isFinite(ms) ? `${Math.round(ms)} ms` : '-')
 

@@ -1,23 +1,20 @@
+import { styleText } from 'node:util'
 import type { Failure } from 'grapevine-rx'
-import { createColors } from 'picocolors'
 import type { Report } from './messages.js'
-
-const { isTTY } = process.stdout
-export const colors = createColors(isTTY && !process.env['NO_COLOR'])
 
 export const names = ['ada', 'bob', 'cleo', 'dan', 'eve'] as const
 export type Name = (typeof names)[number]
 
-const paint: Record<Name, (text: string) => string> = {
-  ada: colors.cyan,
-  bob: colors.yellow,
-  cleo: colors.green,
-  dan: colors.magenta,
-  eve: colors.blue,
-}
+const colors = {
+  ada: 'cyan',
+  bob: 'yellow',
+  cleo: 'green',
+  dan: 'magenta',
+  eve: 'blue',
+} as const satisfies Record<Name, string>
 
 /** Returns a process's name in its colour. */
-export const called = (name: string): string => paint[name as Name](name)
+export const called = (name: string): string => styleText(colors[name as Name], name)
 
 /** Prints events in the order the parent receives them, timed by the parent's clock. */
 export class Timeline {
@@ -26,7 +23,7 @@ export class Timeline {
 
   chapter(title: string, explanation: string): void {
     this.#mark = undefined
-    console.log(`\n${colors.bold(title)}\n${colors.dim(explanation)}`)
+    console.log(`\n${styleText('bold', title)}\n${styleText('dim', explanation)}`)
   }
 
   /** Sets the reference point for later reports, which are printed with "N ms after `words`". */
@@ -36,7 +33,7 @@ export class Timeline {
 
   line(name: Name, text: string, atMs = performance.now()): void {
     const elapsed = `${((atMs - this.#bornMs) / 1000).toFixed(3)} s`.padStart(9)
-    console.log(`${colors.dim(elapsed)}  ${paint[name](name.padEnd(4))}  ${text}`)
+    console.log(`${styleText('dim', elapsed)}  ${styleText(colors[name], name.padEnd(4))}  ${text}`)
   }
 
   /** Prints a report from a process. */
@@ -46,7 +43,7 @@ export class Timeline {
     const sinceMs = Math.round(atMs - (this.#mark?.atMs ?? 0))
     const bare = this.#mark === undefined || report.kind === 'diagnostic'
     const suffix = bare ? '' : `${sinceMs} ms after ${this.#mark?.words}`
-    this.line(name, suffix === '' ? text : `${pad(text, 53)}${colors.dim(suffix)}`, atMs)
+    this.line(name, suffix === '' ? text : `${pad(text, 53)}${styleText('dim', suffix)}`, atMs)
   }
 }
 
@@ -68,15 +65,15 @@ function describe(report: Report): string | undefined {
       const peer = called(event.peer)
       if (event.kind === 'joined') return `discovers ${peer}`
       if (event.kind !== 'failed') return `sees that ${peer} has ${event.kind}`
-      return `${colors.red('marks')} ${peer} ${colors.red('failed')}: phi ${event.phi.toFixed(1)}, ${evidenceOf(event)}`
+      return `${styleText('red', 'marks')} ${peer} ${styleText('red', 'failed')}: phi ${event.phi.toFixed(1)}, ${evidenceOf(event)}`
     }
     case 'update': {
       const { change, peer, key, value } = report
-      if (change === 'set') return `receives ${called(peer)}'s ${key}: ${colors.bold(JSON.stringify(value))}`
+      if (change === 'set') return `receives ${called(peer)}'s ${key}: ${styleText('bold', JSON.stringify(value))}`
       return `sees ${called(peer)}'s ${key} ${change === 'expired' ? 'expire' : 'deleted'}`
     }
     case 'diagnostic':
-      return colors.dim(`logs: ${shorten(report.message)}`)
+      return styleText('dim', `logs: ${shorten(report.message)}`)
     case 'gone':
       return 'has left'
     case 'ready':

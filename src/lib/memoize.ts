@@ -4,9 +4,6 @@
  */
 export const memoizeByIdentity = <K, T>(compute: (key: K) => T): ((key: K) => T) => {
   const results = new WeakMap<object, T>()
-  return (key) => {
-    if (typeof key !== 'object' || key === null) return compute(key)
-    if (!results.has(key)) results.set(key, compute(key))
-    return results.get(key) as T
-  }
+  return (key) =>
+    typeof key === 'object' && key !== null ? results.getOrInsertComputed(key, () => compute(key)) : compute(key)
 }

@@ -1,4 +1,4 @@
-import { colors } from '../timeline.js'
+import { styleText } from 'node:util'
 import { type Stage, each, isUpdate, msAfter, others } from './stage.js'
 
 export async function expire({ fleet, journal, timeline, results }: Stage): Promise<void> {
@@ -7,7 +7,7 @@ export async function expire({ fleet, journal, timeline, results }: Stage): Prom
     '3. A key that expires',
     'dan sets a key with a 5-second TTL. Each process expires it using its own clock.',
   )
-  timeline.line('dan', `▸ sets lease to ${colors.bold('"mine"')} with a TTL of ${ttlMs} ms`)
+  timeline.line('dan', `▸ sets lease to ${styleText('bold', '"mine"')} with a TTL of ${ttlMs} ms`)
   const setMs = fleet.order('dan', { kind: 'set', key: 'lease', value: 'mine', ttlMs })
   timeline.mark(setMs, 'the write')
   const readers = others('dan')

@@ -1,4 +1,4 @@
-import { colors } from '../timeline.js'
+import { styleText } from 'node:util'
 import { type Stage, each, isMembership, msAfter, others, range, victim } from './stage.js'
 
 export async function fail({ fleet, journal, timeline, results }: Stage): Promise<number> {
@@ -6,7 +6,7 @@ export async function fail({ fleet, journal, timeline, results }: Stage): Promis
     `4. A process crashes`,
     `${victim} is killed without warning, so the others have to detect the failure.`,
   )
-  timeline.line(victim, `${colors.red('✗')} killed (SIGKILL to pid ${fleet.pid(victim) ?? '?'})`)
+  timeline.line(victim, `${styleText('red', '✗')} killed (SIGKILL to pid ${fleet.pid(victim) ?? '?'})`)
   const killMs = await fleet.kill(victim)
   timeline.mark(killMs, 'the kill')
   const failed = isMembership('failed', victim)

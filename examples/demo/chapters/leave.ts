@@ -1,5 +1,5 @@
+import { styleText } from 'node:util'
 import { list } from '../results.js'
-import { colors } from '../timeline.js'
 import { type Stage, each, isMembership, look, msAfter, others, seed } from './stage.js'
 
 export async function leave({ fleet, journal, timeline, results }: Stage): Promise<void> {
@@ -18,7 +18,7 @@ export async function leave({ fleet, journal, timeline, results }: Stage): Promi
   results.check('left', [...missing, ...(exit === 0 ? [] : [`${seed} exited with ${exit}`])])
 
   const watchMs = Math.ceil(results.longestMs('reported a failure') / 1000 + 1) * 1000
-  timeline.line(seed, colors.dim(`(waiting ${watchMs / 1000} s to check that nobody reports a failure)`))
+  timeline.line(seed, styleText('dim', `(waiting ${watchMs / 1000} s to check that nobody reports a failure)`))
   await journal.watch(leaveMs + watchMs - performance.now())
   const views = await look({ fleet, journal }, rest)
   const blamed = await journal.past(({ report }) => isMembership('failed', seed)(report))
@@ -30,5 +30,5 @@ export async function leave({ fleet, journal, timeline, results }: Stage): Promi
     }),
   ])
   if (blamed.length === 0)
-    timeline.line(seed, `${colors.green('✓')} no failure reported: ${list(rest)} list it as left`)
+    timeline.line(seed, `${styleText('green', '✓')} no failure reported: ${list(rest)} list it as left`)
 }

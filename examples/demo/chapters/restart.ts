@@ -1,5 +1,6 @@
+import { styleText } from 'node:util'
 import { list } from '../results.js'
-import { colors, names } from '../timeline.js'
+import { names } from '../timeline.js'
 import {
   type Stage,
   addressOf,
@@ -65,7 +66,7 @@ export async function restart({ fleet, journal, timeline, results }: Stage): Pro
   if (wrong.length === 0) {
     timeline.line(
       victim,
-      `${colors.green('✓')} ${list(others(victim))} see mood ${colors.bold('"rested"')} and no draft`,
+      `${styleText('green', '✓')} ${list(others(victim))} see mood ${styleText('bold', '"rested"')} and no draft`,
     )
   }
   return startMs

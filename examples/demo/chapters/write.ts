@@ -1,10 +1,10 @@
-import { colors } from '../timeline.js'
+import { styleText } from 'node:util'
 import { type Stage, each, isUpdate, msAfter, others } from './stage.js'
 
 export async function write({ fleet, journal, timeline, results }: Stage): Promise<void> {
   timeline.chapter('2. A write reaches every process', 'bob sets a value, and gossip spreads it.')
   const value = 'curious'
-  timeline.line('bob', `▸ sets mood to ${colors.bold(JSON.stringify(value))}`)
+  timeline.line('bob', `▸ sets mood to ${styleText('bold', JSON.stringify(value))}`)
   const setMs = fleet.order('bob', { kind: 'set', key: 'mood', value })
   timeline.mark(setMs, 'the write')
   const learnt = isUpdate('set', 'bob', 'mood', value)

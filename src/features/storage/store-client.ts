@@ -62,11 +62,10 @@ export class StoreClient {
     const teardownFailed = (thrown: unknown) => this.#fail('unsubscribe', thrown)
     this.#store = new GuardedStore(store, { scheduler, timeoutMs: this.timeoutMs, teardownFailed })
 
-    const checks = identityChecks.get(gossip) ?? new WeakMap<Store, IdentityCheck>()
+    const checks = identityChecks.getOrInsertComputed(gossip, () => new WeakMap())
     // Release the store when the node stops. Ignore errors, since it's too late to report them.
     if (!checks.has(store)) onErrorResumeNext(gossip.status$, this.#store.release$()).subscribe()
-    this.#identity = checks.get(store) ?? new IdentityCheck(gossip, this.#store, store)
-    identityChecks.set(gossip, checks.set(store, this.#identity))
+    this.#identity = checks.getOrInsertComputed(store, () => new IdentityCheck(gossip, this.#store, store))
 
     // Another store call may get the verdict while we're backing off. Emit that verdict right away, so the feature can
     // compare store ids with its peers before the other call continues.

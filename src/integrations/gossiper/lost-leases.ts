@@ -33,8 +33,7 @@ export class LostLeases {
   constructor(private readonly expire: (lease: Lease) => void) {}
 
   add(lease: Lease): void {
-    const leases = this.#byPeer.get(lease.peer) ?? new Map<string, Lease>()
-    this.#byPeer.set(lease.peer, leases.set(lease.key, lease))
+    this.#byPeer.getOrInsertComputed(lease.peer, () => new Map()).set(lease.key, lease)
     this.#added.next()
   }
 

@@ -42,7 +42,7 @@ const done = { done: true, value: undefined } as const
 export class EventIterator implements AsyncIterableIterator<unknown> {
   readonly #queue: ReceivedEvent[] = []
   #queuedBytes = 0
-  readonly #readers: { resolve(result: IteratorResult<unknown>): void; reject(error: unknown): void }[] = []
+  readonly #readers: PromiseWithResolvers<IteratorResult<unknown>>[] = []
   #subscription: Unsubscribable | undefined
   /** Set once there will be no more payloads. Holds the error until the client has been told about it. */
   #end: { error?: GraphQLError } | undefined
@@ -50,7 +50,8 @@ export class EventIterator implements AsyncIterableIterator<unknown> {
   constructor(private readonly events$: Observable<ReceivedEvent>) {}
 
   next(): Promise<IteratorResult<unknown>> {
-    const result = new Promise<IteratorResult<unknown>>((resolve, reject) => this.#readers.push({ resolve, reject }))
+    const reader = Promise.withResolvers<IteratorResult<unknown>>()
+    this.#readers.push(reader)
     if (this.#end === undefined) {
       this.#subscription ??= this.events$.subscribe({
         next: (event) => this.#add(event),
@@ -58,7 +59,7 @@ export class EventIterator implements AsyncIterableIterator<unknown> {
       })
     }
     this.#serveReaders()
-    return result
+    return reader.promise
   }
 
   return(): Promise<IteratorResult<unknown>> {

@@ -58,9 +58,7 @@ export class EventLog {
   }
 
   #set(event: LoggedEvent, maxOfKind: number): void {
-    const events = this.#byKind.get(event.kind) ?? new BoundedMap<string, LoggedEvent>(maxOfKind)
-    events.set(event.id, event)
-    this.#byKind.set(event.kind, events)
+    this.#byKind.getOrInsertComputed(event.kind, () => new BoundedMap(maxOfKind)).set(event.id, event)
   }
 }
 

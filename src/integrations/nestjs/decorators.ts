@@ -40,7 +40,7 @@ export const methodsOf = (instance: unknown): Map<string | symbol, object> => {
   const methods = new Map<string | symbol, object>()
   let prototype = typeof instance === 'object' && instance !== null ? Reflect.getPrototypeOf(instance) : null
   for (; prototype !== null && prototype !== Object.prototype; prototype = Reflect.getPrototypeOf(prototype)) {
-    for (const name of Reflect.ownKeys(prototype)) if (!methods.has(name)) methods.set(name, prototype)
+    for (const name of Reflect.ownKeys(prototype)) methods.getOrInsert(name, prototype)
   }
   return methods
 }

@@ -179,11 +179,8 @@ export class RecoverySessions {
   }
 
   #addToIndex(session: RecoverySession, room: Room | typeof everyRoom): void {
-    const index = this.#index.get(session.namespace) ?? new Map<typeof room, Set<RecoverySession>>()
-    const inRoom = index.get(room) ?? new Set<RecoverySession>()
-    inRoom.add(session)
-    index.set(room, inRoom)
-    this.#index.set(session.namespace, index)
+    const index = this.#index.getOrInsertComputed(session.namespace, () => new Map())
+    index.getOrInsertComputed(room, () => new Set()).add(session)
     if (room !== everyRoom) this.routes.retain(session.namespace, room)
   }
 

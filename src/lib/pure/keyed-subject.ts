@@ -11,8 +11,7 @@ export class KeyedSubject<T> {
   of$(key: string): Observable<T> {
     return new Observable<T>((subscriber) => {
       if (this.#isComplete) return subscriber.complete()
-      const subject = this.#subjects.get(key) ?? new Subject<T>()
-      this.#subjects.set(key, subject)
+      const subject = this.#subjects.getOrInsertComputed(key, () => new Subject())
       const subscription = subject.subscribe(subscriber)
       subscription.add(() => {
         if (!subject.observed && this.#subjects.get(key) === subject) this.#subjects.delete(key)

@@ -8,11 +8,7 @@ import type { Store, StoreRow } from '../../features/storage/store.js'
  */
 export const memoryStore = (): Store => {
   const rowsByType = new Map<string, Map<string, StoreRow>>()
-  const rowsOf = (type: string): Map<string, StoreRow> => {
-    const rows = rowsByType.get(type) ?? new Map<string, StoreRow>()
-    rowsByType.set(type, rows)
-    return rows
-  }
+  const rowsOf = (type: string): Map<string, StoreRow> => rowsByType.getOrInsertComputed(type, () => new Map())
   return {
     load: (type, ids, knownVersions) => {
       const rows = rowsOf(type)

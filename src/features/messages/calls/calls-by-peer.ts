@@ -22,9 +22,7 @@ export class CallsByPeer<T extends { readonly id: number }> {
   }
 
   add(peer: PeerName, call: T): void {
-    const calls = this.#byPeer.get(peer)
-    if (calls === undefined) this.#byPeer.set(peer, new Map([[call.id, call]]))
-    else calls.set(call.id, call)
+    this.#byPeer.getOrInsertComputed(peer, () => new Map()).set(call.id, call)
   }
 
   /** Removes this exact call. A restarted peer reuses IDs, so matching by ID alone could remove a newer call. */

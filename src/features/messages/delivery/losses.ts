@@ -122,9 +122,7 @@ export class Losses {
 
   #count(kind: LossCount['kind'], peer: PeerName | undefined, count: number, explanation: string): void {
     const key = `${kind} ${peer ?? ''}`
-    const lossCount = this.#lossCounts.get(key)
-    if (lossCount === undefined) this.#lossCounts.set(key, { kind, peer, explanation, count })
-    else lossCount.count += count
+    this.#lossCounts.getOrInsert(key, { kind, peer, explanation, count: 0 }).count += count
     this.#counted.next()
   }
 

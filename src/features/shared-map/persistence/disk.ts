@@ -122,7 +122,5 @@ const disks = new WeakMap<MapContext['gossip'], Disk>()
 /** Returns the node's `Disk`. It also blocks once the node has stopped, so locks are released before the process exits. */
 export const diskOf = ({ gossip, namespace }: MapContext): Disk => {
   const isSimulated = namespace.scheduler !== processScheduler
-  const disk = disks.get(gossip) ?? new Disk(() => isSimulated || gossip.status === 'stopped')
-  disks.set(gossip, disk)
-  return disk
+  return disks.getOrInsertComputed(gossip, () => new Disk(() => isSimulated || gossip.status === 'stopped'))
 }

@@ -147,8 +147,7 @@ const waitForLock$ = (
     const judge = (outcome: LockOutcome): { readonly outcome: LockOutcome; readonly isFinal: boolean } => {
       if (outcome.kind !== 'taken') return { outcome, isFinal: true }
       const { name, renewedMs } = outcome.rival
-      const firstMs = firstRenewalsMs.get(name) ?? renewedMs
-      firstRenewalsMs.set(name, firstMs)
+      const firstMs = firstRenewalsMs.getOrInsert(name, renewedMs)
       return { outcome, isFinal: renewedMs - firstMs >= staleAfterMs }
     }
     return defer(attempt$).pipe(

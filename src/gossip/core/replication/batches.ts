@@ -83,8 +83,7 @@ const takeBatches = (state: BatchState, parts: Parts): Outgoing[] => {
   for (const [member, { via, fromVersion, toVersion }] of parts) {
     if (member.maxVersion < toVersion && isLiveMember(state, member)) continue
     parts.delete(member)
-    const queue = queues.get(via) ?? new Map<PeerState, number>()
-    queues.set(via, queue.set(member, fromVersion))
+    queues.getOrInsertComputed(via, () => new Map()).set(member, fromVersion)
   }
   return [...queues].flatMap(([via, queue]) => sendDownTree(state, via, queue))
 }

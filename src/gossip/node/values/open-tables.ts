@@ -10,7 +10,7 @@ export class OpenTables<Table extends { readonly isCurrent: boolean }> {
   }
 
   add(id: string, table: Table): void {
-    this.#byId.set(id, (this.#byId.get(id) ?? new Set<Table>()).add(table))
+    this.#byId.getOrInsertComputed(id, () => new Set()).add(table)
   }
 
   delete(id: string, table: Table): void {

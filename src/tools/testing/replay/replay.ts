@@ -108,11 +108,10 @@ export function marblesOf(
   const draw = ({ peer, key, kind }: { peer: string; key?: string; kind: keyof typeof letters }, ms: number): void => {
     if (key !== undefined && !names.some((name) => matchesKey(name, key))) return
     const label = key === undefined ? peer : `${peer} ${key}`
-    const row = rows.get(label) ?? emptyRow()
+    const row = rows.getOrInsertComputed(label, emptyRow)
     const column = Math.floor(ms / columnMs)
     const letter = letters[kind]
     row[column] = row[column] === '-' || row[column] === letter ? letter : letter.toUpperCase()
-    rows.set(label, row)
   }
   for (const { ms, own = [] } of steps) for (const write of own) draw({ ...write, peer: gossip.name }, ms)
   void merge(gossip.updates$, gossip.membership$).forEach((event) => draw(event, cluster.now() - startMs))
