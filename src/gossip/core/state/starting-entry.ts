@@ -4,10 +4,7 @@ import type { State } from './node-state.js'
 
 type EntryState = State<'own' | 'writes'>
 
-/** Marks this node as starting because its application is. */
-export const markApplicationStarting = (state: EntryState): void => publish(state, true)
-
-/** Marks this node as starting because it doesn't know the running members yet. */
+/** Marks this node as starting, because its application is or because it doesn't know the running members yet. */
 export const markStarting = (state: EntryState): void => {
   if (!isStarting(state.own)) publish(state, true)
 }
