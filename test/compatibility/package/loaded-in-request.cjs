@@ -8,7 +8,8 @@ const request = new AsyncLocalStorage()
 const stores = {}
 const record = (callback) => {
   stores[callback] ??= request.getStore()
-  request.enterWith(callback) // later callbacks mustn't see this store either
+  // The other callbacks share one empty context, which mustn't keep this store.
+  if (callback !== 'admit') request.enterWith(callback)
   return true
 }
 
