@@ -51,7 +51,7 @@ const sizeOf = (value: unknown, maxSize = Infinity): number => {
   let size = 0
   /** What each object adds when it appears again. */
   const repeatSizes = new Map<unknown, number>()
-  function* partsOf(original: unknown): Generator<unknown> {
+  function* partsOf(original: unknown): Generator {
     const startSize = size
     const part = afterToJson(original)
     if (typeof part === 'object' && part !== null) repeatSizes.set(original, 1)

@@ -1,4 +1,5 @@
 // Prints what the inspector serves at /metrics.
+/* global fetch */
 const { createGossip } = require('grapevine-rx')
 const { inspect } = require('grapevine-rx/inspector')
 

@@ -119,8 +119,11 @@ const passOver = (flush: Flush, awaited: () => readonly Replica[]): Observable<n
     const behind = new Set(targets.filter(({ sent }) => !isNearlyComplete(state, sent.ackedVersion)))
     const hasWrites = (peer: Replica): boolean => !behind.has(peer) || peer.sent.ackedVersion >= version
     const isHolder = (peer: Replica): boolean => hasWrites(peer) && peers.isLive(peer)
-    const slowPeersDueMs = (): number =>
-      targets.some(isHolder) ? (flush.heldSinceMs ??= now.awakeMs) + slowPeersMs : Infinity
+    const slowPeersDueMs = (): number => {
+      if (!targets.some(isHolder)) return Infinity
+      flush.heldSinceMs ??= now.awakeMs
+      return flush.heldSinceMs + slowPeersMs
+    }
     const isSafe = (): boolean => targets.some((peer) => isHolder(peer) && !isDraining(peer))
     return from(behind).pipe(
       filter((peer) => !givenUp.has(peer)),
