@@ -28,7 +28,7 @@ const deployWith = async (
     extractRelease(release, join(folder, 'previous'))
     await buildApplication(join(folder, 'previous'), builds.previous)
     await buildApplication(root, builds.today, edits)
-    await admin.query('DROP SCHEMA public CASCADE; CREATE SCHEMA public')
+    await admin.query('DROP SCHEMA IF EXISTS grapevine CASCADE')
     return await deploy(builds, { folder, connectionString, firstPort: await reservePorts() })
   } finally {
     rmSync(folder, { recursive: true })
