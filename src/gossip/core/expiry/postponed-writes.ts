@@ -44,7 +44,7 @@ export class PostponedWrites {
     const { sizes, health, now } = this.state
     const bytes = sizes.deltaHeader(delta) + entryBytesOf([delta])
     this.#kept.set(delta, { bytes, queuedMs: health.pausedSinceMs, readMs: now.awakeMs })
-    this.#byWriter.set(delta.name, (this.#byWriter.get(delta.name) ?? new Set<Delta>()).add(delta))
+    this.#byWriter.getOrInsertComputed(delta.name, () => new Set()).add(delta)
     this.#bytes += bytes
   }
 

@@ -57,9 +57,7 @@ export const watchContact = (gossip: WatchedNode): ContactWatch => {
   checkNode('watchContact', gossip)
   if (hostFor(gossip).settings.isObserver)
     throw new ConfigError("watchContact needs a member, because observers don't probe peers; use createGossip")
-  const watch = watches.get(gossip) ?? createWatch(gossip)
-  watches.set(gossip, watch)
-  return watch
+  return watches.getOrInsertComputed(gossip, () => createWatch(gossip))
 }
 
 /** Returns for how long an answer counts. Peers must need at least 0.6 s longer than this to declare us failed. */
