@@ -16,7 +16,7 @@ export const lease$ = (job: string, percent$: Observable<number>, ttlMs: number)
 export const lostJobs$ = (cluster: ClusterStreams<Values>) =>
   cluster.updates$.pipe(
     ofFamily('lease:*'),
-    filter(({ kind }) => kind === 'expired'),
+    filter((update) => update.kind === 'expired'),
     withLatestFrom(cluster.family$('lease:*')),
     filter(([{ key }, leases]) => !leases.has(key)),
     map(([{ key }]) => jobOf(key)),
