@@ -9,16 +9,16 @@ import type { State } from '../state/node-state.js'
 import type { Replica } from '../state/peers/replica.js'
 import { expireCopy } from './expire.js'
 
-/** How many bytes of keys a sweep's first question has. Later questions are sized to the link. */
+/** How many bytes of keys an inquiry's first question has. Later questions are sized to the link. */
 const firstQuestionBytes = 2048
 
-/** A sweep with fewer bytes of keys than this also asks about values that are known to be renewed. */
-const minSweepBytes = 512
+/** An inquiry with fewer bytes of keys than this also asks about values that are known to be renewed. */
+const minInquiryBytes = 512
 
 type LeaseState = State<'own' | 'peers' | 'budget' | 'deadlines' | 'holds'>
 
 /** One pass over a writer's overdue values, with one question in flight at a time. */
-interface Sweep {
+interface Inquiry {
   readonly writer: Replica
   /** The values that we have yet to ask about, last first. */
   readonly unasked: Entry[]
@@ -43,7 +43,7 @@ export const expireAbandonedLeases = (
     const questions = new LeaseQuestions(ask, state)
     return heartbeats$.pipe(
       mapToMany(() => questions.dueWriters()),
-      mergeMap((writer) => questions.sweep$(writer)),
+      mergeMap((writer) => questions.inquiry$(writer)),
     )
   })
 
@@ -69,14 +69,14 @@ class LeaseQuestions {
   }
 
   /** Asks about a writer's overdue values until none are left or a question times out. */
-  sweep$(writer: Replica): Observable<never> {
+  inquiry$(writer: Replica): Observable<never> {
     const { probeTimeoutMs } = this.state.settings
     const maxWindowBytes = overdueListBytes(this.state)
     const initialWindowBytes = Math.min(firstQuestionBytes, maxWindowBytes)
     const window = new Window({ probeTimeoutMs, initialWindowBytes, maxWindowBytes })
-    const sweep = { writer, unasked: this.#doubtfulValues(writer), window, maxKeys: Infinity }
-    return this.#askNext$(sweep).pipe(
-      expand((mayContinue) => (mayContinue ? this.#askNext$(sweep) : EMPTY)),
+    const inquiry = { writer, unasked: this.#doubtfulValues(writer), window, maxKeys: Infinity }
+    return this.#askNext$(inquiry).pipe(
+      expand((mayContinue) => (mayContinue ? this.#askNext$(inquiry) : EMPTY)),
       ignoreElements(),
     )
   }
@@ -100,27 +100,27 @@ class LeaseQuestions {
     // toward the minimum, or we could be left with nothing to ask.
     const pick = (entry: Entry): void => {
       picked.push(entry)
-      if (bytes < minSweepBytes && writer.entries.holds(entry)) bytes += sizes.name(entry.key)
+      if (bytes < minInquiryBytes && writer.entries.contains(entry)) bytes += sizes.name(entry.key)
     }
     for (const entry of deadlines.entriesEndingBy(writer.entries, now.monotonicMs)) {
       if ((this.#reportedDeadlinesMs.get(entry) ?? -Infinity) > now.monotonicMs) renewed.push(entry)
       else pick(entry)
     }
     for (const index of shuffled(random, renewed.length)) {
-      if (bytes >= minSweepBytes) break
+      if (bytes >= minInquiryBytes) break
       pick(renewed[index] as Entry)
     }
     return picked.reverse()
   }
 
   /**
-   * Sends a sweep's next question, and emits whether the sweep may continue. The digest has no row for the writer, so
+   * Sends an inquiry's next question, and emits whether the inquiry may continue. The digest has no row for the writer, so
    * the reply doesn't add any writes to a link that's already full.
    */
-  #askNext$(sweep: Sweep): Observable<boolean> {
+  #askNext$(inquiry: Inquiry): Observable<boolean> {
     const { state } = this
-    const { writer, window } = sweep
-    const { asked, bytes } = takeQuestion(state, sweep)
+    const { writer, window } = inquiry
+    const { asked, bytes } = takeQuestion(state, inquiry)
     if (asked.length === 0) return EMPTY
     const askedMs = state.now.monotonicMs
     const question = { sentMs: state.now.awakeMs, isAnswered: false }
@@ -133,7 +133,7 @@ class LeaseQuestions {
       map((reply) => {
         question.isAnswered = true
         window.measured(bytes, reply.elapsedMs, writer.liveness.shortestRoundTripMs ?? Infinity)
-        requeueUnanswered(sweep, asked, reply)
+        requeueUnanswered(inquiry, asked, reply)
         return this.#applyAnswer(writer, asked, askedMs, reply) && this.#latest.get(writer) === question
       }),
     )
@@ -147,7 +147,7 @@ class LeaseQuestions {
     this.state.holds.answered(writer)
     for (const [index, entry] of asked.entries()) {
       const ms = remainingMs[index]
-      if (ms === undefined || !writer.entries.holds(entry)) continue
+      if (ms === undefined || !writer.entries.contains(entry)) continue
       if (ms === 0) {
         expireCopy(this.state, writer, entry)
       } else {
@@ -160,17 +160,17 @@ class LeaseQuestions {
   }
 }
 
-/** Returns values to a sweep if the reply had no room for them, because the writer's limits are lower than ours. */
-const requeueUnanswered = (sweep: Sweep, asked: readonly Entry[], { message }: ExchangeReply): void => {
+/** Returns values to an inquiry if the reply had no room for them, because the writer's limits are lower than ours. */
+const requeueUnanswered = (inquiry: Inquiry, asked: readonly Entry[], { message }: ExchangeReply): void => {
   const count = message.remainingMs?.length ?? Infinity
   if (count >= asked.length) return
-  sweep.maxKeys = count
-  for (const entry of asked.slice(count).reverse()) sweep.unasked.push(entry)
+  inquiry.maxKeys = count
+  for (const entry of asked.slice(count).reverse()) inquiry.unasked.push(entry)
 }
 
-/** Takes values from a sweep until their keys fill its window. Skips any that have been replaced or expired. */
-const takeQuestion = (state: LeaseState, sweep: Sweep): { asked: Entry[]; bytes: number } => {
-  const { writer, unasked, window, maxKeys } = sweep
+/** Takes values from an inquiry until their keys fill its window. Skips any that have been replaced or expired. */
+const takeQuestion = (state: LeaseState, inquiry: Inquiry): { asked: Entry[]; bytes: number } => {
+  const { writer, unasked, window, maxKeys } = inquiry
   const asked: Entry[] = []
   const maxBytes = overdueListBytes(state)
   let bytes = 0
@@ -178,7 +178,7 @@ const takeQuestion = (state: LeaseState, sweep: Sweep): { asked: Entry[]; bytes:
     const keyBytes = state.sizes.name(entry.key)
     if (asked.length >= maxKeys || (asked.length > 0 && bytes + keyBytes > maxBytes)) break
     unasked.pop()
-    if (keyBytes > maxBytes || !writer.entries.holds(entry)) continue
+    if (keyBytes > maxBytes || !writer.entries.contains(entry)) continue
     asked.push(entry)
     bytes += keyBytes
   }

@@ -175,10 +175,10 @@ describe('5,000 leases that fall due behind a backlog', () => {
     const { cluster, worker, expired, hasCleared } = behindBurst(100_000, 20)
     for (const key of [...sessions, 'lease']) worker.set(key, 1, { ttlMs: 100_000 })
     cluster.advanceBy(10_000)
-    const holds = jest.spyOn(VersionedMap.prototype, 'holds')
+    const contains = jest.spyOn(VersionedMap.prototype, 'contains')
     cluster.advanceBy(5000)
-    const lookups = holds.mock.calls.length
-    holds.mockRestore()
+    const lookups = contains.mock.calls.length
+    contains.mockRestore()
     expect([expired, hasCleared()]).toEqual([[], false])
     expect(lookups).toBeLessThan(sessions.length)
   })

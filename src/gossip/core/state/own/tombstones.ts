@@ -69,7 +69,7 @@ export class TombstoneQueue {
     const { tombstoneCount, valueCount } = this.entries
     this.#compact()
     let oldest = this.#byAge[this.#head]
-    while (oldest !== undefined && !this.entries.holds(oldest.entry)) {
+    while (oldest !== undefined && !this.entries.contains(oldest.entry)) {
       this.#head += 1
       oldest = this.#byAge[this.#head]
     }
@@ -84,7 +84,7 @@ export class TombstoneQueue {
   /** Frees obsolete tombstones once they make up more than half the queue. */
   #compact(): void {
     if (this.#byAge.length <= 2 * this.entries.tombstoneCount) return
-    this.#byAge = this.#byAge.slice(this.#head).filter(({ entry }) => this.entries.holds(entry))
+    this.#byAge = this.#byAge.slice(this.#head).filter(({ entry }) => this.entries.contains(entry))
     this.#head = 0
   }
 }

@@ -62,7 +62,7 @@ describe('VersionedMap', () => {
     for (const each of [entry(1, 'a'), held, entry(3, 'c')]) map.put(each)
     map.replace(held, expired(held, jsonSizes))
     expect([...map].map(({ kind }) => kind)).toEqual(['set', 'expired', 'set'])
-    expect(map.holds(held)).toBe(false)
+    expect(map.contains(held)).toBe(false)
   })
 
   it('drops tombstones up to the GC version, and nothing else', () => {
