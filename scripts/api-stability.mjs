@@ -27,7 +27,7 @@ const followStable = (stable, experimental, declarationsOf) => {
   const visit = (node, path) => {
     const here = isMember(node) ? `${path}.${nameOf(node)}` : path
     if (isMember(node) && isMarked(node)) {
-      members.push(here)
+      members.push(here.replace(/_\d+\./, '.')) // the report numbers the browser bundle's copy of a type
       return
     }
     // The name used by a type reference, a `typeof` operand or a base type.
