@@ -18,8 +18,8 @@ export class HostProcess {
   startError = undefined
   /** The latest value of `isInContact$`, and when it was emitted. All hosts share one wall clock. */
   contact = undefined
-  /** When each peer was last reported as failed. */
-  failedAt = {}
+  /** When the node first reported a failure since it began to watch its contact. */
+  firstFailureAt = undefined
 
   constructor(host, overrides = {}) {
     this.name = host.name

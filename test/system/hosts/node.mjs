@@ -4,7 +4,7 @@ import { PerformanceObserver } from 'node:perf_hooks'
 import { createInterface } from 'node:readline'
 import { clearInterval, setInterval } from 'node:timers'
 import { createGossip, watchContact } from 'grapevine-rx'
-import { BehaviorSubject } from 'rxjs'
+import { BehaviorSubject, take } from 'rxjs'
 import { startAccounting } from './accounting.mjs'
 
 const { key = 'plain', hasMessages, ...options } = JSON.parse(process.argv[2])
@@ -12,9 +12,7 @@ const keys = new BehaviorSubject([key])
 const gossip = createGossip({ ...options, encryptionKeys: keys })
 const print = (line) => console.log(JSON.stringify(line))
 
-const failedAt = {}
 gossip.membership$.subscribe(({ kind, peer }) => {
-  if (kind === 'failed') print({ state: { failedAt: Object.assign(failedAt, { [peer]: Date.now() }) } })
   if (kind === 'failed' || kind === 'restarted') print({ problem: `${peer} ${kind}` })
 })
 gossip.diagnostics$.subscribe(({ kind, message }) => {
@@ -33,15 +31,18 @@ new PerformanceObserver((entries) => {
   for (const { detail } of entries.getEntriesByName('lookup')) resolvedNames.add(detail.hostname)
   print({ state: { resolvedNames: [...resolvedNames] } })
 }).observe({ type: 'dns' })
+const reportContact = () => {
+  watchContact(gossip).isInContact$.subscribe((isInContact) =>
+    print({ state: { contact: { isInContact, at: Date.now() } } }),
+  )
+  gossip.failures$.pipe(take(1)).subscribe(({ at }) => print({ state: { firstFailureAt: at } }))
+}
 let writer
 const accounting = hasMessages ? await startAccounting(gossip, print) : undefined
 createInterface(process.stdin.unref()).on('line', (line) => {
   const command = JSON.parse(line)
   if (command.keys !== undefined) keys.next(command.keys)
-  else if (command.watchesContact)
-    watchContact(gossip).isInContact$.subscribe((isInContact) =>
-      print({ state: { contact: { isInContact, at: Date.now() } } }),
-    )
+  else if (command.watchesContact) reportContact()
   else if (command.messages !== undefined) accounting[command.messages]()
   else if (command.isWriting) writer = setInterval(() => gossip.set('time', Date.now()), 100)
   else clearInterval(writer)

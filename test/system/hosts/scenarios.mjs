@@ -82,8 +82,11 @@ const lostContact = async ({ network, hosts, nodes, until }) => {
   const [smallHosts, largeHosts] = halves(hosts)
   const cutAt = Date.now()
   for (const host of smallHosts) network.cut(host, largeHosts)
-  await until('two hosts stop hearing the other three, which report them as failed', () => isWhole(large))
-  const failedAt = Math.min(...large.flatMap((node) => small.map(({ name }) => node.failedAt[name])))
+  await until(
+    'two hosts stop hearing the other three, which report them as failed',
+    () => isWhole(large) && large.every(({ firstFailureAt }) => firstFailureAt !== undefined),
+  )
+  const failedAt = Math.min(...large.map(({ firstFailureAt }) => firstFailureAt))
   const marginMs = failedAt - Math.max(...small.map(({ contact }) => contact.at))
   if (small.some(isInContact) || !(marginMs >= 500))
     throw new Error(`the two hosts did not lose contact 500 ms before the first failure (margin: ${marginMs} ms)`)
