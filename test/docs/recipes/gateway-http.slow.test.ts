@@ -61,7 +61,7 @@ const start = async () => {
 
   const [ada, bob] = await Promise.all([startBackend('ada'), startBackend('bob')])
   await gossip.ready()
-  const ready$ = gossip.values$('backend', { includeStarting: false })
+  const ready$ = gossip.values$('backend', { includeStarting: false, includeDraining: false })
   await rxjs.firstValueFrom(ready$.pipe(rxjs.filter(({ size }) => size === 2)))
   return { gateway, ada, bob, responses, warn }
 }

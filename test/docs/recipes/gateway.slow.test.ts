@@ -72,9 +72,23 @@ describe('gateway recipe: the rotation', () => {
     checks.set('b', check)
     await cluster.advanceByAsync(withinMs)
     expect(await rotations()).toEqual(['ac', 'ac'])
+    expect([cluster.gossip('b').isReady, cluster.gossip('g1').owners('key').includes('b:7000')]).toEqual([false, false])
     checks.delete('b')
     await cluster.advanceByAsync(withinMs)
     expect(await rotations()).toEqual(['abc', 'abc'])
+    expect([cluster.gossip('b').isReady, cluster.gossip('g1').owners('key').includes('b:7000')]).toEqual([true, true])
+  })
+
+  test("a backend's health checks stop when its node does", async () => {
+    const { cluster, checks } = await start()
+    const check = jest.fn(() => Promise.resolve({ url: 'b', version: '1', load: 0 }))
+    checks.set('b', check)
+    await cluster.advanceByAsync(1500)
+    expect(check).toHaveBeenCalled()
+    await cluster.settle(cluster.gossip('b').stop())
+    check.mockClear()
+    await cluster.advanceByAsync(5000)
+    expect(check).not.toHaveBeenCalled()
   })
 
   test('starting, draining and crashed backends are left out', async () => {
@@ -135,6 +149,15 @@ describe('gateway recipe: a gateway that is cut off', () => {
     startBackend('d')
     await cluster.advanceByAsync(20_000)
     expect([await rotationOf('g1'), on('g1').isCutOff()]).toEqual(['abd', false])
+  })
+
+  test('it keeps routing if its own side of the partition is the larger one', async () => {
+    const { deployment, cluster, on, rotationOf } = await start()
+    for (const host of ['g3', 'g4']) deployment.start(host)
+    await cluster.advanceByAsync(5000)
+    cluster.network.partition(backends)
+    await cluster.advanceByAsync(20_000)
+    expect([await rotationOf('g1'), on('g1').isCutOff()]).toEqual(['abc', true])
   })
 
   test('its table omits backends that were unhealthy or had crashed long before', async () => {

@@ -1,5 +1,5 @@
 import * as crypto from 'node:crypto'
-import type { Gossip } from 'grapevine-rx'
+import { type Gossip, watchContact } from 'grapevine-rx'
 import * as messages from 'grapevine-rx/messages'
 import * as operators from 'grapevine-rx/operators'
 import * as sharedMap from 'grapevine-rx/shared-map'
@@ -17,6 +17,7 @@ export const recipe = (file: string): string => blockWith('docs/guides/recipes.m
 export const loadOn = (time: ReturnType<SimulatedCluster['time']>, code: string, globals: object = {}): unknown => {
   const imports = {
     'node:crypto': crypto,
+    'grapevine-rx': { watchContact },
     'grapevine-rx/messages': messages,
     'grapevine-rx/operators': operators,
     'grapevine-rx/shared-map': sharedMap,
@@ -26,6 +27,7 @@ export const loadOn = (time: ReturnType<SimulatedCluster['time']>, code: string,
       interval: (periodMs: number) => rxjs.interval(periodMs, time),
       timer: (dueMs: number, periodMs: number) => rxjs.timer(dueMs, periodMs, time),
       timeout: (dueMs: number) => rxjs.timeout(dueMs, time),
+      repeat: ({ delay }: { delay: number }) => rxjs.repeat({ delay: () => rxjs.timer(delay, time) }),
       retry: ({ count, delay }: { count: number; delay: number }) =>
         rxjs.retry({ count, delay: () => rxjs.timer(delay, time) }),
     },
@@ -77,4 +79,10 @@ export const pause = async <App>(
   await during?.()
   await cluster.advanceByAsync(durationMs)
   cluster.resume(host)
+}
+
+/** Replaces part of a recipe, to show that the part is needed. Throws if the recipe doesn't contain it. */
+export const mutate = (code: string, part: string, replacement: string): string => {
+  if (!code.includes(part)) throw new Error(`the recipe doesn't contain "${part}"`)
+  return code.replace(part, () => replacement)
 }
