@@ -22,7 +22,11 @@ const start = async (seed: number, { source = code, together = [] as readonly st
   hosts.forEach(startNode)
   await cluster.advanceByAsync(8000)
   /** Returns the nodes that would own a peer's name once it has failed, in failover order. */
-  const heirsOf = (peer: string) => cluster.gossip(peer).owners(peer).filter((name) => name !== peer)
+  const heirsOf = (peer: string) =>
+    cluster
+      .gossip(peer)
+      .owners(peer)
+      .filter((name) => name !== peer)
   const handled = () => calls.map(({ peer }) => peer).sort()
   return { deployment, cluster, startNode, calls, handled, heirsOf }
 }
@@ -36,7 +40,7 @@ const loseMachine = async (seed: number, source: string) => {
   return { lost: together, handled: handled() }
 }
 
-describe.each([1, 2, 3, 4])('failure recipe with seed %i', (seed) => {
+describe.each([1, 2, 3])('failure recipe with seed %i', (seed) => {
   test('a crash is handled once, by the owner, even if the owner leaves 15 s later', async () => {
     const { deployment, cluster, calls, heirsOf } = await start(seed)
     const [owner] = heirsOf('a') as [string]

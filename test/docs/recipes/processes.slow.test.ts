@@ -135,7 +135,10 @@ test('the gateway, capacity and failure recipes work through a deploy, a partiti
   const replies = await repliesDuring(gateway, servers, deploy())
   expect(replies.filter((reply) => !namesOf(old).includes(reply))).toEqual(namesOf(servers))
   const [a1, a2, b1, b2] = servers as [Replica, Replica, Replica, Replica]
-  const [all, majority] = [[gateway, ...servers], [a1, a2, b1]]
+  const [all, majority] = [
+    [gateway, ...servers],
+    [a1, a2, b1],
+  ]
   await expectSeats(gateway, servers)
   expect(await handledBy(all)).toEqual([])
 

@@ -45,7 +45,11 @@ const connectFrom = (localAddress: string): void => {
 export const run = async (recipes: GatewayRecipe & SeatsRecipe & FailureRecipe, settings: Settings): Promise<void> => {
   const { name, isServer, capacity, database, localAddress, ...addresses } = settings
   connectFrom(localAddress)
-  const schema = { backend: t.type({ url: t.string, version: t.string, load: t.number }), load: t.number, url: t.string }
+  const schema = {
+    backend: t.type({ url: t.string, version: t.string, load: t.number }),
+    load: t.number,
+    url: t.string,
+  }
   const roles = isServer ? ['backend'] : []
   // The higher tolerance keeps a stall on a busy machine from counting as a failure.
   const options = { cluster: 'shop', name, host: '127.0.0.1', roles, pauseToleranceMs: 6000, schema, ...addresses }

@@ -21,7 +21,10 @@ const start = async (seed: number, code = recipe('seats.mts')) => {
   const countOn = (host: string) => [...clients].filter((client) => client.host === host).length
   /** Connects a client to the first server that admits it, in the order that `asked` ranks them. */
   const connect = (asked: string) => {
-    const running = deployment.on(asked).rank().filter((host) => cluster.names.includes(host))
+    const running = deployment
+      .on(asked)
+      .rank()
+      .filter((host) => cluster.names.includes(host))
     const client = running.map((host) => ({ host })).find((one) => deployment.on(one.host).admit(one))
     if (client) clients.add(client)
     return client?.host
