@@ -36,14 +36,17 @@ const read = async (url: string): Promise<string> => text(await open(url))
 
 const createCluster = async () => {
   const network = new CuttableNetwork()
-  const [firstPort, firstPublicPort] = [await reservePorts(), await reservePorts()]
+  const firstPort = await reservePorts()
+  const firstPublicPort = await reservePorts()
   const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-recipes-'))
   cleanUp(() => rmSync(folder, { recursive: true }))
   const database = join(folder, 'shop.db')
   let started = 0
   const startReplica = async (name: string, isServer = true) => {
     const index = started++
-    const [localAddress, port, publicPort] = [`127.0.0.${index + 2}`, firstPort + index, firstPublicPort + index]
+    const localAddress = `127.0.0.${index + 2}`
+    const port = firstPort + index
+    const publicPort = firstPublicPort + index
     const seeds = [`127.0.0.1:${firstPublicPort}`]
     const advertise = `127.0.0.1:${publicPort}`
     const settings: Settings = { name, isServer, capacity, database, localAddress, port, advertise, seeds }
@@ -109,7 +112,11 @@ const repliesDuring = async (gateway: Replica, servers: Replica[], work?: Promis
     replies.add(await read(`${gateway.url}/gateway`))
     return isDone && servers.every(({ name }) => replies.has(name))
   }
-  await Promise.all([until(hasAll, { intervalMs: 50 }), Promise.resolve(work).then(() => (isDone = true))])
+  const finish = async () => {
+    await work
+    isDone = true
+  }
+  await Promise.all([until(hasAll, { intervalMs: 50 }), finish()])
   return [...replies].sort()
 }
 
@@ -135,10 +142,8 @@ test('the gateway, capacity and failure recipes work through a deploy, a partiti
   const replies = await repliesDuring(gateway, servers, deploy())
   expect(replies.filter((reply) => !namesOf(old).includes(reply))).toEqual(namesOf(servers))
   const [a1, a2, b1, b2] = servers as [Replica, Replica, Replica, Replica]
-  const [all, majority] = [
-    [gateway, ...servers],
-    [a1, a2, b1],
-  ]
+  const all = [gateway, ...servers]
+  const majority = [a1, a2, b1]
   await expectSeats(gateway, servers)
   expect(await handledBy(all)).toEqual([])
 

@@ -80,8 +80,10 @@ export const run = async (recipes: GatewayRecipe & SeatsRecipe & FailureRecipe, 
   })
   server.on('request', (request, response) => {
     if (request.url === '/state') response.end(JSON.stringify(state()))
-    else if (request.url === '/toggle-health') response.end(String((isHealthy = !isHealthy)))
-    else if (request.url === '/gateway') {
+    else if (request.url === '/toggle-health') {
+      isHealthy = !isHealthy
+      response.end()
+    } else if (request.url === '/gateway') {
       recipes.fetchOrder(gateway, 1).then(
         ({ body }) => response.end(body),
         (error: unknown) => response.end(`error: ${String(error)}`),
