@@ -23,10 +23,12 @@ it('few comparisons ask for marks under steady writes [slow]', () => {
 it("a replica that pulls a write it missed gets the write's mark with its next comparison", () => {
   const cluster = new SimulatedCluster()
   const [a, , c] = startReplicas(cluster)
-  cluster.network.cut('a', 'c')
+  cluster.network.partition(['c'])
   a!.write('key', true, Infinity)
   cluster.advanceBy(100)
   cluster.crash('a')
+  cluster.network.heal()
+  cluster.network.cut('a', 'c')
   expect(c!.table.get('key')).toBeUndefined()
   expect(cluster.runUntil(() => c!.table.marks.covers(a!.table.get('key')!), 15_000)).toBeDefined()
 })

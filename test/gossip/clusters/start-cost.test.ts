@@ -22,8 +22,9 @@ test('a shared map publishes its messaging endpoint, but not its topics', () => 
 })
 
 test('exchange$ and isCurrent$ for the same peer run their exchanges one after the other', () => {
-  const cluster = new RecordedCluster()
+  const cluster = new RecordedCluster({ roundJitterMs: 0 })
   const [ada] = cluster.join('ada', 'bob')
+  cluster.advanceBy(500) // halfway between two rounds
   const sent = cluster.recordMessages()
   const namespace = ada.gossip.namespace('test')
   namespace.exchange$('bob').subscribe()

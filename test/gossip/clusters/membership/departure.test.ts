@@ -228,11 +228,17 @@ test("resending batched writes doesn't delay a leave message on a slow link", ()
   cluster.advanceBy(2000)
   cluster.network.setLinks({ latencyMs: 20, bytesPerSecond: 50_000 })
   for (let job = 0; job < 200; job++) {
+    // Writes are only resent to a peer that hasn't acknowledged them, and only if they don't fit in one message.
+    if (job === 110) cluster.network.setLink('d', 'a', { loss: 1 })
     renew(job)
     cluster.advanceBy(33)
   }
   cluster.leave('a')
-  cluster.advanceBy(500)
+  // The writer waits a second for `d`. Then the leave message's 16 KiB take a third of a second on each connection.
+  const sent = cluster.messagesWithin(2000).filter(({ from, to }) => from === 'a' && to === 'd')
+  const [goodbye, resent] = deltasIn(sent).filter(({ status }) => status === 'left')
+  expect(goodbye!.toVersion).toBe(writer.state.own.maxVersion)
+  expect(resent!.fromVersion).toBeLessThan(goodbye!.fromVersion)
   expect(readers.map((reader) => reader.eventsOf('a'))).toEqual(readers.map(() => ['joined', 'left']))
 })
 

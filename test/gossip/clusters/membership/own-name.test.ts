@@ -229,7 +229,7 @@ describe('a process that moves to a machine whose clock is behind', () => {
     ['immediately if its predecessor left and is no longer gossiped', 'leave', 35_000, 100],
     ['after a wait if its predecessor crashed', 'crash', 2000, 14_000],
   ] as const)('becomes ready when a peer accepts it, which happens %s', (_, end, afterMs, withinMs) => {
-    const { cluster, a } = three()
+    const { cluster, a } = three({ roundJitterMs: 0 }) // jitter would delay the first contact by up to 100 ms
     cluster[end]('c')
     cluster.advanceBy(afterMs)
     const moved = cluster.add('c', { host: 'elsewhere', clockOffsetMs: -hour })
