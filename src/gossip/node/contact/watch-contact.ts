@@ -39,9 +39,7 @@ export interface ContactWatch {
   readonly isInContact$: Observable<boolean>
 }
 
-type WatchedNode = Pick<Gossip, 'name' | 'namespace' | 'status$' | 'statusDetails' | 'suspect'>
-
-const watches = new WeakMap<WatchedNode, ContactWatch>()
+const watches = new WeakMap<Gossip, ContactWatch>()
 
 /**
  * Lets a node that's cut off stop its work before its peers declare it failed and take over. It's advice, not a lock.
@@ -53,7 +51,7 @@ const watches = new WeakMap<WatchedNode, ContactWatch>()
  * @see docs/guides/ownership.md
  * @experimental
  */
-export const watchContact = (gossip: WatchedNode): ContactWatch => {
+export const watchContact = (gossip: Gossip): ContactWatch => {
   checkNode('watchContact', gossip)
   if (hostFor(gossip).settings.isObserver)
     throw new ConfigError("watchContact needs a member, because observers don't probe peers; use createGossip")
@@ -68,7 +66,7 @@ const validMsOf = ({ pauseToleranceMs, roundIntervalMs }: Host['settings']): num
   return Math.min(pauseToleranceMs / 2, beforeCrashMs)
 }
 
-const createWatch = (gossip: WatchedNode): ContactWatch => {
+const createWatch = (gossip: Gossip): ContactWatch => {
   const host = hostFor(gossip)
   const namespace = gossip.namespace('contact')
   const { clock, scheduler } = namespace
