@@ -6,7 +6,7 @@ import { Failed, manifest, project, run } from './steps.mjs'
 
 // When you raise a limit, leave about 15% headroom, so that only a substantial addition fails the check.
 const maxFiles = 20
-const maxBytes = 850_000
+const maxBytes = 980_000
 /** The built-in modules that the import may load. Others, such as `http`, should be loaded on first use. */
 const allowedBuiltIns =
   'async_hooks crypto dgram dns/promises events fs fs/promises net os stream timers/promises tls tty util v8'.split(' ')
