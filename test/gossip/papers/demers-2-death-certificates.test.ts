@@ -11,8 +11,9 @@ describe('death certificates (Demers et al. 1987, section 2): a deleted value do
     for (const key of ['k', 'l']) owner.gossip.set(key, 1)
     cluster.advanceBy(100)
     cluster.network.partition(['missed'])
+    // The value expires before a probe can time out. Otherwise, the owner would give the expiry a new version.
     if (end === 'deletion') owner.gossip.delete('k')
-    else owner.gossip.set('k', 2, { ttlMs: 1000 })
+    else owner.gossip.set('k', 2, { ttlMs: 100 })
     cluster.advanceBy(10_000)
     cluster.crash('owner')
     cluster.resetConnections('missed')
