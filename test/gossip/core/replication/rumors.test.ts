@@ -103,6 +103,8 @@ describe('a rumor', () => {
       const heard = ' -a----'
       const pushed = '-(r01)'
       const { state, spread$ } = node(time, {}, 40)
+      // Fix the random target. If it were a successor, only two messages would be sent.
+      Object.assign(state, { random: () => 0 })
       const [first, second] = state.peers.ring.successors.map(({ name }) => name)
       const targets$ = spread$(heard, { topic: 'join', pushes: 1 }).pipe(map(({ to }) => to))
       time.expectObservable(targets$).toBe(pushed, { r: expect.any(String) as string, 0: first, 1: second })
