@@ -8,21 +8,21 @@ const entriesIn = (sent: readonly Sent[]): string[] =>
   deltasIn(sent).flatMap(({ entries }) => entries.map(({ key, value }) => `${key}=${JSON.stringify(value)}`))
 
 describe('a writer', () => {
-  const writer = (settings = {}) => {
-    const cluster = new RecordedCluster(settings)
-    const [{ gossip }, b] = cluster.join('a', 'b')
-    return { cluster, gossip, b, sent: cluster.recordMessages() }
+  /** Returns halfway between two rounds, because an exchange that crosses a push carries the same write. */
+  const writer = (...others: string[]) => {
+    const cluster = new RecordedCluster({ roundJitterMs: 0 })
+    const [{ gossip }, ...readers] = cluster.join('a', 'b', ...others)
+    cluster.advanceBy(500)
+    return { cluster, gossip, b: readers[0], readers, sent: cluster.recordMessages() }
   }
 
   test('pushes a write immediately, once to each peer', () => {
-    const cluster = new RecordedCluster()
-    const [a, ...others] = cluster.join('a', ...hosts(3))
-    const sent = cluster.recordMessages()
-    a.gossip.set('load', 1)
+    const { cluster, gossip, readers, sent } = writer('c', 'd')
+    gossip.set('load', 1)
     cluster.advanceBy(5) // a new connection takes a round trip
-    for (const node of others) expect(node.updatesOf('a')).toEqual(['set load@1'])
+    for (const node of readers) expect(node.updatesOf('a')).toEqual(['set load@1'])
     cluster.advanceBy(3000)
-    expect(entriesIn(sent)).toHaveLength(others.length)
+    expect(entriesIn(sent)).toHaveLength(readers.length)
   })
 
   test("delivers steady writes with only the link's latency, and sends each one once", () => {
