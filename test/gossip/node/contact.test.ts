@@ -236,3 +236,49 @@ describe('the known limits', () => {
     expect(inContactAfter(10_000)).toBe('ab')
   })
 })
+
+describe('members with the tool role', () => {
+  const withTools = (servers: string, tools: string) => {
+    const setup = watching(servers)
+    for (const name of tools)
+      watchContact(setup.cluster.start(name, { seeds: [servers[0]!], machine: 'laptop', options: { roles: ['tool'] } }))
+    return setup
+  }
+
+  it.each([
+    ['x', 'a'],
+    ['xyz', 'abcd'],
+  ])("don't count, so the servers %s carry on without the tools %s", (servers, tools) => {
+    const { cluster, inContactAfter } = withTools(servers, tools)
+    expect(inContactAfter(10_000)).toBe(servers + tools)
+    cluster.network.partition([...tools])
+    expect(inContactAfter(3000)).toBe(servers)
+    expect(inContactAfter(20_000)).toBe(servers)
+  })
+})
+
+it('reports a lasting loss of contact, and names the members that it needs', () => {
+  const { cluster } = watching('abc')
+  const messages: string[] = []
+  cluster.gossip('c').diagnostics$.subscribe(({ kind, message }) => kind === 'no-contact' && messages.push(message))
+  cluster.network.partition(['c'])
+  cluster.advanceBy(20_000)
+  cluster.network.heal()
+  cluster.advanceBy(40_000)
+  expect(messages).toEqual([])
+  cluster.network.partition(['c'])
+  cluster.advanceBy(40_000)
+  expect(messages).toEqual([expect.stringContaining('without a:7000, b:7000')])
+})
+
+it("withdraws a roster that no longer fits in an entry, so that new nodes can't inherit an old one", () => {
+  const { cluster, start, inContactAfter } = watching('a', { options: { limits: { maxEntryBytes: 160 } } })
+  const namespace = cluster.gossip('a').namespace('contact')
+  const kinds = new Set<string>()
+  cluster.gossip('a').diagnostics$.subscribe(({ kind }) => kinds.add(kind))
+  expect(namespace.get('roster')).toBeDefined()
+  for (const name of 'bcdefghij') start(name)
+  expect(inContactAfter(10_000)).toBe('abcdefghij')
+  expect(namespace.get('roster')).toBeUndefined()
+  expect([...kinds]).toEqual(['limit-exceeded'])
+})

@@ -17,9 +17,12 @@ export interface Contact {
 
 export interface View {
   readonly self: PeerName
+  /** Whether this node counts toward a majority. */
+  readonly isVoter: boolean
   readonly at: Instant
   /** For how long an answer counts, from when we sent the question. */
   readonly validMs: number
+  /** The known peers that can count toward a majority. */
   readonly peers: ReadonlyMap<PeerName, KnownPeer>
   /** The newest roster that a live peer publishes. */
   readonly newest: Roster
@@ -29,10 +32,10 @@ const checksPerValidity = 8
 /** With this few peers, there are hardly any to ask in place of a slow one, so we renew answers twice as often. */
 const fewPeers = 6
 
-export const holdsAt = ({ at, untilMs }: Contact, now: Instant): boolean =>
+export const isInContactAt = ({ at, untilMs }: Contact, now: Instant): boolean =>
   now.monotonicMs < untilMs && suspendedMsBetween(at, now) === 0
 
-export const holds = (contact: Contact): boolean => holdsAt(contact, contact.at)
+export const isInContact = (contact: Contact): boolean => isInContactAt(contact, contact.at)
 
 export const noContact = (at: Instant): Contact => ({
   at,
@@ -44,13 +47,15 @@ export const noContact = (at: Instant): Contact => ({
 
 /** Returns the delay until the next check, which is never after the contact expires. */
 export const nextCheckMs = (contact: Contact, validMs: number): number =>
-  Math.ceil(Math.min(validMs / checksPerValidity, holds(contact) ? contact.untilMs - contact.at.monotonicMs : Infinity))
+  Math.ceil(
+    Math.min(validMs / checksPerValidity, isInContact(contact) ? contact.untilMs - contact.at.monotonicMs : Infinity),
+  )
 
 /** Decides whether a majority has answered recently, who counts toward it from now on, and whom to ask next. */
-export const nextContact = (before: Contact, { self, at, validMs, peers, newest }: View): Contact => {
-  const wasInContact = holdsAt(before, at)
+export const nextContact = (before: Contact, { self, isVoter, at, validMs, peers, newest }: View): Contact => {
+  const wasInContact = isInContactAt(before, at)
   const resumedMs = suspendedMsBetween(before.at, at) > 0 ? at.monotonicMs : before.resumedMs
-  // A peer that's just back may bring a newer roster, so its answer can't restore our contact before we have its values.
+  // A returning peer may bring a newer roster, so its answer can't restore our contact until we have its values.
   const isUnread = ({ status, statusSinceMs, maxVersion, heardVersion }: KnownPeer): boolean =>
     status === 'failed' || (maxVersion < heardVersion && at.monotonicMs - statusSinceMs < validMs)
   const answeredMs = (name: PeerName): number => {
@@ -62,9 +67,10 @@ export const nextContact = (before: Contact, { self, at, validMs, peers, newest 
   }
   const mayRun = (name: PeerName): boolean => !hasEnded(peers.get(name))
   const roster = !wasInContact && newest.epoch > before.roster.epoch ? newest : before.roster
-  const voters = (roster.epoch === 0 ? [self, ...peers.keys()] : roster.voters).filter(mayRun).sort()
+  const ourVote = isVoter ? [self] : []
+  const voters = (roster.epoch === 0 ? [...ourVote, ...peers.keys()] : roster.voters).filter(mayRun).sort()
   const live = [...peers.keys()].filter((name) => peers.get(name)?.status === 'alive' && mayRun(name))
-  const everyone = [...new Set([self, ...voters, ...live])].sort()
+  const everyone = [...new Set([...ourVote, ...voters, ...live])].sort()
   // Newcomers can't give a small side its majority, but peers may already count them, so we need both majorities.
   const reachedMs = Math.min(answeredMs(self), majorityMs(voters, answeredMs), majorityMs(everyone, answeredMs))
   const isConfirmed = at.monotonicMs - reachedMs < validMs
@@ -82,7 +88,7 @@ export const nextContact = (before: Contact, { self, at, validMs, peers, newest 
   const renewalMs = validMs / (everyone.length - 1 <= fewPeers ? 4 : 2) - validMs / checksPerValidity / 2
   const isOverdue = before.at.monotonicMs - reachedMs > renewalMs
   const others = everyone.filter((name) => name !== self).sort((one, other) => answeredMs(other) - answeredMs(one) || 0)
-  const asked = isOverdue ? others : others.slice(0, Math.floor(everyone.length / 2))
+  const asked = isOverdue ? others : others.slice(0, Math.floor(everyone.length / 2) + 1 - ourVote.length)
   return {
     at,
     roster: { epoch: isNewEpoch ? Math.max(roster.epoch, newest.epoch) + 1 : roster.epoch, voters: next },
@@ -95,7 +101,7 @@ export const nextContact = (before: Contact, { self, at, validMs, peers, newest 
 const hasEnded = (peer: KnownPeer | undefined): boolean =>
   peer !== undefined && (peer.status === 'left' || peer.liveness.hasExited || peer.liveness.isPortClosed)
 
-/** Returns the latest time since which most of the sorted `names` have answered, or half of them including the first. */
+/** Returns the latest time since which most of the sorted `names` have answered, or half including the first. */
 const majorityMs = (names: readonly PeerName[], answeredMs: (name: PeerName) => number): number => {
   const times = names.map(answeredMs)
   const latestFirst = times.toSorted((one, other) => other - one || 0)

@@ -1,3 +1,4 @@
+import { memoizeByIdentity } from '../../../lib/memoize.js'
 import type { PeerName } from '../../core/state/messages/message.js'
 import { Format, versionOf } from '../contract/format.js'
 import type { KnownPeer } from '../contract/host.js'
@@ -14,8 +15,16 @@ export interface Roster {
 export const noRoster: Roster = { epoch: 0, voters: [] }
 export const contactFormat = new Format('contact', 1)
 
-export const publishRoster = (namespace: Namespace, roster: Roster): void =>
-  namespace.set('roster', { format: contactFormat.version, ...roster })
+/** Publishes our roster. If it doesn't fit, withdraws the last one, whose voters a new process might never reach. */
+export const publishRoster = (namespace: Namespace, roster: Roster): void => {
+  try {
+    namespace.set('roster', { format: contactFormat.version, ...roster })
+  } catch {
+    namespace.delete('roster')
+    const message = `watchContact has no room to publish its ${roster.voters.length} members, so a process that starts during a partition may think it is in contact; raise limits.maxEntryBytes, or check that this node isn't full`
+    namespace.report({ kind: 'limit-exceeded', message })
+  }
+}
 
 /** Returns the newest roster that a live peer publishes. */
 export const newestRoster = (namespace: Namespace, peers: IteratorObject<KnownPeer>): Roster =>
@@ -24,13 +33,17 @@ export const newestRoster = (namespace: Namespace, peers: IteratorObject<KnownPe
     .map(({ name }) => rosterOf(namespace, name))
     .reduce((one, other) => (other.epoch > one.epoch ? other : one), noRoster)
 
+const isRoster = memoizeByIdentity((json: unknown): boolean => {
+  const { epoch, voters } = Object(json) as Roster
+  return Number.isSafeInteger(epoch) && Array.isArray(voters) && voters.every((name) => typeof name === 'string')
+})
+
 const rosterOf = (namespace: Namespace, peer: PeerName): Roster => {
   const json = namespace.value(peer, 'roster')
   if (json === undefined) return noRoster
   const { epoch, voters } = Object(json) as Roster
-  const isWhole = Number.isSafeInteger(epoch) && Array.isArray(voters) && voters.every((n) => typeof n === 'string')
   const version = versionOf(json)
-  if (version === contactFormat.version && isWhole) return { epoch, voters }
+  if (version === contactFormat.version && isRoster(json)) return { epoch, voters }
   const consequence = 'watchContact relies on the other members'
   namespace.report(contactFormat.diagnose({ subject: `the roster of ${peer}`, version, consequence, peer }))
   return noRoster

@@ -1,6 +1,7 @@
 import {
   defer,
   distinctUntilChanged,
+  EMPTY,
   endWith,
   expand,
   filter,
@@ -17,27 +18,30 @@ import {
 } from 'rxjs'
 import { checkNode } from '../../../lib/arguments.js'
 import { ConfigError } from '../../../lib/errors.js'
-import { exhaustMapBy } from '../../../lib/pure/operators.js'
+import { exhaustMapBy, perform } from '../../../lib/pure/operators.js'
 import { isPlainEqual } from '../../../lib/pure/plain-equal.js'
 import { defaultPauseToleranceMs, timeToRefute } from '../../core/state/tuning.js'
 import { type Host, hostFor } from '../contract/host.js'
 import type { Gossip } from '../contract/types.js'
-import { written$ } from '../runtime/background-write.js'
 import { GuardedSubscriber } from '../runtime/guarded-subscriber.js'
-import { type Contact, holds, holdsAt, nextCheckMs, nextContact, noContact } from './majority.js'
+import { toolRole } from '../values/members.js'
+import { type Contact, isInContact, isInContactAt, nextCheckMs, nextContact, noContact } from './majority.js'
 import { newestRoster, publishRoster, type Roster } from './roster.js'
 
 /** Tells a node whether it can reach most of its cluster. Returned by {@link watchContact}. @experimental */
 export interface ContactWatch {
   /**
-   * Whether a majority of the members, counting this node, has answered it in the last 2 s (at most half of
-   * `pauseToleranceMs`). It reads the clock, so it's correct immediately after a pause. It's `false` until the node knows
-   * its members, and once it has stopped.
+   * Whether a majority of the members, counting this node but no tools, has answered it recently. That means within
+   * half of `pauseToleranceMs`, so 2 s by default. It reads the clock, so it's correct immediately after a pause. It's
+   * `false` until the first answers arrive, just after the node knows its members, and once the node has stopped.
    */
   readonly isInContact: boolean
   /** Emits `isInContact` on subscription and when it changes. When the node stops, it ends on `false` and completes. */
   readonly isInContact$: Observable<boolean>
 }
+
+/** How long we must be out of contact before we report it. */
+const reportAfterMs = 30_000
 
 const watches = new WeakMap<Gossip, ContactWatch>()
 
@@ -47,7 +51,8 @@ const watches = new WeakMap<Gossip, ContactWatch>()
  * Later calls return the same object.
  *
  * @throws `ConfigError` for an observer; `LifecycleError` if the node has stopped.
- * @example watchContact(gossip).isInContact$.pipe(switchMap((isInContact) => (isInContact ? work$ : EMPTY))).subscribe()
+ * @example
+ * watchContact(gossip).isInContact$.pipe(switchMap((isInContact) => (isInContact ? work$ : EMPTY))).subscribe()
  * @see docs/guides/ownership.md
  * @experimental
  */
@@ -66,18 +71,28 @@ const validMsOf = ({ pauseToleranceMs, roundIntervalMs }: Host['settings']): num
   return Math.min(pauseToleranceMs / 2, beforeCrashMs)
 }
 
+const explainLoss = ({ members }: Gossip, voters: readonly string[]): string => {
+  const missing = voters.filter((name) => members.get(name)?.status !== 'alive')
+  if (missing.length === 0) return 'watchContact reads false because peers answer too slowly; check the network and CPU'
+  return `watchContact reads false because there is no majority without ${missing.join(', ')}; if they are gone for good, start nodes with their names, or stop every node before you restart any`
+}
+
 const createWatch = (gossip: Gossip): ContactWatch => {
   const host = hostFor(gossip)
   const namespace = gossip.namespace('contact')
   const { clock, scheduler } = namespace
   const validMs = validMsOf(host.settings)
+  const stopped$ = gossip.status$.pipe(filter((status) => status === 'stopped'))
   let latest: Contact | undefined
 
   const check = (): Contact => {
+    const { name: self, members } = gossip
+    // Tools take over no work, and a script on a laptop mustn't be able to take the majority with it.
+    const votes = (name: string): boolean => members.get(name)?.roles.includes(toolRole) !== true
     const at = clock()
-    const peers = new Map(Array.from(host.knownPeers(), (peer) => [peer.name, peer]))
+    const peers = new Map([...host.knownPeers()].filter(({ name }) => votes(name)).map((peer) => [peer.name, peer]))
     const newest = newestRoster(namespace, peers.values())
-    return nextContact(latest ?? noContact(at), { self: gossip.name, at, validMs, peers, newest })
+    return nextContact(latest ?? noContact(at), { self, isVoter: votes(self), at, validMs, peers, newest })
   }
   const advance = (): Contact => {
     latest = check()
@@ -86,7 +101,7 @@ const createWatch = (gossip: Gossip): ContactWatch => {
   const contacts$ = namespace.membersKnown$.pipe(
     map(advance),
     expand((contact) => timer(nextCheckMs(contact, validMs), scheduler).pipe(map(advance))),
-    takeUntil(gossip.status$.pipe(filter((status) => status === 'stopped'))),
+    takeUntil(stopped$),
     share({ resetOnComplete: false }),
   )
   const probes$ = contacts$.pipe(
@@ -103,19 +118,27 @@ const createWatch = (gossip: Gossip): ContactWatch => {
     map(({ roster }) => roster),
     filter(({ epoch }) => epoch > 0),
     distinctUntilChanged<Roster>(isPlainEqual),
-    switchMap((roster) => written$(namespace, () => publishRoster(namespace, roster))),
+    perform((roster) => publishRoster(namespace, roster)),
   )
-  merge(probes$, writes$).subscribe()
+  const reports$ = contacts$.pipe(
+    map(isInContact),
+    distinctUntilChanged(),
+    switchMap((isWell) => (isWell ? EMPTY : timer(reportAfterMs, scheduler))),
+    perform(() => namespace.report({ kind: 'no-contact', message: explainLoss(gossip, latest?.roster.voters ?? []) })),
+  )
+  merge(probes$, writes$, reports$).pipe(takeUntil(stopped$)).subscribe()
 
   const read = (): boolean => {
     if (latest === undefined || gossip.statusDetails.status === 'stopped') return false
-    if (holdsAt(latest, clock())) return true
-    // Answers may have arrived since the last check. A loss is left for the timer to record, so the stream can't miss it.
+    if (isInContactAt(latest, clock())) return true
+    // Answers may have arrived since the last check. Only the timer records a loss, so the stream can't miss it.
     const contact = check()
-    if (holds(contact)) latest = { ...latest, untilMs: contact.untilMs }
-    return holds(contact)
+    if (isInContact(contact)) latest = { ...latest, untilMs: contact.untilMs }
+    return isInContact(contact)
   }
-  const readings$ = defer(() => contacts$.pipe(map(holds), startWith(read()), endWith(false), distinctUntilChanged()))
+  const readings$ = defer(() =>
+    contacts$.pipe(map(isInContact), startWith(read()), endWith(false), distinctUntilChanged()),
+  )
   return {
     get isInContact() {
       return read()

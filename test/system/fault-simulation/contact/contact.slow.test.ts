@@ -74,8 +74,8 @@ const mutants: readonly (Mutant & { readonly kind: HistoryKind; readonly rule: s
   {
     name: 'getter-reads-no-clock',
     file: watch,
-    text: 'holdsAt(latest, clock())',
-    replacement: 'holds(latest)',
+    text: 'isInContactAt(latest, clock())',
+    replacement: 'isInContact(latest)',
     kind: 'pauses',
     rule: rules.pause,
   },
