@@ -4,7 +4,7 @@ import type { MapEntry } from './table/entries.js'
 export interface MapPolicy {
   /** Returns a positive number if `a` wins, a negative one if `b` wins, or 0 to let the last write win. */
   readonly order: (a: MapEntry, b: MapEntry) => number
-  /** Whether a tombstone can beat a later write. If so, its writer has to read it in order to write an entry that wins. */
+  /** Whether a tombstone can beat a later write. If so, a writer has to read it to write an entry that wins. */
   readonly ordersTombstones: boolean
   /** Whether to keep marks. They only work if the tombstone that replaces an outdated value is sure to win. */
   readonly usesMarks: boolean

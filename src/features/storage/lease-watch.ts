@@ -15,8 +15,8 @@ import { parseJson } from '../../lib/pure/json.js'
 import type { StoreClient } from './store-client.js'
 
 /**
- * The most a lease can age in one poll. A longer interval between polls may mean that the database was down, and the holder
- * couldn't have renewed its lease during that time.
+ * The most a lease can age in one poll. A longer interval between polls may mean that the database was down, and the
+ * holder couldn't have renewed its lease during that time.
  */
 export const maxAgeStepMs = 3000
 

@@ -43,9 +43,9 @@ export class OversizedEvents {
 }
 
 /**
- * Returns a value's approximate size as JSON, and stops counting once that exceeds `maxSize`. It doesn't recurse, because
- * a client may nest values very deeply. Each buffer counts once, because a client's message can refer to one attachment
- * any number of times.
+ * Returns a value's approximate size as JSON, and stops counting once that exceeds `maxSize`. It doesn't recurse,
+ * because a client may nest values very deeply. Each buffer counts once, because a client's message can refer to one
+ * attachment any number of times.
  */
 const sizeOf = (value: unknown, maxSize = Infinity): number => {
   let size = 0

@@ -1,4 +1,4 @@
-/** A size-limited map that evicts the least recently set key when full. Avoid `getOrInsert`, which bypasses the limit. */
+/** A size-limited map that evicts the least recently set key when full. `getOrInsert` bypasses the limit. */
 export class BoundedMap<K, V> extends Map<K, V> {
   constructor(private readonly maxSize: number) {
     super()

@@ -228,6 +228,8 @@ describe('standDown', () => {
 
   test.each<[unknown, unknown, string]>([
     ['', undefined, 'name must be a string of 1 to 64 characters'],
+    [' \t', undefined, 'name must be a string of 1 to 64 characters'],
+    ['a\nb', undefined, 'name must be a string of 1 to 64 characters'],
     ['x'.repeat(65), undefined, 'name must be a string of 1 to 64 characters'],
     [of(true), undefined, 'name must be a string'],
     ['db', true, 'second argument must be an Observable of true or false, not true'],

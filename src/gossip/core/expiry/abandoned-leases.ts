@@ -114,8 +114,8 @@ class LeaseQuestions {
   }
 
   /**
-   * Sends an inquiry's next question, and emits whether the inquiry may continue. The digest has no row for the writer, so
-   * the reply doesn't add any writes to a link that's already full.
+   * Sends an inquiry's next question, and emits whether the inquiry may continue. The digest has no row for the writer,
+   * so the reply doesn't add any writes to a link that's already full.
    */
   #askNext$(inquiry: Inquiry): Observable<boolean> {
     const { state } = this

@@ -10,7 +10,7 @@ import {
   timer,
 } from 'rxjs'
 import { standDownsKey } from '../../core/state/maps/peer-state.js'
-import { checkValue, unquotedWhere, where } from '../../../lib/arguments.js'
+import { checkValue, stringLike, unquotedWhere, where } from '../../../lib/arguments.js'
 import { isStream } from '../../../lib/awaited.js'
 import { isPlainEqual } from '../../../lib/pure/plain-equal.js'
 import { withSafeTeardown$ } from '../../../lib/safe-teardown.js'
@@ -23,7 +23,7 @@ import { changes, type Streams } from './streams.js'
 
 /** Limits what we publish, since the names end up in member lists, feeds and metric labels. */
 const maxPublishedNames = 16
-const aName = where('a string of 1 to 64 characters', (name) => typeof name === 'string' && /^.{1,64}$/su.test(name))
+const aName = stringLike('a string of 1 to 64 characters on one line', /^\s*\S.{0,63}\s*$/u)
 const aStream = unquotedWhere('an Observable of true or false', isStream)
 
 /** How long keys must lack an owner before we report it. Two nodes that take turns may overlap briefly. */
@@ -42,8 +42,9 @@ export class StandDowns {
     private readonly tracker: StatusTracker,
   ) {}
 
-  add(gossip: Pick<Gossip, 'owner'>, name: string, isNeeded$: Observable<boolean> = NEVER): Subscription {
-    checkValue("standDown's name", name, aName)
+  add(gossip: Pick<Gossip, 'owner'>, given: string, isNeeded$: Observable<boolean> = NEVER): Subscription {
+    checkValue("standDown's name", given, aName)
+    const name = given.trim()
     checkValue(
       "standDown's name",
       name,

@@ -97,9 +97,11 @@ export const owner: AddCommand = (program, environment) =>
     )
 
 const whyNobody = ({ members }: Gossip, role: string | undefined): string => {
-  if (role === undefined) return `every live member is draining or has the role "${toolRole}"`
+  if (role === undefined)
+    return `every live member is starting, draining or standing down, or has the role "${toolRole}"`
   const roles = new Set([...members.values()].flatMap(({ roles }) => roles))
-  if (roles.has(role)) return `every member with the role "${role}" is draining, has failed or has left`
+  if (roles.has(role))
+    return `every member with the role "${role}" is starting, draining or standing down, or has failed or left`
   const known = roles.size === 0 ? 'no member has roles' : `the roles are ${[...roles].sort().map(keyText).join(', ')}`
   return `no member has the role "${role}"; ${known}`
 }

@@ -245,7 +245,7 @@ test('`owner` prints the owner that the seed computes, or explains why a key has
     expect(answer).toEqual({ key, role: null, owner, successors, source: 'ada' })
   }
   expect(await run(['owner', 'job', '--role', 'web', ...flags])).toEqual({ status: 0, out: 'web-1\n', err: '' })
-  await expectSentence(['owner', 'job', '--role', 'worker', ...flags], 'is draining, has failed or has left')
+  await expectSentence(['owner', 'job', '--role', 'worker', ...flags], 'or has failed or left')
   await expectSentence(['owner', 'job', '--role', 'wbe', ...flags], 'the roles are cache, web, worker')
 })
 

@@ -15,8 +15,8 @@ export interface PhiSettings {
 
 /**
  * The minimum standard deviation as a fraction of the mean. Gossip delivers heartbeats at random times, so a short run
- * of samples can underestimate the deviation and make an ordinary interval look suspicious. With this floor, phi is accurate
- * up to 5 in simulated clusters with 0 to 25% loss.
+ * of samples can underestimate the deviation and make an ordinary interval look suspicious. With this floor, phi is
+ * accurate up to 5 in simulated clusters with 0 to 25% loss.
  */
 const minDeviationShare = 0.75
 

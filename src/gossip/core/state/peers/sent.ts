@@ -103,7 +103,10 @@ export class PushTarget {
   }
 }
 
-/** The interval between two pulls is counted as at most this many rounds. A longer one may just mean that one side stalled. */
+/**
+ * The interval between two pulls is counted as at most this many rounds. A longer one may just mean that one side
+ * stalled.
+ */
 const maxIntervalRounds = 0.25
 
 /** The rate is an average over at most this many rounds. */
