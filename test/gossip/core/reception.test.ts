@@ -23,8 +23,9 @@ describe.each(Object.entries(orders))("with merge()'s arguments %s,", (_, order)
   })
 
   it('a reply is merged before its outcome is emitted, so one digest completes all requested exchanges', () => {
-    const cluster = new RecordedCluster()
+    const cluster = new RecordedCluster({ roundJitterMs: 0 })
     const [ada] = cluster.join('ada', 'bob')
+    cluster.advanceBy(500) // halfway between two rounds
     const complete = jest.fn()
     const sent = cluster.recordMessages()
     for (const name of ['one', 'other']) ada.gossip.namespace(name).exchange$('bob').subscribe({ complete })
