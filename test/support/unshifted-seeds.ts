@@ -1,6 +1,6 @@
 /**
- * Makes the enclosing `describe` or file ignore SEED_SHIFT in its tests and hooks. Use it only for tests that compare a
- * run with a recording, never for a test that happens to fail with other seeds.
+ * Makes the enclosing `describe` or file ignore SEED_SHIFT in its tests and hooks. Use it only for tests of one exact
+ * run, such as a transcript, never for a test that happens to fail with other seeds.
  */
 export function useUnshiftedSeeds(): void {
   const shift = process.env['SEED_SHIFT'] ?? '0'

@@ -12,6 +12,7 @@ import type { Recording } from '../../../docs/site/playground/worker/recording.j
 import { Simulation } from '../../../docs/site/playground/worker/simulation.js'
 import { testSource } from '../../../docs/site/playground/worker/test-source.js'
 import { anchors, read } from '../../docs/support.js'
+import { useUnshiftedSeeds } from '../../support/unshifted-seeds.js'
 import { runs } from './runs.js'
 
 const played = async (run: Run): Promise<Simulation> => {
@@ -25,6 +26,9 @@ const lastFrame = async (run: Run) => (await played(run)).frame(run.watched)
 const texts = (marbles: readonly Marble[]): string[] => marbles.map(({ text }) => text)
 
 describe("the playground's scenes", () => {
+  // A scene includes its seed, so these are the exact runs that visitors see.
+  useUnshiftedSeeds()
+
   test('each have a section in docs/playground.md', () => {
     expect([...anchors(read('docs/playground.md'))]).toEqual(expect.arrayContaining(Object.keys(scenes)))
   })
