@@ -19,11 +19,14 @@ const exchangesPerRound = (eachSecond: (cluster: SimulatedCluster, second: numbe
   return digests / size / 30
 }
 
-test('nodes in a small, idle cluster skip about half of their rounds', () => {
-  expect(exchangesPerRound(() => undefined)).toBeCloseTo(0.53, 1)
+test('nodes in a small, idle cluster skip a third to a half of their rounds', () => {
+  // It's usually half. But five nodes can fall into step for minutes, with each contacting two neighbors every 3 s.
+  const exchanges = exchangesPerRound(() => undefined)
+  expect(exchanges).toBeGreaterThan(0.48)
+  expect(exchanges).toBeLessThan(0.75)
 })
 
-test('so do the nodes in a larger one [slow]', () => {
+test('nodes in a larger one skip about half [slow]', () => {
   expect(exchangesPerRound(() => undefined, 20)).toBeCloseTo(0.53, 1)
 })
 
