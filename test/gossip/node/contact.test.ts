@@ -251,7 +251,7 @@ describe('members with the tool role', () => {
   ])("don't count, so the servers %s carry on without the tools %s", (servers, tools) => {
     const { cluster, inContactAfter } = withTools(servers, tools)
     expect(inContactAfter(10_000)).toBe(servers + tools)
-    cluster.network.partition([...tools])
+    cluster.network.partition(Array.from(tools))
     expect(inContactAfter(3000)).toBe(servers)
     expect(inContactAfter(20_000)).toBe(servers)
   })
