@@ -53,11 +53,12 @@ export const exemptRows: Rows = {
     'Sink.*',
   ),
   ...exempt(
-    'Node, a web framework or a database driver implements it',
+    'Node, a web framework, a database driver or a metrics client implements it',
     'HttpResponse.*',
     'HttpServer.*',
     'NodeResponse.*',
     'PostgresPool.on',
+    'PrometheusRegistry.*',
     'SqliteDatabase.exec',
   ),
   ...exempt(
