@@ -49,7 +49,7 @@ beforeAll(async () => {
   const tarball = readdirSync(folder).find((name) => name.endsWith('.tgz')) as string
   writeFileSync(join(folder, 'package.json'), '{"private":true}\n')
   rmSync(join(folder, 'node_modules/grapevine-rx'), { recursive: true, force: true })
-  const flags = ['--no-audit', '--no-fund', '--prefer-offline']
+  const flags = ['--no-audit', '--no-fund']
   await execa('npm', ['install', ...flags, `./${tarball}`, ...packages], { cwd: folder })
   cpSync(join(__dirname, 'app'), folder, { recursive: true })
   if (!hasEdgeRoute) rmSync(join(folder, 'app/edge'), { recursive: true })

@@ -80,7 +80,7 @@ const copyForWindows = async (): Promise<string> => {
   const lock = readFileSync(join(copy, 'package-lock.json'))
   const installedLock = join(copy, 'node_modules/.installed-lock.json')
   if (existsSync(installedLock) && readFileSync(installedLock).equals(lock)) return copy
-  await run({ cwd: copy })`npm ci --os=win32 --cpu=x64 --ignore-scripts --no-audit --no-fund --prefer-offline`
+  await run({ cwd: copy })`npm ci --os=win32 --cpu=x64 --ignore-scripts --no-audit --no-fund`
   writeFileSync(installedLock, lock)
   return copy
 }
