@@ -27,7 +27,12 @@ describe("a node's starting entry", () => {
   it('still counts if the node gave it a TTL that expires during a hang', () => {
     const { cluster, readiness } = waitingJoiner()
     const { writes } = cluster.node('joiner')
-    writes.publish({ key: startingKey, value: true, deadlineMs: cluster.time('joiner').clock().monotonicMs + 10_000, bytes: 32 })
+    writes.publish({
+      key: startingKey,
+      value: true,
+      deadlineMs: cluster.time('joiner').clock().monotonicMs + 10_000,
+      bytes: 32,
+    })
     cluster.advanceBy(1000)
     cluster.pause('joiner')
     cluster.advanceBy(15_000)
