@@ -74,7 +74,7 @@ const nodeWith = (options: Partial<AllOptions>) => configOf(createGossip({ clust
 const stateWith = (options: NodeStateOptions): unknown => {
   const state = createNodeState(options, asyncScheduler, () => 0.5)
   const { own, settings, seeds } = state as unknown as NodeState
-  return [own.name, own.address, asJson(settings), inspect(seeds, { depth: 2 }).includes('7830')]
+  return [own.name, own.address, asJson(settings), inspect(seeds, { depth: 2 }).includes('port: 7830')]
 }
 
 /** Returns the configuration that a `Gossiper` gives its node, unless it rejects the options. */
