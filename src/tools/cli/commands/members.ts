@@ -125,7 +125,7 @@ export const memberFilter = ({ name = '*', role, status, where = [] }: FilterFla
 /** A member as printed by the CLI. Derived from `Peer`, so the compiler complains if we overlook a new field. */
 export interface Member extends Omit<
   Required<Peer>,
-  'address' | 'generation' | 'since' | 'standDowns' | 'lastFailure'
+  'address' | 'generation' | 'since' | 'isAlsoStarting' | 'standDowns' | 'lastFailure'
 > {
   readonly standDowns?: Peer['standDowns']
   /** `host:port` */
