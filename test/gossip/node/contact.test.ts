@@ -255,6 +255,46 @@ describe('members with the tool role', () => {
     expect(inContactAfter(3000)).toBe(servers)
     expect(inContactAfter(20_000)).toBe(servers)
   })
+
+  it("don't count if they failed before the watcher joined", () => {
+    const cluster = new SimulatedCluster()
+    cluster.start('x')
+    cluster.startMany(['a', 'b', 'c'], { machine: 'laptop', options: { roles: ['tool'] } })
+    cluster.advanceBy(5000)
+    cluster.switchOff('laptop')
+    cluster.advanceBy(20_000)
+    const contact = watchContact(cluster.start('y', { seeds: ['x'] }))
+    cluster.advanceBy(5000)
+    expect(contact.isInContact).toBe(true)
+  })
+
+  it("don't count if they take over the name of a server", () => {
+    const { cluster, inContactAfter } = watching('ba')
+    cluster.crash('a')
+    cluster.start('a', { seeds: ['b'], options: { roles: ['tool'] } })
+    expect(inContactAfter(10_000)).toContain('b')
+  })
+
+  it('pass on their roster, so servers that join through one that is cut off stay false', () => {
+    const { cluster, start, inContactAfter } = withTools('xy', 't')
+    expect(inContactAfter(5000)).toBe('xyt')
+    cluster.network.partition(['x', 'y'])
+    cluster.advanceBy(15_000)
+    for (const name of 'de') start(name, 't')
+    expect(inContactAfter(10_000)).toBe('xy')
+  })
+
+  it('are false, and say why, once no other member is left', () => {
+    const { cluster, inContactAfter } = withTools('x', 'tu')
+    const messages: string[] = []
+    cluster.gossip('t').diagnostics$.subscribe(({ kind, message }) => kind === 'no-contact' && messages.push(message))
+    expect(inContactAfter(5000)).toBe('xtu')
+    cluster.leave('x')
+    expect([inContactAfter(35_000), messages]).toEqual([
+      '',
+      [expect.stringContaining('every member has the tool role')],
+    ])
+  })
 })
 
 it('reports a lasting loss of contact, and names the members that it needs', () => {

@@ -17,12 +17,11 @@ export interface Contact {
 
 export interface View {
   readonly self: PeerName
-  /** Whether this node counts toward a majority. */
-  readonly isVoter: boolean
+  /** Whether a member, which may be this node, can count toward a majority. */
+  readonly votes: (name: PeerName) => boolean
   readonly at: Instant
   /** For how long an answer counts, from when we sent the question. */
   readonly validMs: number
-  /** The known peers that can count toward a majority. */
   readonly peers: ReadonlyMap<PeerName, KnownPeer>
   /** The newest roster that a live peer publishes. */
   readonly newest: Roster
@@ -52,7 +51,7 @@ export const nextCheckMs = (contact: Contact, validMs: number): number =>
   )
 
 /** Decides whether a majority has answered recently, who counts toward it from now on, and whom to ask next. */
-export const nextContact = (before: Contact, { self, isVoter, at, validMs, peers, newest }: View): Contact => {
+export const nextContact = (before: Contact, { self, votes, at, validMs, peers, newest }: View): Contact => {
   const wasInContact = isInContactAt(before, at)
   const resumedMs = suspendedMsBetween(before.at, at) > 0 ? at.monotonicMs : before.resumedMs
   // A returning peer may bring a newer roster, so its answer can't restore our contact until we have its values.
@@ -65,14 +64,15 @@ export const nextContact = (before: Contact, { self, isVoter, at, validMs, peers
     const ms = name === self ? before.at.monotonicMs : (peer?.liveness.reachedMonotonicMs ?? -Infinity)
     return ms < resumedMs ? -Infinity : Math.min(ms, at.monotonicMs)
   }
-  const mayRun = (name: PeerName): boolean => !hasEnded(peers.get(name))
+  const mayRun = (name: PeerName): boolean => votes(name) && !hasEnded(peers.get(name))
   const roster = !wasInContact && newest.epoch > before.roster.epoch ? newest : before.roster
-  const ourVote = isVoter ? [self] : []
+  const ourVote = votes(self) ? [self] : []
   const voters = (roster.epoch === 0 ? [...ourVote, ...peers.keys()] : roster.voters).filter(mayRun).sort()
   const live = [...peers.keys()].filter((name) => peers.get(name)?.status === 'alive' && mayRun(name))
   const everyone = [...new Set([...ourVote, ...voters, ...live])].sort()
   // Newcomers can't give a small side its majority, but peers may already count them, so we need both majorities.
-  const reachedMs = Math.min(answeredMs(self), majorityMs(voters, answeredMs), majorityMs(everyone, answeredMs))
+  const bothMs = Math.min(majorityMs(voters, answeredMs), majorityMs(everyone, answeredMs))
+  const reachedMs = everyone.length === 0 ? -Infinity : Math.min(answeredMs(self), bothMs)
   const isConfirmed = at.monotonicMs - reachedMs < validMs
 
   // A join or failure only changes the roster once a majority has answered since, which never happens on a small side.

@@ -24,7 +24,6 @@ import { defaultPauseToleranceMs, timeToRefute } from '../../core/state/tuning.j
 import { type Host, hostFor } from '../contract/host.js'
 import type { Gossip } from '../contract/types.js'
 import { GuardedSubscriber } from '../runtime/guarded-subscriber.js'
-import { toolRole } from '../values/members.js'
 import { type Contact, isInContact, isInContactAt, nextCheckMs, nextContact, noContact } from './majority.js'
 import { newestRoster, publishRoster, type Roster } from './roster.js'
 
@@ -72,6 +71,7 @@ const validMsOf = ({ pauseToleranceMs, roundIntervalMs }: Host['settings']): num
 }
 
 const explainLoss = ({ members }: Gossip, voters: readonly string[]): string => {
+  if (voters.length === 0) return 'watchContact reads false because every member has the tool role, so none counts'
   const missing = voters.filter((name) => members.get(name)?.status !== 'alive')
   if (missing.length === 0) return 'watchContact reads false because peers answer too slowly; check the network and CPU'
   return `watchContact reads false because there is no majority without ${missing.join(', ')}; if they are gone for good, start nodes with their names, or stop every node before you restart any`
@@ -85,14 +85,13 @@ const createWatch = (gossip: Gossip): ContactWatch => {
   const stopped$ = gossip.status$.pipe(filter((status) => status === 'stopped'))
   let latest: Contact | undefined
 
+  // A script on a laptop mustn't be able to take the majority with it.
+  const votes = (name: string): boolean => !host.isTool(name)
   const check = (): Contact => {
-    const { name: self, members } = gossip
-    // Tools take over no work, and a script on a laptop mustn't be able to take the majority with it.
-    const votes = (name: string): boolean => members.get(name)?.roles.includes(toolRole) !== true
     const at = clock()
-    const peers = new Map([...host.knownPeers()].filter(({ name }) => votes(name)).map((peer) => [peer.name, peer]))
+    const peers = new Map([...host.knownPeers()].map((peer) => [peer.name, peer]))
     const newest = newestRoster(namespace, peers.values())
-    return nextContact(latest ?? noContact(at), { self, isVoter: votes(self), at, validMs, peers, newest })
+    return nextContact(latest ?? noContact(at), { self: gossip.name, votes, at, validMs, peers, newest })
   }
   const advance = (): Contact => {
     latest = check()
