@@ -54,7 +54,7 @@ describe('watchContact among peers of the oldest compatible release', () => {
 
 const majority = '../node/contact/majority.ts'
 const watch = '../node/contact/watch-contact.ts'
-const mutants: readonly (Mutant & { readonly kind: HistoryKind; readonly rule: string })[] = [
+const mutants: readonly (Mutant & { readonly kind: HistoryKind; readonly rule: string; readonly size?: number })[] = [
   {
     name: 'answers-count-for-the-whole-tolerance',
     file: watch,
@@ -96,6 +96,15 @@ const mutants: readonly (Mutant & { readonly kind: HistoryKind; readonly rule: s
     rule: rules.noFalseAlarm,
   },
   {
+    name: 'answers-are-renewed-too-late',
+    file: majority,
+    text: '(everyone.length - 1 <= fewPeers ? 4 : 2)',
+    replacement: '1.2',
+    kind: 'losses',
+    size: 2, // where the checker excuses some alarms
+    rule: rules.noFalseAlarm,
+  },
+  {
     name: 'every-node-probes-unasked',
     file: 'wiring/detection.ts',
     text: 'silentPeers(heartbeats$, state),',
@@ -109,7 +118,8 @@ test.each(mutants)(
   'random $kind catch the mutant $name',
   async (mutant) => {
     const contents = `import { isViolated } from './histories.js'
-      process.stdout.write(String(await isViolated('${mutant.kind}', 100, ${JSON.stringify(mutant.rule)})))`
+      const { kind, rule, size } = ${JSON.stringify(mutant)}
+      process.stdout.write(String(await isViolated(kind, 100, rule, { size })))`
     expect(await runMutant(mutant, { stdin: { contents, resolveDir: __dirname } })).toBe('true')
   },
   600_000,

@@ -234,7 +234,7 @@ export const violationsIn = async (
 export const seedsUpTo = (count: number): number[] => Array.from({ length: count }, (_, i) => i + 1)
 
 /** Returns whether a history with a seed up to `seeds` breaks the rule. */
-export const isViolated = async (kind: HistoryKind, seeds: number, rule: string): Promise<boolean> => {
-  for (const seed of seedsUpTo(seeds)) if ((await histories[kind](seed, {})).includes(rule)) return true
+export const isViolated = async (kind: HistoryKind, seeds: number, rule: string, setup: Setup): Promise<boolean> => {
+  for (const seed of seedsUpTo(seeds)) if ((await histories[kind](seed, setup)).includes(rule)) return true
   return false
 }
