@@ -31,5 +31,6 @@ test('nodes in a larger one skip about half [slow]', () => {
 })
 
 test('they keep skipping rounds while values are changing [slow]', () => {
-  expect(exchangesPerRound((cluster, second) => cluster.gossip('a').set('second', second))).toBeCloseTo(0.53, 1)
+  const write = (cluster: SimulatedCluster, second: number) => cluster.gossip('a').set('second', second)
+  expect(exchangesPerRound(write, 20)).toBeCloseTo(0.53, 1)
 })
