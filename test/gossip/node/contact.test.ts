@@ -284,6 +284,28 @@ describe('members with the tool role', () => {
     expect(inContactAfter(10_000)).toBe('xy')
   })
 
+  it("don't impose an old roster on a new cluster", () => {
+    const { cluster, start, inContactAfter } = withTools('x', 't')
+    for (const name of 'yz') {
+      cluster.advanceBy(3000)
+      start(name)
+    }
+    cluster.advanceBy(3000)
+    cluster.network.partition(['t'])
+    for (const name of 'xyz') cluster.switchOff(name)
+    for (const name of 'def') start(name, 'd')
+    expect(inContactAfter(15_000)).toBe('def')
+    cluster.network.heal()
+    cluster.start('bridge', { seeds: ['d', 't'], options: { roles: ['tool'] } })
+    cluster.runUntil(() => cluster.gossip('e').peers.get('t:7000')?.status === 'alive', 30_000)
+    cluster.advanceBy(3000)
+    cluster.pause('e')
+    cluster.advanceBy(2500)
+    cluster.resume('e')
+    cluster.advanceBy(10_000)
+    expect(watchContact(cluster.gossip('e')).isInContact).toBe(true)
+  })
+
   it('are false, and say why, once no other member is left', () => {
     const { cluster, inContactAfter } = withTools('x', 'tu')
     const messages: string[] = []

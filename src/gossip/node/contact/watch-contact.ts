@@ -32,7 +32,8 @@ export interface ContactWatch {
   /**
    * Whether a majority of the members, counting this node but no tools, has answered it recently. That means within
    * half of `pauseToleranceMs`, so 2 s by default. It reads the clock, so it's correct immediately after a pause. It's
-   * `false` until the first answers arrive, just after the node knows its members, and once the node has stopped.
+   * `false` until the first answers arrive, just after the node knows its members, and once the node has stopped. It's
+   * also `false` if all members are tools.
    */
   readonly isInContact: boolean
   /** Emits `isInContact` on subscription and when it changes. When the node stops, it ends on `false` and completes. */
@@ -90,8 +91,14 @@ const createWatch = (gossip: Gossip): ContactWatch => {
   const check = (): Contact => {
     const at = clock()
     const peers = new Map([...host.knownPeers()].map((peer) => [peer.name, peer]))
-    const newest = newestRoster(namespace, peers.values())
-    return nextContact(latest ?? noContact(at), { self: gossip.name, votes, at, validMs, peers, newest })
+    const before = latest ?? noContact(at)
+    const ofVoters = newestRoster(
+      namespace,
+      peers.values().filter(({ name }) => votes(name)),
+    )
+    // A tool's roster may be from an earlier cluster, so it's a last resort.
+    const newest = ofVoters.epoch > 0 || before.roster.epoch > 0 ? ofVoters : newestRoster(namespace, peers.values())
+    return nextContact(before, { self: gossip.name, votes, at, validMs, peers, newest })
   }
   const advance = (): Contact => {
     latest = check()
