@@ -83,6 +83,8 @@ describe('when a dial is slow,', () => {
 
   test("the sender doesn't redial if all nodes were paused at the same time", () => {
     const { cluster, first, second } = startQuiet(3)
+    // A pause only counts from the first late timer, so start it with the next heartbeat due well within a second.
+    cluster.advanceBy(500)
     const dials = watchDials(cluster)
     first.send(second.name, 'x', 1)
     for (const name of cluster.names) cluster.pause(name)
