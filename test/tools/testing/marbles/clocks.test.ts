@@ -4,12 +4,16 @@ import { TestScheduler } from 'rxjs/testing'
 import { createSharedMap } from '../../../../src/features/shared-map/index.js'
 import type { Gossip } from '../../../../src/gossip/index.js'
 import { SimulatedCluster, withCluster } from '../../../../src/tools/testing/index.js'
+import { usesOldestVersions } from '../../../support/ci.js'
 
 const inSeconds = { nodes: ['a', 'b'], columnMs: 1000 }
 
 afterEach(() => jest.restoreAllMocks())
 
-describe('Temporal.Now in a marble test', () => {
+// conda-forge's build of the oldest Node that we support has no Temporal.
+const describeWithTemporal = usesOldestVersions && !('Temporal' in globalThis) ? describe.skip : describe
+
+describeWithTemporal('Temporal.Now in a marble test', () => {
   test('gives an expiry that the diagram reaches', () => {
     withCluster(inSeconds, ({ cluster, timeline, expectStream }) => {
       const expiry = () => Temporal.Now.instant().add({ seconds: 3 }).epochMilliseconds
