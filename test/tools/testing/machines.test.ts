@@ -25,11 +25,13 @@ test("switchOff kills a machine's processes silently, so their peers take second
   const cluster = twoOnEachMachine()
   const failures: Failure[] = []
   cluster.gossip('m1a').failures$.subscribe((failure) => failures.push(failure))
+  const switchedOffAt = cluster.time('m1a').clock().wallMs
   cluster.switchOff('m2')
   cluster.advanceBy(15_000)
   expect(cluster.names).toEqual(['m1a', 'm1b', 'm3a', 'm3b'])
   expect(failures.map(({ address }) => address.host).sort()).toEqual(['m2a', 'm2b'])
-  for (const { silentForMs } of failures) expect(silentForMs).toBeGreaterThan(2000)
+  // `silentForMs` can be shorter, because a process's last heartbeat may arrive late, through another node.
+  for (const { at } of failures) expect(at - switchedOffAt).toBeGreaterThan(2000)
 })
 
 test('a write in flight when its machine is switched off never arrives, even after the machine is back on', () => {
