@@ -11,7 +11,7 @@ interface Excerpt {
   readonly keepText?: RegExp
 }
 
-const kubernetes: Excerpt = { omitColumns: /^(lost saves|lost writes|wrong runs)$/, keepText: /^On Kubernetes/ }
+const kubernetes: Excerpt = { omitColumns: /^(lost saves|lost writes|wrong runs)$/ }
 const soak: Excerpt = { omitColumns: /growth$/, keepText: /^\*\*/ }
 
 /**
@@ -38,7 +38,7 @@ const excerpts: Readonly<Record<string, Excerpt>> = {
   serf: { omitColumns: /^ratio$/ },
   charts: { omitColumns: /^idle traffic/ },
   jest: { omitRows: /with 10 nodes$/, keepText: /:$/ },
-  deploys: kubernetes,
+  deploys: { ...kubernetes, keepText: /^On Kubernetes/ },
   machines: kubernetes,
   soak,
   'soak-store': soak,

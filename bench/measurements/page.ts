@@ -53,7 +53,12 @@ export const describeOrigins = (origins: Readonly<Record<string, Origin>>): stri
   const when = dates.length === 1 ? `on ${dates[0]}` : `between ${dates[0]} and ${dates.at(-1)}`
   const summary = `The tables were measured ${when}${isOneMachine ? ` (${machines[0]})` : ''}`
   if (namesByLabel.size === 1) return `${summary}, with the library at commit ${[...namesByLabel.keys()][0]}.`
-  const rows = [...namesByLabel].map(([label, names]) => [label, names.map((name) => `\`${name}\``).join(', ')])
+  // The largest group comes last, and needs no list.
+  const groups = [...namesByLabel].sort(([, one], [, other]) => one.length - other.length)
+  const rows = groups.map(([label, names], i) => [
+    label,
+    i === groups.length - 1 ? 'all others' : names.map((name) => `\`${name}\``).join(', '),
+  ])
   return paragraphs(`${summary}, with the library at these commits:`, markdown(['commit', 'results'], rows))
 }
 

@@ -38,12 +38,12 @@ describe('describeOrigins', () => {
 
   it("lists each commit's results otherwise, including those without a commit", () => {
     const text = describeOrigins({ idle: origin, scale: { machine: origin.machine }, serf: origin })
-    expect(text).toMatch(/aaaaaaaa +\| `idle`, `serf` +\|\n\| not recorded \| `scale`/)
+    expect(text).toMatch(/not recorded \| `scale` +\|\n\| aaaaaaaa +\| all others/)
   })
 
   it('names the machines if they differ', () => {
     const text = describeOrigins({ idle: origin, scale: { ...origin, machine: 'Node 24, 8 cores' } })
-    expect(text).toMatch(/aaaaaaaa \(Node 24, 8 cores\) \| `scale`/)
+    expect(text).toMatch(/aaaaaaaa \(Node 20, 2 cores\) \| `idle` +\|\n\| aaaaaaaa \(Node 24, 8 cores\) \| all others/)
   })
 })
 
