@@ -37,7 +37,7 @@ interface Plan {
 
 /** Measures what each subscriber costs its process. With `--baseline`, also measures another checkout. */
 export const run: Run = async (options) => {
-  const windowMs = options.quick ? 5 : 100
+  const windowMs = options.quick ? 5 : 400
   const results = await sampleCheckouts(options, (checkout) =>
     inChildProcess(import.meta.url, measure, { checkout, windowMs }, ['--single-threaded']),
   )
