@@ -2,7 +2,7 @@ import { BehaviorSubject, combineLatest, type Observable, Subscription, timer } 
 import { uptimeMsOf } from '../../lib/pure/clock.js'
 import { RateLimiter } from '../../lib/pure/pacing.js'
 import type { Gossip, Namespace, Peer, PeerName } from '../../gossip/index.js'
-import { versionOf } from '../../gossip/for-features.js'
+import { isExiting, versionOf } from '../../gossip/for-features.js'
 import { show } from '../../lib/show.js'
 import { nextStart$ } from '../common/start.js'
 import { createFeatureMessages, type TopicsOf, type TypedMessages } from '../messages/for-features.js'
@@ -106,17 +106,17 @@ export class Cluster {
     this.splitReason = failed.length >= live.length ? 'at least half of the processes are unreachable' : undefined
 
     const members: Member[] = []
-    for (const { name, zone, isReady, isDraining, standDowns } of live) {
-      const isStandingDown = standDowns !== undefined
+    for (const member of live) {
+      const { name, zone, isReady, standDowns } = member
       const value = this.node.value(name, this.channel)
       if (registration.is(value))
         members.push({
           name,
           zone,
           isReady,
-          isStandingDown,
+          isStandingDown: standDowns !== undefined,
           id: value.id,
-          isLeaving: (isDraining && !isStandingDown) || value.isClosing,
+          isLeaving: isExiting(member) || value.isClosing,
         })
       else
         this.splitReason = rateLimitFormat.explain({

@@ -20,7 +20,7 @@ import type { PushState } from '../replication/pushes.js'
 import { type Exchange, type ExchangeReply, maxExchangesInFlight } from '../rounds/exchange.js'
 import { probeDigest } from '../state/digests/digest.js'
 import { mayAnnounce } from '../state/join-progress.js'
-import { isExiting } from '../state/maps/peer-state.js'
+import { isExiting, serviceOf } from '../state/maps/peer-state.js'
 import type { Replica } from '../state/peers/replica.js'
 import { turnPauseMs } from '../state/tuning.js'
 import {
@@ -89,7 +89,7 @@ const passOverTargets = (flush: Flush): Observable<never> => passOver(flush, () 
 const passOverTree = (flush: Flush, hasBacklog: boolean): Observable<never> =>
   passOver(flush, () => [
     ...lastTargets(flush.state),
-    ...flush.state.peers.live.filter((peer) => hasBacklog && !isExiting(peer)),
+    ...flush.state.peers.live.filter((peer) => hasBacklog && !isExiting(serviceOf(peer))),
   ])
 
 /**
@@ -124,7 +124,7 @@ const passOver = (flush: Flush, awaited: () => readonly Replica[]): Observable<n
       flush.heldSinceMs ??= now.awakeMs
       return flush.heldSinceMs + slowPeersMs
     }
-    const isSafe = (): boolean => targets.some((peer) => isHolder(peer) && !isExiting(peer))
+    const isSafe = (): boolean => targets.some((peer) => isHolder(peer) && !isExiting(serviceOf(peer)))
     return from(behind).pipe(
       filter((peer) => !givenUp.has(peer)),
       mergeMap((peer) => untilAcked(peer, { version, slowPeersDueMs, isSafe }, flush), maxExchangesInFlight),

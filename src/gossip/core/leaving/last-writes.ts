@@ -1,7 +1,7 @@
 // Measures how much of our map peers still lack as we leave.
 import { pushedTo, type PushState } from '../replication/pushes.js'
 import { reachesAllPeers, rumorBytes } from '../replication/rumors.js'
-import { isExiting, isMemberKey, namespaceOf } from '../state/maps/peer-state.js'
+import { isExiting, isMemberKey, namespaceOf, serviceOf } from '../state/maps/peer-state.js'
 import type { State } from '../state/node-state.js'
 import type { Replica } from '../state/peers/replica.js'
 
@@ -51,8 +51,10 @@ export const bytesBetween = (
 const keepersOf = (state: State<'own' | 'peers'>): Replica[] => {
   const { peers } = state
   const isRunning = ({ liveness }: Replica): boolean => !liveness.hasExited
-  const isAnyStaying = lastTargets(state).some((peer) => isRunning(peer) && !isExiting(peer))
-  return [...peers.live, ...peers.failed].filter((peer) => isRunning(peer) && !(isAnyStaying && isExiting(peer)))
+  const isAnyStaying = lastTargets(state).some((peer) => isRunning(peer) && !isExiting(serviceOf(peer)))
+  return [...peers.live, ...peers.failed].filter(
+    (peer) => isRunning(peer) && !(isAnyStaying && isExiting(serviceOf(peer))),
+  )
 }
 
 const confirmedVersion = (keepers: readonly Replica[]): number =>

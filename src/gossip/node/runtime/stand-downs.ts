@@ -83,7 +83,7 @@ export class StandDowns {
 
   /** Called when the node starts. Publishes the reasons that already apply. */
   start(): void {
-    if (this.#names.length > 0 && !this.tracker.isDraining) this.#publish()
+    if (this.#names.length > 0 && !this.tracker.isExiting) this.#publish()
   }
 
   #update(): void {
@@ -91,7 +91,7 @@ export class StandDowns {
     const names = [...new Set([...this.#reasons].filter(({ isNeeded }) => isNeeded).map(({ name }) => name))].sort()
     if (driver.isStopping || isPlainEqual(names, this.#names)) return
     this.#names = Object.freeze(names)
-    const isPublished = driver.node !== undefined && !tracker.isDraining
+    const isPublished = driver.node !== undefined && !tracker.isExiting
     // The command's step comes next and emits the new status, so `isReady` and `members` change together.
     driver.queue.run(() => {
       tracker.noteStandDowns(names)
