@@ -1,3 +1,4 @@
+import * as t from 'io-ts'
 import { memoizeByIdentity } from '../../../lib/memoize.js'
 import type { PeerName } from '../../core/state/messages/message.js'
 import { Format, versionOf } from '../contract/format.js'
@@ -33,17 +34,21 @@ export const newestRoster = (namespace: Namespace, peers: IteratorObject<KnownPe
     .map(({ name }) => rosterOf(namespace, name))
     .reduce((one, other) => (other.epoch > one.epoch ? other : one), noRoster)
 
-const isRoster = memoizeByIdentity((json: unknown): boolean => {
-  const { epoch, voters } = Object(json) as Roster
-  return Number.isSafeInteger(epoch) && Array.isArray(voters) && voters.every((name) => typeof name === 'string')
+const codec = t.type({
+  format: t.literal(contactFormat.version),
+  epoch: t.refinement(t.number, Number.isSafeInteger),
+  voters: t.readonlyArray(t.string),
 })
+const decode = memoizeByIdentity((json: unknown): Roster | undefined =>
+  codec.is(json) ? { epoch: json.epoch, voters: json.voters } : undefined,
+)
 
 const rosterOf = (namespace: Namespace, peer: PeerName): Roster => {
   const json = namespace.value(peer, 'roster')
   if (json === undefined) return noRoster
-  const { epoch, voters } = Object(json) as Roster
+  const roster = decode(json)
+  if (roster !== undefined) return roster
   const version = versionOf(json)
-  if (version === contactFormat.version && isRoster(json)) return { epoch, voters }
   const consequence = 'watchContact relies on the other members'
   namespace.report(contactFormat.diagnose({ subject: `the roster of ${peer}`, version, consequence, peer }))
   return noRoster

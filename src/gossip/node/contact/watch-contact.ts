@@ -18,7 +18,7 @@ import {
 } from 'rxjs'
 import { checkNode } from '../../../lib/arguments.js'
 import { ConfigError } from '../../../lib/errors.js'
-import { exhaustMapBy, perform } from '../../../lib/pure/operators.js'
+import { type Emit, exhaustMapBy, handle, perform } from '../../../lib/pure/operators.js'
 import { isPlainEqual } from '../../../lib/pure/plain-equal.js'
 import { defaultPauseToleranceMs, timeToRefute } from '../../core/state/tuning.js'
 import { type Host, hostFor } from '../contract/host.js'
@@ -100,13 +100,13 @@ const createWatch = (gossip: Gossip): ContactWatch => {
     const newest = ofVoters.epoch > 0 || before.roster.epoch > 0 ? ofVoters : newestRoster(namespace, peers.values())
     return nextContact(before, { self: gossip.name, votes, at, validMs, peers, newest })
   }
-  const advance = (): Contact => {
+  const advance = handle((_: unknown, emit: Emit<Contact>) => {
     latest = check()
-    return latest
-  }
+    emit(latest)
+  })
   const contacts$ = namespace.membersKnown$.pipe(
-    map(advance),
-    expand((contact) => timer(nextCheckMs(contact, validMs), scheduler).pipe(map(advance))),
+    advance,
+    expand((contact) => timer(nextCheckMs(contact, validMs), scheduler).pipe(advance)),
     takeUntil(stopped$),
     share({ resetOnComplete: false }),
   )
