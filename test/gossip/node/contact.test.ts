@@ -182,6 +182,20 @@ describe('the smaller side of a partition', () => {
     expect(inContactAfter(60_000)).toBe('cdef')
   })
 
+  it('stays false, even with a newcomer, if a brief heal tells it that the larger side has dropped it [slow]', () => {
+    const { cluster, start, inContactAfter } = watching('abcyz', { link: { latencyMs: 5 } })
+    const isDropped = (name: string) => 'isDropped' in Object(cluster.gossip(name).namespace('contact').get('roster'))
+    cluster.network.partition(['y', 'z'])
+    cluster.advanceBy(15_000)
+    cluster.network.heal()
+    expect(cluster.runUntil(() => ['y', 'z'].some(isDropped), 30_000, 5)).toBeDefined()
+    cluster.network.partition(['y', 'z'])
+    expect(inContactAfter(70_000)).toBe('abc')
+    cluster.network.partition(['a', 'b', 'c'])
+    start('n', 'y')
+    expect(inContactAfter(70_000)).toBe('abc')
+  })
+
   it("doesn't gain a majority from a node that moves over after the larger side has carried on", () => {
     const { cluster, inContactAfter } = watching('abcde')
     cluster.network.partition(['d', 'e'])
@@ -189,6 +203,63 @@ describe('the smaller side of a partition', () => {
     cluster.network.partition(['c', 'd', 'e'])
     cluster.advanceBy(2000)
     expect(new Set(Array.from({ length: 100 }, () => inContactAfter(100)))).toEqual(new Set(['ab']))
+  })
+})
+
+describe('after a majority of the machines is lost', () => {
+  const losing = (letters: string, lost: string) => {
+    const setup = watching(letters)
+    for (const name of lost) setup.cluster.switchOff(name)
+    expect(setup.inContactAfter(20_000)).toBe('')
+    return setup
+  }
+
+  it('contact returns a minute after they are replaced', () => {
+    const { start, inContactAfter } = losing('ab', 'a')
+    start('c', 'b')
+    expect([inContactAfter(55_000), inContactAfter(10_000)]).toEqual(['', 'bc'])
+  })
+
+  it.each([
+    ['two survivors restores contact', 'ab', 'AB'],
+    ['a lone survivor does not, because it may be cut off', 'a', ''],
+  ])('a rolling restart of %s', (_, survivors, expected) => {
+    const { cluster, start, inContactAfter } = losing(`${survivors}cde`, 'cde')
+    for (const name of survivors) {
+      start(name.toUpperCase(), name)
+      cluster.advanceBy(5000)
+      cluster.leave(name)
+    }
+    expect(inContactAfter(70_000)).toBe(expected)
+  })
+
+  it('a rolling restart of the survivors restores contact even if they keep their names', () => {
+    const { cluster, start, inContactAfter } = losing('abcde', 'cde')
+    for (const [name, seed] of ['ab', 'ba']) {
+      cluster.leave(name!)
+      cluster.advanceBy(1000)
+      start(name!, seed)
+      cluster.advanceBy(5000)
+    }
+    expect([inContactAfter(45_000), inContactAfter(20_000)]).toEqual(['', 'ab'])
+  })
+
+  it('the minute starts again if a replacement disappears', () => {
+    const { cluster, start, inContactAfter } = losing('ab', 'a')
+    start('c', 'b')
+    cluster.advanceBy(40_000)
+    cluster.leave('c')
+    cluster.advanceBy(5000)
+    start('d', 'b')
+    expect([inContactAfter(55_000), inContactAfter(10_000)]).toEqual(['', 'bd'])
+  })
+
+  it('a tool that takes a lost name and leaves writes that member off', () => {
+    const { cluster, inContactAfter } = losing('ab', 'a')
+    cluster.start('agent', { seeds: ['b'], options: { name: 'a:7000', roles: ['tool'] } })
+    cluster.advanceBy(1000)
+    cluster.leave('agent')
+    expect(inContactAfter(3000)).toBe('b')
   })
 })
 
@@ -216,7 +287,21 @@ describe('the known limits', () => {
     expect([inContactAfter(2000), inContactAfter(30_000)]).toEqual(['', ''])
   })
 
-  it('losing the first of two machines stops the other, and new names, until the lost name is back', () => {
+  it('a cut-off side that grows to the old size turns true, as if its peers had been lost and replaced [slow]', () => {
+    const { cluster, start, inContactAfter } = watching('abc')
+    cluster.network.partition(['a', 'b'])
+    cluster.advanceBy(10_000)
+    start('d', 'c')
+    expect(inContactAfter(70_000)).toBe('ab')
+    start('e', 'c')
+    expect([inContactAfter(55_000), inContactAfter(10_000)]).toEqual(['ab', 'abcde'])
+    cluster.network.heal()
+    expect(inContactAfter(20_000)).toBe('abcde')
+    cluster.network.partition(['a', 'b'])
+    expect(inContactAfter(3000)).toBe('cde')
+  })
+
+  it('losing the first of two machines stops the other, and only the lost name restores contact immediately', () => {
     const { cluster, start, inContactAfter } = watching('ab')
     cluster.switchOff('a')
     expect(inContactAfter(10_000)).toBe('')

@@ -13,11 +13,17 @@ export interface Roster {
   readonly voters: readonly PeerName[]
 }
 
+/** A roster as a watcher publishes it. */
+export interface PublishedRoster extends Roster {
+  /** Set if the watcher has had contact, but this roster no longer lists it. */
+  readonly isDropped?: true
+}
+
 export const noRoster: Roster = { epoch: 0, voters: [] }
 export const contactFormat = new Format('contact', 1)
 
 /** Publishes our roster. If it doesn't fit, withdraws the last one, whose voters a new process might never reach. */
-export const publishRoster = (namespace: Namespace, roster: Roster): void => {
+export const publishRoster = (namespace: Namespace, roster: PublishedRoster): void => {
   try {
     namespace.set('roster', { format: contactFormat.version, ...roster })
   } catch {
@@ -34,6 +40,11 @@ export const newestRoster = (namespace: Namespace, peers: IteratorObject<KnownPe
     .map(({ name }) => rosterOf(namespace, name))
     .reduce((one, other) => (other.epoch > one.epoch ? other : one), noRoster)
 
+/** Returns whether a peer says that it's a former voter, which we could otherwise take for a newcomer. */
+export const isDroppedPeer = (namespace: Namespace, peer: PeerName): boolean =>
+  droppedCodec.is(namespace.value(peer, 'roster'))
+
+const droppedCodec = t.type({ format: t.literal(contactFormat.version), isDropped: t.literal(true) })
 const codec = t.type({
   format: t.literal(contactFormat.version),
   epoch: t.refinement(t.number, Number.isSafeInteger),

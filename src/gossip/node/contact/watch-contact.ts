@@ -25,7 +25,7 @@ import { type Host, hostFor } from '../contract/host.js'
 import type { Gossip } from '../contract/types.js'
 import { GuardedSubscriber } from '../runtime/guarded-subscriber.js'
 import { type Contact, isInContact, isInContactAt, nextCheckMs, nextContact, noContact } from './majority.js'
-import { newestRoster, publishRoster, type Roster } from './roster.js'
+import { isDroppedPeer, newestRoster, type PublishedRoster, publishRoster } from './roster.js'
 
 /** Tells a node whether it can reach most of its cluster. Returned by {@link watchContact}. @experimental */
 export interface ContactWatch {
@@ -63,6 +63,9 @@ export const watchContact = (gossip: Gossip): ContactWatch => {
   return watches.getOrInsertComputed(gossip, () => createWatch(gossip))
 }
 
+/** Returns the node's watch if the application has called `watchContact`. It never starts one. */
+export const existingWatchOf = (gossip: Gossip): ContactWatch | undefined => watches.get(gossip)
+
 /** Returns for how long an answer counts. Peers must need at least 0.6 s longer than this to declare us failed. */
 const validMsOf = ({ pauseToleranceMs, roundIntervalMs }: Host['settings']): number => {
   const isOutageTolerated = pauseToleranceMs > defaultPauseToleranceMs(roundIntervalMs)
@@ -75,7 +78,7 @@ const explainLoss = ({ members }: Gossip, voters: readonly string[]): string => 
   if (voters.length === 0) return 'watchContact reads false because every member has the tool role, so none counts'
   const missing = voters.filter((name) => members.get(name)?.status !== 'alive')
   if (missing.length === 0) return 'watchContact reads false because peers answer too slowly; check the network and CPU'
-  return `watchContact reads false because there is no majority without ${missing.join(', ')}; if they are gone for good, start nodes with their names, or stop every node before you restart any`
+  return `watchContact reads false because there is no majority without ${missing.join(', ')}; if they are gone for good, replace them, or write them off as "Stopping when you're cut off" in docs/guides/ownership.md shows`
 }
 
 const createWatch = (gossip: Gossip): ContactWatch => {
@@ -88,6 +91,7 @@ const createWatch = (gossip: Gossip): ContactWatch => {
 
   // A script on a laptop mustn't be able to take the majority with it.
   const votes = (name: string): boolean => !host.isTool(name)
+  const isDropped = (name: string): boolean => name !== gossip.name && isDroppedPeer(namespace, name)
   const check = (): Contact => {
     const at = clock()
     const peers = new Map([...host.knownPeers()].map((peer) => [peer.name, peer]))
@@ -98,7 +102,7 @@ const createWatch = (gossip: Gossip): ContactWatch => {
     )
     // A tool's roster may be from an earlier cluster, so it's a last resort.
     const newest = ofVoters.epoch > 0 || before.roster.epoch > 0 ? ofVoters : newestRoster(namespace, peers.values())
-    return nextContact(before, { self: gossip.name, votes, at, validMs, peers, newest })
+    return nextContact(before, { self: gossip.name, votes, isDropped, at, validMs, peers, newest })
   }
   const advance = handle((_: unknown, emit: Emit<Contact>) => {
     latest = check()
@@ -121,9 +125,9 @@ const createWatch = (gossip: Gossip): ContactWatch => {
     ),
   )
   const writes$ = contacts$.pipe(
-    map(({ roster }) => roster),
+    map((contact): PublishedRoster => ({ ...contact.roster, ...(contact.isDropped && { isDropped: true }) })),
     filter(({ epoch }) => epoch > 0),
-    distinctUntilChanged<Roster>(isPlainEqual),
+    distinctUntilChanged<PublishedRoster>(isPlainEqual),
     perform((roster) => publishRoster(namespace, roster)),
   )
   const reports$ = contacts$.pipe(
