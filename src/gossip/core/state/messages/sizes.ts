@@ -18,7 +18,7 @@ export interface Sizes {
   /** The size of a list that contains one indirect probe. */
   readonly indirectProbe: (probe: IndirectProbe) => number
   /** The size of a delta without its entries. */
-  readonly deltaHeader: (delta: Pick<Delta, 'name' | 'address'>) => number
+  readonly deltaHeader: (delta: Pick<Delta, 'name' | 'address' | 'roles' | 'zone'>) => number
   readonly entry: (key: string, value: Json) => number
 }
 
