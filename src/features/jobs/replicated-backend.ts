@@ -9,17 +9,23 @@ import {
   defer,
   distinctUntilChanged,
   EMPTY,
+  endWith,
   filter,
   interval,
   map,
+  merge,
   type Observable,
   of,
+  repeat,
   startWith,
   switchMap,
   take,
   tap,
+  timer,
 } from 'rxjs'
+import { hostFor } from '../../gossip/for-features.js'
 import { backoffMs } from '../../lib/pure/backoff.js'
+import { filterMap } from '../../lib/pure/operators.js'
 import { afterSteps$ } from '../common/waits.js'
 import type { Job, JobBackend } from './job.js'
 import { interrupted, type RunRecord } from './record.js'
@@ -27,6 +33,8 @@ import { interrupted, type RunRecord } from './record.js'
 const dayMs = 86_400_000
 /** How long an attempt may block its process if the job has no `timeoutMs`. It doubles with each interruption. */
 const gracePeriod = { firstMs: 60_000, maxMs: dayMs }
+/** The pause between two checks of whether an unresponsive runner has exited. */
+const exitCheckMs = 1000
 
 export const replicatedBackend: JobBackend = {
   isCommitted: () => true,
@@ -47,7 +55,7 @@ export const replicatedBackend: JobBackend = {
     )
   },
 
-  // Watch the runner even if we aren't accepting work. Nodes that joined after it crashed may never have heard of it,
+  // Watch the runner even if we aren't accepting work. Nodes that join long after it crashed never hear of it,
   // so they can't tell a crash from a blocked event loop and would wait out the whole grace period.
   failover$: (job, running) =>
     lostRunner$(job, running).pipe(
@@ -102,6 +110,21 @@ const runnerStatus$ = (job: Job, { node, processId }: RunRecord): Observable<Run
   )
 }
 
+/**
+ * Emits once an unresponsive runner turns out to be gone. We only probe a runner that we never saw alive. Probes from
+ * every node could fill a blocked process's accept queue, and on some systems its port would then look closed.
+ */
+const exitedRunner$ = ({ context: { replica, namespace } }: Job, { node }: RunRecord): Observable<RunnerStatus> =>
+  defer(() => (replica.gossip.peers.has(node) ? EMPTY : namespace.exchange$(node))).pipe(
+    endWith('checked'),
+    repeat({ delay: () => timer(exitCheckMs, namespace.scheduler) }),
+    filterMap(() => {
+      const runner = hostFor(replica.gossip).knownPeer(node)
+      if (runner?.status === 'left') return 'left'
+      return runner?.liveness.hasExited === true ? 'crashed' : undefined
+    }),
+  )
+
 /** Emits when the runner has left or crashed, or has been unresponsive for the whole grace period. */
 const lostRunner$ = (job: Job, running: RunRecord): Observable<RunnerStatus> => {
   const graceMs = job.options.timeoutMs ?? backoffMs(running.interruptions + 1, gracePeriod)
@@ -113,7 +136,7 @@ const lostRunner$ = (job: Job, running: RunRecord): Observable<RunnerStatus> => 
     tap((status) => job.setRunnerWarning(status === 'unresponsive' ? warning : undefined)),
     switchMap((status) => {
       if (status === 'running') return EMPTY
-      return status === 'unresponsive' ? grace$.pipe(map(() => status)) : of(status)
+      return status === 'unresponsive' ? merge(grace$.pipe(map(() => status)), exitedRunner$(job, running)) : of(status)
     }),
   )
 }
