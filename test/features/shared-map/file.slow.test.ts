@@ -182,6 +182,35 @@ describe('a shared map with a file', () => {
     },
   )
 
+  it.each(['ENOSPC', 'EDQUOT'])(
+    "doesn't append the whole map after a compaction fails with %s, and compacts once there's room",
+    async (code) => {
+      const { file } = fileOf('a')
+      const a = deployment.join('a', { file })
+      a.set('first', 1)
+      await saved('a')
+      const { writeFile } = promises
+      const noRoom = Object.assign(new Error(code), { code, syscall: 'write' })
+      const fullDisk = jest
+        .spyOn(promises, 'writeFile')
+        .mockImplementation((path, ...rest) => (path === file ? writeFile(path, ...rest) : Promise.reject(noRoom)))
+      let savedBytes = 0
+      const saveUntilCompaction = async (): Promise<void> => {
+        for (let n = 1; n <= 20; n++) {
+          savedBytes = statSync(file).size
+          a.set('last', { n, padding: 'x'.repeat(40_000) })
+          await saved('a')
+        }
+      }
+      await expect(saveUntilCompaction()).rejects.toThrow(code)
+      expect(statSync(file).size).toBe(savedBytes)
+      fullDisk.mockRestore()
+      await retire('a')
+      expect(statSync(file).size).toBeLessThan(savedBytes)
+      expect(contentOf(deployment.join('a', { file }))).toMatchObject({ first: 1, last: {} })
+    },
+  )
+
   it("rejects another map's file, or a directory in place of a file", async () => {
     deployment.join('a', fileOf('a')).set('x', 1)
     await saved('a')

@@ -19,6 +19,12 @@ import { type Line, readLines } from './json-lines.js'
  */
 const durably = { flag: 'as', mode: 0o600, flush: process.platform === 'win32' && !('permission' in process) }
 
+/** Whether a write ran out of space. Appending the same data would fail too, and leave the disk full. */
+const lacksRoom = (cause: unknown): boolean => {
+  const { code, syscall } = Object(cause) as NodeJS.ErrnoException
+  return syscall === 'write' && (code === 'ENOSPC' || code === 'EDQUOT')
+}
+
 /**
  * Reads and writes a table as an append-only log of JSON lines: a header, followed by slices of entries and marks.
  * Saves normally append their changes. If the file has grown to twice the map's size, or is damaged, we compact it by
@@ -158,7 +164,7 @@ export class FileLog {
       await this.#replace(file?.mode ?? durably.mode)
       this.#uncompactedBytes = 0
     } catch (cause) {
-      if (file === undefined || file.size < this.#bytes) throw cause
+      if (file === undefined || file.size < this.#bytes || lacksRoom(cause)) throw cause
       await this.disk.finish(this.#removePartialLine(file.size))
       if (this.#lacksNewline) await this.#endLastLine()
       await this.#appendTable(this.path, this.#bytes)
