@@ -442,3 +442,50 @@ export const queueWithOneReplica = async () => {
   await cluster.advanceByAsync(15_000)
   return { billed, loggedAtRestart, logged: logged.splice(0) }
 }
+
+/**
+ * Stands a queue's replicas down, and emits an event every second for 30 s. Then either the replicas return, or the
+ * sender shuts down. Returns what each replica received, the shortest wait, and what was logged.
+ */
+export const queueDuringStandDown = async (replicas: number, end: 'return' | 'shutdown') => {
+  logged.length = 0
+  const cluster = new SimulatedCluster()
+  const billed: { order: number; replica: string; waitedMs: number }[] = []
+  @Controller()
+  class Billing {
+    constructor(@Inject(GossipService) private readonly gossip: GossipService) {}
+
+    @EventPattern('ordered')
+    bill({ order, sentMs }: { order: number; sentMs: number }): void {
+      billed.push({ order, replica: this.gossip.name, waitedMs: cluster.now() - sentMs })
+    }
+  }
+
+  const start = async (name: string, controllers = [Billing]) => {
+    const imports = [GossipTestingModule.forRoot(cluster, name, { autoAdvance: false })]
+    const module = moduleOf({ imports, controllers, providers: [GossipClient] })
+    const options = { ...gossipTransport({ queue: 'billing' }), ...quiet }
+    const app = await cluster.settle(NestFactory.createMicroservice(module, options))
+    await cluster.settle(app.listen())
+    return app
+  }
+  const shop = await start('shop', [])
+  const names = Array.from({ length: replicas }, (_, i) => `billing-${i}`)
+  for (const name of names) await start(name)
+  const reasons = names.map((name) => cluster.gossip(name).standDown('maintenance'))
+  await cluster.advanceByAsync(3000)
+  for (let order = 1; order <= 30; order++) {
+    shop.get(GossipClient).emit('ordered', { order, sentMs: cluster.now() })
+    await cluster.advanceByAsync(1000)
+  }
+  const shortestWaitMs = Math.min(...billed.map(({ waitedMs }) => waitedMs))
+  if (end === 'shutdown') await cluster.settle(shop.close())
+  else for (const reason of reasons) reason.unsubscribe()
+  await cluster.advanceByAsync(15_000)
+  return {
+    orders: billed.map(({ order }) => order).sort((one, other) => one - other),
+    replicas: new Set(billed.map(({ replica }) => replica)).size,
+    shortestWaitSeconds: Math.floor(shortestWaitMs / 1000),
+    missed: logged.splice(0).filter((line) => line.includes('Event pattern')),
+  }
+}
