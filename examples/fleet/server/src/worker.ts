@@ -35,7 +35,7 @@ const run$ = (job: string) => {
 gossip.updates$
   .pipe(
     ofFamily('offer:*'),
-    filter(({ value }) => value?.worker === gossip.name && gossip.status !== 'draining'),
+    filter(({ value }) => value?.worker === gossip.name && gossip.isReady),
     map(({ key }) => jobOf(key)),
     filter((job) => !running.has(job)),
     mergeMap(run$),
