@@ -129,6 +129,13 @@ describe('a store that belongs to a cluster', () => {
     expect(await verdictOf(clientOf('production'))).toContain('belongs to cluster "staging"')
   })
 
+  test('returns to its first cluster with the reverse adoptFrom, and keeps its rows', async () => {
+    await resultOf(clientOf('renamed', { adoptFrom: 'production' }).save$('notes', [write]))
+    const storeId = await verdictOf(clientOf('production', { adoptFrom: 'renamed' }))
+    expect(storedIdentity()).toMatchObject({ cluster: 'production', storeId })
+    expect(database.rowOf('notes', 'a')).toMatchObject({ state: write.state })
+  })
+
   test('is rejected if its identity row has a newer format version', async () => {
     setIdentity({ format: 2 })
     expect(await verdictOf(clientOf('production'))).toMatch(/uses version 2 .* only version 1/)
