@@ -25,6 +25,8 @@ export interface FeedMap {
 export interface Reading {
   readonly value?: unknown
   readonly details?: ValueDetails
+  /** The time until a shared map's value expires, if the feed sends it. */
+  readonly remainingMs?: number | undefined
 }
 
 /**
@@ -136,6 +138,7 @@ interface ChangesDraft extends MapChanges {
   readonly set: [key: string, value: unknown][]
   readonly deleted: string[]
   details?: ValueDetails[]
+  ttls?: { key: string; remainingMs: number }[]
 }
 
 /** A message part under construction. */
@@ -163,12 +166,16 @@ class Part {
    * Adds a key, marking it deleted if it has no value. When we send a whole map, a key without a value only appears in
    * `details`, for the benefit of clients that missed the removal.
    */
-  addKey(map: ChangedMap, key: string, { value, details }: Reading): void {
+  addKey(map: ChangedMap, key: string, { value, details, remainingMs }: Reading): void {
     const changes = this.#changes.get(map) ?? this.addMap(map, false)
     const copy = serializable(value)
     if (value !== undefined) changes.set.push([key, copy])
     else if (!map.isWhole) changes.deleted.push(key)
     if (details !== undefined) changes.details?.push(details)
+    if (remainingMs !== undefined) {
+      changes.ttls ??= []
+      changes.ttls.push({ key, remainingMs })
+    }
     this.#keyCount += 1
     this.#bytes += key.length + estimatedBytesOf(copy)
   }

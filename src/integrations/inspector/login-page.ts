@@ -4,7 +4,7 @@ import type { ServerResponse } from 'node:http'
 /** A link can't retry: it would either drop the URL's fragment, which names the dashboard's page, or not reload. */
 const script = `document.querySelector('button').onclick = () => location.reload()`
 
-const loginPage = `<!doctype html>
+const loginPage = (wasRejected: boolean): string => `<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width">
@@ -13,6 +13,7 @@ const loginPage = `<!doctype html>
 <link rel="icon" href="data:,">
 <body style="font: 16px/1.5 system-ui, sans-serif; max-width: 32rem; margin: 15vh auto; padding: 0 1rem">
 <h1>Log in to the inspector</h1>
+${wasRejected ? '<p role="alert"><b>The inspector rejected that token.</b></p>' : ''}
 <p>Enter <b>any username</b>, and the inspector's <b>token as the password</b>.</p>
 <p>The token is the <code>token</code> option that your application passes to <code>inspect</code>.</p>
 <p><button style="font: inherit">Try again</button></p>
@@ -33,5 +34,5 @@ export const sendLoginPage = (response: ServerResponse): void => {
       `default-src 'none'; script-src 'sha256-${hash('sha256', script, 'base64')}'; style-src 'unsafe-inline'; ` +
       "img-src data:; frame-ancestors 'none'",
   })
-  response.end(loginPage)
+  response.end(loginPage(response.req.headers.authorization !== undefined))
 }

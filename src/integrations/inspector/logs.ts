@@ -1,8 +1,10 @@
 import { diagnosticKinds, explainFailure } from '../../gossip/for-features.js'
 import { BoundedMap } from '../../lib/pure/bounded-map.js'
-import type { Diagnostic, MembershipEvent, NodeStatus } from '../../gossip/index.js'
+import type { Diagnostic, MembershipEvent } from '../../gossip/index.js'
 import type { JobStatus } from '../../features/jobs/index.js'
 import type { LoggedEvent, LoggedJob, LoggedRun } from './message.js'
+import type { OwnEvent } from './own-events.js'
+import type { WorkEvent } from './work-states.js'
 
 /** Limits are per kind, so a deploy or a flood of diagnostics can't evict an earlier failure. */
 const maxPerMembershipKind = 300
@@ -31,8 +33,12 @@ export class EventLog {
     this.#set({ id: `${at} ${kind} ${peer}`, at, kind, peer, ...evidence }, maxPerMembershipKind)
   }
 
-  addStatus(status: NodeStatus, at: number): void {
-    this.#set({ id: status, at, kind: 'status', text: status }, maxPerMembershipKind)
+  addWork(peer: string, { kind, reasons }: WorkEvent, at: number, mayBeOlder: boolean): void {
+    this.#set({ id: `${at} ${kind} ${peer}`, at, kind, peer, reasons, mayBeOlder }, maxPerMembershipKind)
+  }
+
+  addOwn({ change, reasons }: OwnEvent, at: number): void {
+    this.#set({ id: `${at} ${change}`, at, kind: 'status', text: change, reasons }, maxPerMembershipKind)
   }
 
   addExpiry(peer: string, key: string, at: number): void {

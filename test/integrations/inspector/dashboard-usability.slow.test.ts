@@ -81,6 +81,7 @@ test('a visitor who mistypes the token and cancels learns how to log in, and rea
   await page.goto(link)
   for (let attempt = 0; attempt < 2; attempt++) {
     expect(await page.locator('body').innerText()).toMatch(/any username, and the inspector's token as the password/)
+    expect(await page.getByText('rejected that token').count()).toBe(attempt === 0 ? 1 : 0)
     await Promise.all([page.waitForEvent('load'), page.getByText('Try again').click()])
   }
   await untilStatus(page, 'Live')
@@ -174,12 +175,12 @@ test("a value doesn't run into its TTL or its button", async () => {
   ada.set('slots', 4, { ttlMs: 7_230_000 })
   ada.set('text', 'a'.repeat(12_000), { ttlMs: 7_230_000 })
   const page = await open(inspector.url)
-  expect(await page.locator('member-table code').first().innerText()).toBe('slots: 4 2 h left')
+  expect(await page.locator('member-table code').first().innerText()).toBe('slots: 4 · 2 h left')
   await page.locator('member-table').getByRole('link', { name: 'ada' }).click()
   await page.locator('value-list').waitFor()
   expect(await page.locator('value-list dd').allInnerTexts()).toEqual([
-    '4 2 h left',
-    expect.stringMatching(/a Show the whole value 2 h left$/),
+    '4 · 2 h left',
+    expect.stringMatching(/a Show the whole value · 2 h left$/),
   ])
 })
 
@@ -224,7 +225,7 @@ test('after the node stops, the whole page looks stale, and says so even when sc
   expect(await looksStale(page)).toBe(false)
   await page.evaluate('scrollTo(0, 10000)')
   await ada.stop()
-  await untilStatus(page, /This node has left.*data from \d\d:\d\d:\d\d/)
+  await untilStatus(page, /This node has stopped.*data from \d\d:\d\d:\d\d/)
   expect(await looksStale(page)).toBe(true)
   expect(await page.evaluate('scrollY')).toBeGreaterThan(200)
   expect((await page.getByRole('status').boundingBox())!.y).toBeGreaterThanOrEqual(0)
@@ -241,7 +242,7 @@ test('while the node is frozen, the page looks stale and its TTLs stand still, e
   await untilStatus(page, 'Not responding')
   expect(await looksStale(page)).toBe(true)
   const timeLeft = await page.locator('time-left').innerText()
-  expect(timeLeft).toMatch(/^\d+ s left$/)
+  expect(timeLeft).toMatch(/^· \d+ s left$/)
 
   // A frozen process accepts connections but never answers. Playwright's pages are always visible, so we fake that too.
   await page.route('**/history*', () => {})
@@ -260,19 +261,31 @@ test('while the node is frozen, the page looks stale and its TTLs stand still, e
   expect(await looksStale(page)).toBe(false)
 })
 
-test('after access is denied, the page shows no state, even once the node has gone', async () => {
+test('after access is denied, the page shows no state and stops prompting for the token', async () => {
   await using ada = createGossip({ cluster: 'dashboard' })
   await ada.start()
   const first = await inspect(ada, { token })
-  const page = await open(first.url.replace('//', `//me:${token}@`))
+  const page = await newPage()
+  await page.clock.install()
+  await page.goto(first.url.replace('//', `//me:${token}@`))
+  await untilStatus(page, 'Live')
   await first.close()
-  const second = await inspect(ada, { token: `another-${token}`, port: Number(new URL(first.url).port) })
+  await using second = await inspect(ada, { token: `another-${token}`, port: Number(new URL(first.url).port) })
   await untilStatus(page, 'Access denied')
-  await page.getByText('token as the password').waitFor()
+  await page.getByText(/rejected this login.*token as the password/s).waitFor()
   expect(await page.locator('main').count()).toBe(0)
 
-  await second.close()
-  await untilStatus(page, 'Connection lost')
+  // Each request would open a prompt. Switch tabs, skip past several retries, and then mark the end with a request.
+  const requests: string[] = []
+  page.on('request', (request) => requests.push(new URL(request.url()).pathname))
+  for (const isHidden of [true, false]) {
+    await page.evaluate(`Object.defineProperty(document, 'hidden', { value: ${isHidden}, configurable: true })
+      document.dispatchEvent(new Event('visibilitychange'))`)
+    await page.clock.runFor(30_000)
+  }
+  await page.evaluate(`fetch('${second.url}health/live').then(({ status }) => status)`)
+  expect(requests).toEqual(['/health/live'])
+  await untilStatus(page, 'Access denied')
   expect(await page.locator('body').innerText()).not.toMatch(/Alive|data from|state at/)
 })
 

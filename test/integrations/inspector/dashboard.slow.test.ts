@@ -134,7 +134,7 @@ it('the dashboard shows values and their TTLs first, lists expiries and restarts
   cluster.advanceBy(5000)
   const { page, errors } = await open(inspector.url)
 
-  await page.getByRole('row', { name: /worker restarted .* lease:c: x{200} 5 h left/ }).waitFor()
+  await page.getByRole('row', { name: /worker restarted .* lease:c: x{200} · 5 h left/ }).waitFor()
   await page.locator('event-list li', { hasText: /2 values\s+of worker\s+expired\s*lease:\w, lease:\w/ }).waitFor()
   expect(await page.locator('h2').first().textContent()).toBe('Members and values')
   expect(await page.locator('main').textContent()).not.toMatch(/jobs|shared maps|requests|relayed|lost messages/i)

@@ -1,5 +1,6 @@
 import { Component, computed, inject, linkedSignal, signal } from '@angular/core'
-import type { LoggedEvent } from '../message.js'
+import type { LoggedEvent, OwnChange } from '../message.js'
+import { printable } from '../../../lib/printable.js'
 import { formatCount } from '../../../features/common/words.js'
 import { formatTime } from './format.js'
 import { History } from './history.js'
@@ -17,12 +18,29 @@ const statusTexts: Readonly<Record<string, string>> = {
   ready: 'This node became ready',
   draining: 'This node started draining',
   stopped: 'This node stopped',
+  'standing-down': 'This node stood down',
+  'contact-lost': 'This node lost contact with the majority',
+  'contact-made': 'This node made contact with the majority',
+  'owners-found': 'Keys have an owner again',
+} satisfies Record<Exclude<OwnChange, 'idle'>, string>
+
+/** Says what a peer did, for the kinds of event that aren't already verbs. */
+const verbs: Readonly<Partial<Record<LoggedEvent['kind'], string>>> = {
+  'standing-down': 'stood down',
+  draining: 'started draining',
+  ready: 'became ready',
 }
 
-export const isProblem = ({ kind, severity = 'info' }: LoggedEvent): boolean => kind === 'failed' || severity !== 'info'
+const isLossOfContact = ({ kind, text }: LoggedEvent): boolean => kind === 'status' && text === 'contact-lost'
+
+export const isProblem = (event: LoggedEvent): boolean =>
+  event.kind === 'failed' || (event.severity ?? 'info') !== 'info' || isLossOfContact(event)
 
 /** When an event last occurred. */
 export const lastAtOf = ({ at, repeated }: LoggedEvent): number => repeated?.lastAt ?? at
+
+/** Orders the events of one millisecond: a peer arrives before its work changes, and leaves after that. */
+const rankOf = ({ kind }: LoggedEvent): number => (kind === 'left' ? 2 : kind in verbs ? 1 : 0)
 
 /** A row in the list: either a single event or a burst of events of the same kind. */
 interface Row {
@@ -33,10 +51,13 @@ interface Row {
 
 /**
  * Returns the time that a row is sorted by. Diagnostics and expiries use their latest occurrence, so ongoing problems
- * stay on top. Other events use their first occurrence.
+ * stay on top. So do stand-downs and returns, so that a flapping peer's current state is on top. Other events use their
+ * first occurrence.
  */
 const rowAt = ({ first, events }: Row): number =>
-  first.severity || first.keys ? Math.max(...events.map(lastAtOf)) : first.at
+  first.severity || first.keys || first.kind === 'standing-down' || first.kind === 'ready'
+    ? Math.max(...events.map(lastAtOf))
+    : first.at
 
 /** Lists membership events, expiries and diagnostics, newest first. Filtered to the selected member, if any. */
 @Component({
@@ -51,7 +72,7 @@ const rowAt = ({ first, events }: Row): number =>
       @for (row of rows().slice(0, limit()); track row.first.id) {
         @let event = row.first;
         <li
-          [class]="event.severity ?? event.kind"
+          [class]="classOf(event)"
           (pointerenter)="view.cursorAt.set(rowAt(row))"
           (pointerleave)="view.cursorAt.set(undefined)"
         >
@@ -69,13 +90,19 @@ const rowAt = ({ first, events }: Row): number =>
               }
               expired
             } @else if (row.events.length > 1) {
-              {{ peersOf(row).length }} {{ peersOf(row).length > 1 ? 'nodes' : 'node' }} {{ event.kind }}
+              {{ peersOf(row).length }} {{ peersOf(row).length > 1 ? 'nodes' : 'node' }} {{ verbOf(event) }}
             } @else {
-              <node-link [name]="event.peer ?? ''" /> {{ event.kind }}
+              <node-link [name]="event.peer ?? ''" /> {{ verbOf(event) }}
             }
           </b>
           @if (event.text && event.kind !== 'status') {
             <p>{{ row.events.length > 1 ? 'First event: ' : '' }}{{ event.text }}</p>
+          }
+          @if (reasonsOf(row); as reasons) {
+            <p>{{ reasons }}</p>
+          }
+          @if (event.mayBeOlder) {
+            <p>It may have begun earlier, unseen by this node.</p>
           }
           @if (event.keys; as keys) {
             <p>{{ keys.join(', ') }}{{ timesOf(row) > keys.length ? ', …' : '' }}</p>
@@ -104,6 +131,9 @@ const rowAt = ({ first, events }: Row): number =>
         </li>
       }
     </ol>
+    <p class="quiet">
+      This node's history starts at {{ timeOf(history.node().recordedSince) }}. For anything earlier, ask an older node.
+    </p>
   `,
 })
 export class Events {
@@ -124,7 +154,7 @@ export class Events {
     const events = this.history
       .events()
       .filter((event) => isAboutOpen(event) && (!this.onlyProblems() || isProblem(event)))
-    return rowsOf(events.sort((one, other) => one.at - other.at)).reverse()
+    return rowsOf(events.sort((one, other) => one.at - other.at || rankOf(one) - rankOf(other))).reverse()
   })
 
   timeOf(at: number): string {
@@ -140,6 +170,20 @@ export class Events {
     const lastAt = Math.max(...events.map(lastAtOf))
     const from = this.timeOf(first.at)
     return from === this.timeOf(lastAt) ? from : `${from} – ${formatTime(lastAt, first.at)}`
+  }
+
+  classOf(event: LoggedEvent): string {
+    return isLossOfContact(event) ? 'error' : (event.severity ?? event.kind)
+  }
+
+  verbOf({ kind }: LoggedEvent): string {
+    return verbs[kind] ?? kind
+  }
+
+  /** Lists the reasons for a row's stand-downs. Returns an empty string for other events. */
+  reasonsOf({ events }: Row): string {
+    const reasons = [...new Set(events.flatMap(({ reasons = [] }) => reasons))]
+    return reasons.length === 0 ? '' : `${reasons.length > 1 ? 'Reasons' : 'Reason'}: ${printable(reasons.join(', '))}`
   }
 
   peersOf({ events }: Row): readonly string[] {

@@ -1,4 +1,5 @@
 // Display helpers for names and times. Times use the browser's time zone.
+import type { Since } from '../message.js'
 
 const collator = new Intl.Collator(undefined, { numeric: true })
 
@@ -16,3 +17,6 @@ export const formatSecond = (at: number): string => toSecond.format(at)
 /** The time of day, with the date unless it is today. */
 export const formatTime = (at: number, now: number): string =>
   day.format(at) === day.format(now) ? formatSecond(at) : `${day.format(at)} ${formatSecond(at)}`
+
+export const formatSince = ({ since, mayBeOlder }: Since, now: number): string =>
+  `since ${formatTime(since, now)}${mayBeOlder ? ' or earlier' : ''}`

@@ -30,7 +30,8 @@ export class History {
 
   receive({ node, series, sample, events, jobs }: HistoryMessage): void {
     // A stopped node no longer reports owners, so keep the previous view.
-    this.latest.update((known) => (known && node.status === 'stopped' ? { ...known, status: node.status } : node))
+    const { status, hasLeft } = node
+    this.latest.update((known) => (known && status === 'stopped' ? { ...known, status, hasLeft } : node))
     if (series !== undefined) {
       this.series.set(series)
       this.events.set([])

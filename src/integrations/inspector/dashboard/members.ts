@@ -1,5 +1,6 @@
 import { Component, computed, inject, signal, untracked } from '@angular/core'
 import { injectCluster } from '../../angular/index.js'
+import { describeState } from '../../../features/common/words.js'
 import { byUrgency, type Node, NodeLink, Nodes } from './nodes.js'
 import { TimeLeft } from './time-left.js'
 import { type Entry, firstEntries, searchTextOf, shortened } from './value-text.js'
@@ -44,7 +45,10 @@ export const rowsPerPage = 12
             </th>
             <td [class]="node.condition">
               <i class="mark"></i>{{ node.summary }}
-              @if (node.phi !== undefined) {
+              @if (node.sinceText) {
+                <small>{{ node.sinceText }}</small>
+              }
+              @if (node.phi !== undefined && !node.conditions.includes('silent')) {
                 <small class="optional">phi {{ node.phi.toFixed(1) }}</small>
               }
             </td>
@@ -101,7 +105,8 @@ export class Members {
         const texts = [
           node.name,
           node.status,
-          node.condition,
+          ...node.conditions.flatMap((condition) => [condition, condition.replaceAll('-', ' ')]),
+          describeState(node),
           node.address,
           node.zone,
           ...node.roles,

@@ -45,17 +45,20 @@ export class NodeDetails {
   readonly facts = computed((): readonly (readonly [string, string])[] => {
     const node = this.node()
     if (node === undefined) return []
-    const { name, address, zone, roles, status, since, phi, lagMs } = node
+    const { name, address, zone, roles, status, since, sinceText, conditions, phi, lagMs } = node
     const lost = this.#history
       .events()
       .reduce((sum, { peer, lostMessages = 0 }) => sum + (peer === name ? lostMessages : 0), 0)
+    const work = status === 'alive' ? `, ${describeState(node)}${sinceText && ` (${sinceText})`}` : ''
     const facts: (readonly [string, string])[] = [
-      ['Status', `${status} since ${this.timeOf(since)}${status === 'alive' ? `, ${describeState(node)}` : ''}`],
+      ['Status', `${status} since ${this.timeOf(since)}${work}`],
       ['Address', address],
       ['Zone', zone],
       ['Roles', roles.join(', ') || 'none'],
     ]
-    if (phi !== undefined) facts.push(['Phi', phi.toFixed(1)], ['Replication lag', formatDuration(lagMs)])
+    // A silent member's phi is in its summary.
+    if (phi !== undefined && !conditions.includes('silent')) facts.push(['Phi', phi.toFixed(1)])
+    if (phi !== undefined) facts.push(['Replication lag', formatDuration(lagMs)])
     if (lost > 0) facts.push(['Lost messages', formatCount(lost)])
     return facts
   })

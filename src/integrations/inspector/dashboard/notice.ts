@@ -17,8 +17,8 @@ import { maxConnectedWindows, Windows } from './windows.js'
       }
       @case ('denied') {
         <p class="note error">
-          The inspector no longer accepts this login. Reload the page, then enter any username, and the inspector's
-          token as the password.
+          The inspector rejected this login. Reload the page, then enter any username, and the inspector's token as the
+          password.
         </p>
       }
       @case ('paused') {

@@ -1,10 +1,11 @@
 import { computed, inject, Injectable, signal } from '@angular/core'
 import { toObservable } from '@angular/core/rxjs-interop'
-import { debounceTime, Subject } from 'rxjs'
+import { debounceTime, Subject, takeUntil } from 'rxjs'
 import type { ClusterFeedMessage } from '../../../gossip/feed/message.js'
 import { type ConnectionState, serverSentEvents$ } from '../../angular/server-sent-events.js'
 import type { HistoryMessage } from '../message.js'
 import { History } from './history.js'
+import { MapExpiries } from './map-expiries.js'
 import { Windows } from './windows.js'
 
 /** The page counts as out of date after this long without a message. The inspector sends one every second. */
@@ -13,7 +14,7 @@ const lateMs = 3000
 const silenceMs = 10_000
 
 /** The page is live only while the state is `open`. */
-export type StreamState = ConnectionState | 'late' | 'paused' | 'stopped'
+export type StreamState = ConnectionState | 'late' | 'paused' | 'stopped' | 'left'
 
 /** The last moment at which the page was live, in Unix ms on each clock. */
 export interface LiveMoment {
@@ -25,11 +26,13 @@ export interface LiveMoment {
 @Injectable({ providedIn: 'root' })
 export class Stream {
   readonly #history = inject(History)
+  readonly #mapExpiries = inject(MapExpiries)
   readonly #windows = inject(Windows)
   readonly #connection = signal<ConnectionState>('connecting')
   readonly #isLate = signal(false)
   readonly #feed = new Subject<ClusterFeedMessage>()
   readonly #arrivals = new Subject<void>()
+  readonly #denials = new Subject<void>()
   /** Whether the current connection has delivered a whole snapshot. */
   #hasSnapshot = false
 
@@ -39,17 +42,19 @@ export class Stream {
 
   readonly state = computed((): StreamState => {
     const connection = this.#connection()
+    const node = this.#history.latest()
+    if (connection === 'denied') return 'denied'
     if (this.#windows.isPaused()) return 'paused'
-    if (connection !== 'denied' && this.#history.latest()?.status === 'stopped') return 'stopped'
+    if (node?.status === 'stopped') return node.hasLeft ? 'left' : 'stopped'
     return connection === 'open' && this.#isLate() ? 'late' : connection
   })
 
   constructor() {
     const isActive$ = toObservable(this.#windows.mayConnect)
     const onEnd = (state: ConnectionState): void => this.#end(state)
-    serverSentEvents$<HistoryMessage | ClusterFeedMessage>('history?feed', { isActive$, silenceMs, onEnd }).subscribe(
-      (message) => this.#receive(message),
-    )
+    serverSentEvents$<HistoryMessage | ClusterFeedMessage>('history?feed', { isActive$, silenceMs, onEnd })
+      .pipe(takeUntil(this.#denials)) // the browser would prompt for the password on every retry
+      .subscribe((message) => this.#receive(message))
     this.#arrivals.pipe(debounceTime(lateMs)).subscribe(() => this.#isLate.set(true))
   }
 
@@ -62,6 +67,7 @@ export class Stream {
         this.#connection.set('connecting')
       }
     } else {
+      this.#mapExpiries.receive(message, Date.now())
       this.#feed.next(message)
       if (message.hasMore !== true) this.#hasSnapshot = true
     }
@@ -74,6 +80,8 @@ export class Stream {
 
   #end(state: ConnectionState): void {
     this.#connection.set(state)
-    if (state === 'denied') this.lastLive.set(undefined)
+    if (state !== 'denied') return
+    this.lastLive.set(undefined)
+    this.#denials.next()
   }
 }

@@ -4,6 +4,7 @@ import { addCounts, type Counts } from '../message.js'
 import { formatDuration } from '../../../lib/pure/clock.js'
 import { formatAge, formatBytes, formatCount } from '../../../features/common/words.js'
 import { isProblem, lastAtOf } from './events.js'
+import { formatTime } from './format.js'
 import { History } from './history.js'
 import { type Node, Nodes, notableLagMs } from './nodes.js'
 import { failuresOf, failureText, sumOf } from './results.js'
@@ -44,6 +45,7 @@ export class Summary {
     const { at: now, lagMs, relayedPeers, stateBytes, maxStateBytes, recordedSince } = node
     const { from } = this.#view.period()
     const inSpan = `in the last ${formatDuration(now - Math.max(from, recordedSince))}`
+    const noFailures = `none seen since ${formatTime(recordedSince, now)}`
     const count = (isWanted: (node: Node) => boolean): number => this.#nodes.all().filter(isWanted).length
     const failed = count(({ status }) => status === 'failed')
     const down = count(({ standDowns }) => standDowns !== undefined)
@@ -67,7 +69,7 @@ export class Summary {
       {
         name: 'Failed',
         value: failed,
-        note: lastFailureAt > 0 ? `last failure ${formatAge(now - lastFailureAt)}` : 'no failures seen',
+        note: lastFailureAt > 0 ? `last failure ${formatAge(now - lastFailureAt)}` : noFailures,
         mark: failed > 0 ? 'error' : '',
       },
       {

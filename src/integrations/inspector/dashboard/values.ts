@@ -41,9 +41,7 @@ const maxTextLength = 10_000
             <bdi>{{ shortened(entry.text, 500) }}</bdi>&ngsp;
             <button type="button" (click)="expand(entry.key)">Show the whole value</button>
           }
-          @if (member(); as member) {
-            &ngsp;<time-left [member]="member" [key]="entry.key" />
-          }
+          <span>&ngsp;<time-left [member]="member()" [map]="map()" [key]="entry.key" /></span>
         </dd>
       }
     </dl>
@@ -59,6 +57,8 @@ export class ValueList {
   readonly entries = input.required<ReadonlyMap<string, unknown>>()
   /** The member that published the values. Unset for a shared map. */
   readonly member = input<string>()
+  /** The name of the shared map that holds the values. */
+  readonly map = input('')
   /** Whether the entries may be incomplete or out of date, because the node is still loading them. */
   readonly isLoading = input(false)
   readonly search = signal('')
@@ -92,7 +92,12 @@ export class ValueList {
   template: `
     <h2>Shared maps</h2>
     @for (map of maps(); track map.name) {
-      <value-list [heading]="map.name" [entries]="map.entries()" [isLoading]="loading().includes(map.name)" />
+      <value-list
+        [heading]="map.name"
+        [map]="map.name"
+        [entries]="map.entries()"
+        [isLoading]="loading().includes(map.name)"
+      />
     }
   `,
 })
