@@ -65,8 +65,8 @@ const countOf = (backend: string, urls: string[]): number => urls.filter((url) =
 
 describe('gateway recipe: the rotation', () => {
   test.each([
-    ['rejects', () => Promise.reject(new Error('unhealthy')), 1500],
-    ['hangs', () => new Promise<object>(() => undefined), 3500],
+    ['rejects', () => Promise.reject(new Error('unhealthy')), 3500],
+    ['hangs', () => new Promise<object>(() => undefined), 9500],
   ])('a backend is left out while its health check %s, and returns when it passes', async (_, check, withinMs) => {
     const { cluster, checks, rotations } = await start()
     checks.set('b', check)
@@ -74,9 +74,27 @@ describe('gateway recipe: the rotation', () => {
     expect(await rotations()).toEqual(['ac', 'ac'])
     expect([cluster.gossip('b').isReady, cluster.gossip('g1').owners('key').includes('b:7000')]).toEqual([false, false])
     checks.delete('b')
-    await cluster.advanceByAsync(withinMs)
+    await cluster.advanceByAsync(3500)
+    expect(await rotations()).toEqual(['ac', 'ac'])
+    await cluster.advanceByAsync(4000)
     expect(await rotations()).toEqual(['abc', 'abc'])
     expect([cluster.gossip('b').isReady, cluster.gossip('g1').owners('key').includes('b:7000')]).toEqual([true, true])
+  })
+
+  test.each([
+    ['two bad results in a row never stand a backend down', 'BBGBBGBB', [true]],
+    ['four good results in a row never bring it back', 'BBBGGGGBGGGGB', [true, false]],
+    ['five good results in a row do', 'BBBGGGGGBB', [true, false, true]],
+  ])('a flapping health check is damped: %s', async (_, results, expected) => {
+    const { cluster, checks } = await start()
+    const seen: boolean[] = []
+    cluster.gossip('b').isReady$.subscribe((isReady) => seen.push(isReady))
+    const remaining = Array.from(results)
+    checks.set('b', () =>
+      remaining.shift() === 'B' ? Promise.reject(new Error('unhealthy')) : Promise.resolve({ url: 'b', load: 0 }),
+    )
+    await cluster.advanceByAsync(1000 * results.length + 1500)
+    expect([remaining, seen]).toEqual([[], expected])
   })
 
   test("a backend's health checks stop when its node does", async () => {
@@ -128,7 +146,7 @@ describe('gateway recipe: the rotation', () => {
       if (state === 'have left') await deployment.leave(backend)
       else checks.set(backend, () => Promise.reject(new Error('unhealthy')))
     }
-    await cluster.advanceByAsync(1500)
+    await cluster.advanceByAsync(3500)
     await expect(on('g1').call(() => Promise.resolve())).rejects.toThrow('no backend is available')
     expect([on('g1').isCutOff(), warnings]).toEqual([false, []])
   })
@@ -187,7 +205,7 @@ describe('gateway recipe: a gateway that is cut off', () => {
   test('it keeps routing if the only backend that gossip still reaches is unhealthy', async () => {
     const { cluster, on, checks, rotationOf } = await start()
     checks.set('b', () => Promise.reject(new Error('unhealthy')))
-    await cluster.advanceByAsync(1500)
+    await cluster.advanceByAsync(3500)
     cluster.network.partition(['g1', 'b'])
     await cluster.advanceByAsync(20_000)
     expect([await rotationOf('g1'), on('g1').isCutOff()]).toEqual(['ac', true])
