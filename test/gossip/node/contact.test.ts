@@ -263,6 +263,38 @@ describe('after a majority of the machines is lost', () => {
   })
 })
 
+describe('behind a one-way firewall', () => {
+  it.each([
+    ['the first of two nodes', 'ab', 'a'],
+    ['both peers of a hub', 'abc', 'ab'],
+  ])('every node stays true if it blocks the port of %s', (_, letters, blocked) => {
+    const { cluster } = watching(letters)
+    const seen: boolean[] = []
+    for (const name of letters) watchContact(cluster.gossip(name)).isInContact$.subscribe((is) => seen.push(is))
+    for (const name of blocked) cluster.network.blockInbound(name)
+    cluster.advanceBy(20_000)
+    expect(seen).toEqual(Array.from(letters, () => true))
+  })
+
+  it('a node that has never been reached gains contact, and still reports its unreachable address', () => {
+    const { cluster, start, inContactAfter } = watching('b', { encode: true })
+    cluster.network.blockInbound('a')
+    start('a')
+    const kinds = new Set<string>()
+    cluster.gossip('a').diagnostics$.subscribe(({ kind }) => kinds.add(kind))
+    expect([inContactAfter(30_000), [...kinds]]).toEqual(['ba', ['address-unreachable']])
+  })
+
+  it("a node that only reaches a majority through a peer is false, and names the peers it can't dial [slow]", () => {
+    const { cluster, inContactAfter } = watching('abcde')
+    const messages: string[] = []
+    cluster.gossip('e').diagnostics$.subscribe(({ kind, message }) => kind === 'no-contact' && messages.push(message))
+    for (const name of 'abc') cluster.network.cut('e', name)
+    expect(inContactAfter(35_000)).toBe('abcd')
+    expect(messages).toEqual([expect.stringContaining("can't connect to a:7000, b:7000, c:7000;")])
+  })
+})
+
 // docs/internals/decisions.md explains why a node can't tell these from histories that need the opposite answer.
 describe('the known limits', () => {
   it('both sides stay true if a firewall rejects their connections, as if the other side had crashed', () => {

@@ -7,11 +7,13 @@ import { seededRandom } from 'grapevine-rx/testing'
 import { HostProcess } from './host-process.mjs'
 import { messageScenarios, relayScenarios, sidecarScenarios } from './message-scenarios.mjs'
 import { checkRequirements, Network } from './network.mjs'
+import { pairScenarios } from './pair-scenarios.mjs'
 import { scenarios, srvScenarios, switchScenarios } from './scenarios.mjs'
 
 const suites = {
   gossip: scenarios,
   messages: messageScenarios,
+  pair: pairScenarios,
   relay: relayScenarios,
   srv: srvScenarios,
   sidecars: sidecarScenarios,

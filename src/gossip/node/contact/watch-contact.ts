@@ -74,9 +74,14 @@ const validMsOf = ({ pauseToleranceMs, roundIntervalMs }: Host['settings']): num
   return Math.min(pauseToleranceMs / 2, beforeCrashMs)
 }
 
-const explainLoss = ({ members }: Gossip, voters: readonly string[]): string => {
+const explainLoss = (gossip: Gossip, voters: readonly string[]): string => {
   if (voters.length === 0) return 'watchContact reads false because every member has the tool role, so none counts'
-  const missing = voters.filter((name) => members.get(name)?.status !== 'alive')
+  const missing = voters.filter((name) => gossip.members.get(name)?.status !== 'alive')
+  const undialable = [...hostFor(gossip).knownPeers()]
+    .filter(({ status, liveness }) => status === 'alive' && liveness.missed === 'unreachable')
+    .map(({ name }) => name)
+  if (undialable.length > 0 && 2 * missing.length < voters.length)
+    return `watchContact reads false because this node can't connect to ${undialable.sort().join(', ')}; open the firewall, or correct their "advertise" option`
   if (missing.length === 0) return 'watchContact reads false because peers answer too slowly; check the network and CPU'
   return `watchContact reads false because there is no majority without ${missing.join(', ')}; if they are gone for good, replace them, or write them off as "Stopping when you're cut off" in docs/guides/ownership.md shows`
 }
@@ -116,8 +121,8 @@ const createWatch = (gossip: Gossip): ContactWatch => {
   )
   const probes$ = contacts$.pipe(
     mergeMap(({ due }) => due),
-    tap(({ name }) => gossip.suspect(name)),
-    // `suspect` ignores failed peers, but we need to know whether they have exited or are back.
+    tap(({ name }) => host.probeForContact(name)),
+    // That ignores failed peers, but we need to know whether they have exited or are back.
     filter(({ status }) => status === 'failed'),
     exhaustMapBy(
       ({ name }) => name,

@@ -9,6 +9,8 @@ import { type HistoryKind, rules, seedsUpTo, violationsIn } from './histories.js
 
 test.each([
   ['cuts', 6, 'the smaller side reads false in time and stays false, and the larger side stays true'],
+  ['firewalls', 4, 'every node stays true behind a one-way firewall, and still reads false in time after a cut'],
+  ['refills', 4, "a side without a majority turns true a minute after it's refilled or restarted, and no sooner"],
   ['pauses', 6, 'the getter is false right after a long pause or a suspend'],
   ['changes', 4, 'deploys, scale-downs and crashes cause no false alarm'],
   ['losses', 3, '5% packet loss causes no false alarm'],
@@ -45,7 +47,7 @@ describe('watchContact among peers of the oldest compatible release', () => {
   }, 120_000)
   afterAll(() => rmSync(folder, { recursive: true }))
 
-  test.each(['cuts', 'pauses', 'changes', 'losses'] as const)(
+  test.each(['cuts', 'firewalls', 'refills', 'pauses', 'changes', 'losses'] as const)(
     'keeps its promises in random %s',
     async (kind) => expect(await violationsIn(kind, seedsUpTo(2), { createOld, size: 5 })).toEqual([]),
     600_000,
@@ -70,6 +72,63 @@ const mutants: readonly (Mutant & { readonly kind: HistoryKind; readonly rule: s
     replacement: 'false',
     kind: 'cuts',
     rule: rules.staysFalse,
+  },
+  {
+    name: 'lost-voters-count-forever',
+    file: majority,
+    text: 'giveUpAfterMs = 60_000',
+    replacement: 'giveUpAfterMs = Infinity',
+    kind: 'refills',
+    rule: rules.regains,
+  },
+  {
+    name: 'refilled-side-does-not-wait',
+    file: majority,
+    text: 'giveUpAfterMs = 60_000',
+    replacement: 'giveUpAfterMs = 30_000',
+    kind: 'refills',
+    rule: rules.waits,
+  },
+  {
+    name: 'one-newcomer-refills-a-side',
+    file: majority,
+    text: 'newcomers >= Math.min(silent, live.length)',
+    replacement: 'newcomers > 0',
+    kind: 'refills',
+    rule: rules.staysFalse,
+  },
+  {
+    name: 'restarted-side-is-not-refilled',
+    file: majority,
+    text: 'Math.min(silent, live.length)',
+    replacement: 'silent',
+    kind: 'refills',
+    size: 5, // so that a side can be smaller than the voters that it has lost
+    rule: rules.regains,
+  },
+  {
+    name: 'lone-node-gives-up',
+    file: majority,
+    text: ' && live.length > 1',
+    replacement: '',
+    kind: 'refills',
+    rule: rules.staysFalse,
+  },
+  {
+    name: 'only-our-own-connections-count',
+    file: 'wiring/detection.ts',
+    text: 'probeOverInbound(toContact$, control$, ask, state),',
+    replacement: '',
+    kind: 'firewalls',
+    rule: rules.regains,
+  },
+  {
+    name: 'inbound-answers-count-too-long',
+    file: 'failure-detection/contact-probes.ts',
+    text: 'reached(sentMs)',
+    replacement: 'reached(sentMs + 2000)',
+    kind: 'firewalls',
+    rule: rules.margin,
   },
   {
     name: 'getter-reads-no-clock',

@@ -8,6 +8,7 @@ export const rules = {
   pause: 'after a long pause or a suspend, the getter is false before any timer has run',
   noFalseAlarm: 'a node that reaches a majority stays true',
   regains: 'a node that reaches a majority turns true',
+  waits: 'a side that has lost its majority stays false until a minute after it has been refilled',
   silent: 'a node sends nothing for the watch until it is called',
 }
 
@@ -29,7 +30,7 @@ const isTrue = ({ contact, emitted }: Watcher): boolean => contact.isInContact &
 const isCalm = (watcher: Watcher): boolean => !watcher.hasAlarmed && isTrue(watcher)
 
 /** Starts a cluster, which may then come to rest, and has all of its members or just a few of them watch. */
-const settle = async (world: World, size: number, watchingShare?: number): Promise<void> => {
+const settle = async (world: World, size: number, watchingShare?: number, mayLoad = true): Promise<void> => {
   const { cluster, dice } = world
   for (let i = 0; i < size; i++) await world.start()
   const isWhole = (): boolean => world.members.every(({ gossip }) => gossip.peers.size === size - 1)
@@ -38,7 +39,7 @@ const settle = async (world: World, size: number, watchingShare?: number): Promi
   // Probes speed up the peers' failure detection, so the margin is smallest if everyone watches.
   const share = watchingShare ?? (size > 12 || dice.chance(0.7) ? 1 : 0.3)
   world.watch(world.members.filter((_, i) => i === 0 || dice.chance(share)))
-  if (dice.chance(0.5)) world.addLoad()
+  if (mayLoad && dice.chance(0.5)) world.addLoad()
   world.run(dice.between(2000, 3000))
 }
 
@@ -107,6 +108,31 @@ const cuts: History = async (seed, { size, watchingShare, createOld, onMargin })
   cluster.network.heal()
   world.run(60_000, () => world.watchers.every(isTrue))
   return broken({ margin, staysFalse, noFalseAlarm: others.every(isCalm), regains: world.watchers.every(isTrue) })
+}
+
+/** Blocks the inbound connections of one member, or of up to two among three, and then cuts off a smaller side. */
+const firewalls: History = async (seed, { size, createOld, onMargin }) => {
+  const world = new World(seed, {}, createOld)
+  const { cluster, dice } = world
+  await settle(world, size ?? dice.between(2, 3), 1)
+  const blocked = dice.some(world.members, world.members.length <= 3 ? dice.between(1, world.members.length - 1) : 1)
+  for (const { host } of blocked) cluster.network.blockInbound(host)
+  world.run(dice.between(15_000, 25_000))
+  const settledMs = world.nowMs
+  const wasTrue = world.watchers.every(isTrue)
+  world.run(dice.between(10_000, 20_000))
+  const noFalseAlarm = world.watchers.every(({ emitted }) => emitted.at(-1)!.ms < settledMs)
+  const smallSide = smallerSide(world)
+  cluster.network.partition(smallSide.map(({ host }) => host))
+  const failedMs = ({ gossip }: Member): number => world.failedMs.get(gossip.name) ?? Infinity
+  world.run(60_000, () => smallSide.every((member) => failedMs(member) < Infinity))
+  const cutOff = world.watchers.filter(({ host }) => smallSide.some((member) => member.host === host))
+  // Peers may already suspect a member that they can't dial when the cut begins, so the margin isn't promised for it.
+  const dialable = cutOff.filter(({ host }) => !blocked.some((member) => member.host === host))
+  const marginMs = Math.min(...dialable.map((watcher) => failedMs(watcher) - watcher.lastTrueMs - sampleMs))
+  onMargin?.(marginMs)
+  world.run(2000)
+  return broken({ regains: wasTrue, noFalseAlarm, margin: marginMs >= 500, staysFalse: !cutOff.some(isTrue) })
 }
 
 const pauses: History = async (seed, { size, createOld }) => {
@@ -217,7 +243,58 @@ const silences: History = async (seed, { size }) => {
   return broken({ silent: called.before === uncalled.before && uncalled.probes < 0.5 && called.after > uncalled.after })
 }
 
-const histories = { cuts, pauses, changes, losses, silences }
+/** Cuts off a smaller side, or loses the rest of the cluster, then starts and replaces nodes on that side. */
+const refills: History = async (seed, { size, createOld }) => {
+  const world = new World(seed, {}, createOld)
+  const { cluster, dice } = world
+  await settle(world, size ?? dice.between(2, 5), 1, false)
+  let side = smallerSide(world)
+  const survivors = [...side]
+  const others = world.members.filter((member) => !side.includes(member))
+  const isolate = (): void => cluster.network.partition(others.map(({ host }) => host))
+  isolate()
+  const isLost = dice.chance(0.5)
+  for (const member of isLost ? others : []) {
+    world.drop(member)
+    member.crash()
+  }
+  world.run(15_000)
+  const cutOffMs = world.nowMs
+  const watchers = (): Watcher[] => world.watchers.filter(({ host }) => side.some((member) => member.host === host))
+  const hasStayedFalse = (): boolean => watchers().every(({ lastTrueMs }) => lastTrueMs < cutOffMs)
+  const add = async (): Promise<void> => {
+    // Only a watcher can pass the roster on.
+    const newcomer = await world.start(watchers(), true)
+    side.push(newcomer)
+    world.watch([newcomer])
+    world.run(3000)
+  }
+  const replace = async (member: Member): Promise<void> => {
+    await add()
+    side = side.filter((other) => other !== member)
+    world.drop(member)
+    void member.gossip.leave()
+    world.run(1000)
+  }
+  // Every step but the last leaves the side with too few newcomers, or with a single node.
+  const isRestart = dice.chance(0.5)
+  const steps = isRestart ? survivors.map((member) => () => replace(member)) : others.map(() => add)
+  if (isRestart && survivors.length === 1) steps.push(add)
+  for (const step of steps.slice(0, -1)) await step()
+  world.run(65_000)
+  const staysFalse = hasStayedFalse()
+  await steps.at(-1)!()
+  world.run(50_000)
+  const waits = hasStayedFalse()
+  world.run(15_000)
+  const hasRegained = watchers().every(isTrue)
+  const noFalseAlarm = world.watchers.filter(({ host }) => others.some((one) => one.host === host)).every(isCalm)
+  if (!isLost) cluster.network.heal()
+  world.run(60_000, () => world.watchers.every(isTrue))
+  return broken({ staysFalse, waits, noFalseAlarm, regains: hasRegained && world.watchers.every(isTrue) })
+}
+
+const histories = { cuts, firewalls, refills, pauses, changes, losses, silences }
 export type HistoryKind = keyof typeof histories
 
 /** Runs the histories with the given seeds, and returns each violation as "seed: rule". */

@@ -48,12 +48,12 @@ export class World {
     return this.cluster.scheduler.now()
   }
 
-  async start(neighbors: readonly Member[] = this.members): Promise<Member> {
+  async start(neighbors: readonly Member[] = this.members, isCurrent = false): Promise<Member> {
     // The random letter makes any member the first by name.
     const host = `${this.dice.one(['a', 'b', 'c', 'd', 'e'])}${this.#started++}`
     const seeds = neighbors.slice(-3).map(({ gossip }) => gossip.name)
     const member =
-      this.createOld !== undefined && this.#started % 2 === 0
+      this.createOld !== undefined && !isCurrent && this.#started % 2 === 0
         ? await this.#startOld(this.createOld, host, seeds)
         : this.#startCurrent(host, seeds)
     member.gossip.diagnostics$.subscribe()
