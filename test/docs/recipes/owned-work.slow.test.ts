@@ -86,14 +86,14 @@ describe('owned work recipe', () => {
 
   test.each([
     ['completes', of(1), [1]],
-    ['fails', throwError(() => 'offline'), ['offline']],
+    ['fails', throwError(() => new Error('offline')), [new Error('offline')]],
   ])('the lease is deleted if the work %s', async (_, work$, expected) => {
     const { deployment, cluster } = await start('a')
     const seen: unknown[] = []
     const late$ = timer(1000, cluster.time('a')).pipe(mergeMap(() => work$))
     deployment
       .on('a')('job', late$)
-      .subscribe({ next: (value) => seen.push(value), error: (error) => seen.push(error) })
+      .subscribe({ next: (value) => seen.push(value), error: (error: unknown) => seen.push(error) })
     await cluster.advanceByAsync(500)
     expect(cluster.gossip('a').get('working:job')).toBe(true)
     await cluster.advanceByAsync(1000)

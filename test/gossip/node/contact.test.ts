@@ -184,7 +184,8 @@ describe('the smaller side of a partition', () => {
 
   it('stays false, even with a newcomer, if a brief heal tells it that the larger side has dropped it [slow]', () => {
     const { cluster, start, inContactAfter } = watching('abcyz', { link: { latencyMs: 5 } })
-    const isDropped = (name: string) => 'isDropped' in Object(cluster.gossip(name).namespace('contact').get('roster'))
+    const isDropped = (name: string) =>
+      'isDropped' in (cluster.gossip(name).namespace('contact').get('roster') as object)
     cluster.network.partition(['y', 'z'])
     cluster.advanceBy(15_000)
     cluster.network.heal()
