@@ -30,7 +30,8 @@ import {
 import { type ClusterFeedMessage, keepAliveMs, topicParameter } from '../../gossip/feed/message.js'
 import type { MembershipEvent } from '../../gossip/core/state/events.js'
 import { type ConnectionState, serverSentEvents$ } from './server-sent-events.js'
-import { DeniedError, LastingError, WebPageError } from './event-request.js'
+import { DeniedLogins } from './denied-logins.js'
+import { DeniedError, LastingError, RequestError, WebPageError } from './event-request.js'
 import { FeedCredentials } from './feed-credentials.js'
 import { headersChanges$ } from './feed-headers.js'
 import {
@@ -39,11 +40,12 @@ import {
   type GossipFeedStream,
   hasOwnFeed,
   missingUserError,
+  neverConnectedError,
 } from './feed-options.js'
 import { FeedReader } from './feed-reader.js'
 import { decoderOf } from './feed-schema.js'
 import { applyMessage, emptyState, type FeedState, versionError } from './feed-state.js'
-import { FeedUser, type Login } from './feed-user.js'
+import { FeedUser, isNobody, type Login } from './feed-user.js'
 import { IS_PAGE_ACTIVE } from './page-activity.js'
 
 export const CONNECTION = new InjectionToken<Connection>('the feed connection from provideGossip()')
@@ -52,16 +54,23 @@ export const CONNECTION = new InjectionToken<Connection>('the feed connection fr
 const silenceMs = 2.5 * keepAliveMs
 /** How often we call a `user` function that has failed. */
 const userRetryMs = 1000
+/** A page without `user` that has never connected reports this failed request, which comes after about 12 s. */
+const reportedFailure = 6
 const maxEvents = 100
 const noEvents: readonly MembershipEvent[] = Object.freeze([])
 
 /** Holds the feed connection and the data received. Reconnects when the user, headers or topics change. */
 export class Connection {
-  readonly state = signal<ConnectionState>('connecting')
+  /** A guest's denial says nothing about a user who has logged in since, even if our effect hasn't run yet. */
+  readonly state = computed((): ConnectionState => {
+    const state = this.#state()
+    return state === 'denied' && this.#hasGuestLoggedIn() ? 'connecting' : state
+  })
   // Effects run some time after a login. These two hide the last user's data until ours has cleared it.
   readonly data = computed(() => (this.#data() === emptyState || this.#isOwner() ? this.#data() : emptyState))
   readonly events = computed(() => (this.#events() === noEvents || this.#isOwner() ? this.#events() : noEvents))
   readonly data$: Observable<FeedState>
+  readonly #state = signal<ConnectionState>('connecting')
   readonly #data = signal(emptyState)
   readonly #events = signal(noEvents)
   /** The login that our data belongs to. Unset if the application supplies the feed. */
@@ -72,6 +81,8 @@ export class Connection {
   readonly #requests = signal<readonly { readonly topic: string }[]>([])
   /** Error messages already reported to the `ErrorHandler` since the feed last worked. */
   readonly #reported = new Set<string>()
+  readonly #deniedLogins = new DeniedLogins()
+  #hasConnected = false
   readonly #reader: FeedReader
   readonly #zone = inject(NgZone)
   readonly #injector = inject(Injector)
@@ -112,7 +123,7 @@ export class Connection {
     const subscription = this.#read(
       feed$.pipe(
         map((message) => JSON.parse(JSON.stringify(message)) as ClusterFeedMessage),
-        finalize(() => this.state.set('lost')),
+        finalize(() => this.#state.set('lost')),
       ),
     )
     this.#destroyRef.onDestroy(() => subscription.unsubscribe())
@@ -126,6 +137,7 @@ export class Connection {
     const isAnonymous = given.user === undefined
     const user = new FeedUser(given.user?.bind(given) ?? noop, this.#injector)
     const fullUrl = computed(() => withTopics(url, new Set(this.#requests().map(({ topic }) => topic))))
+    let failedRequests = 0
     const options = {
       withCredentials,
       isActive$: inject(IS_PAGE_ACTIVE),
@@ -139,6 +151,10 @@ export class Connection {
         const mayNeedLogin = error instanceof DeniedError || error instanceof WebPageError
         if (isAnonymous && mayNeedLogin) this.#reportOnce(missingUserError(error))
         else if (error instanceof LastingError) this.#reportOnce(error)
+        else if (isAnonymous && !this.#hasConnected && error instanceof RequestError) {
+          failedRequests++
+          if (failedRequests === reportedFailure) this.#report(neverConnectedError(error))
+        }
       },
     }
     const urls = new BehaviorSubject(untracked(fullUrl))
@@ -176,21 +192,30 @@ export class Connection {
 
   /** Drops the last user's data, and reads the feed for a new login. */
   #connectAs(user: FeedUser, login: Login, messages$: Observable<ClusterFeedMessage>): Subscription {
+    const wasGuest = this.#hasGuestLoggedIn()
+    if (wasGuest) this.#state.set('connecting')
     this.#startOver()
     this.#owner.set({ user, login })
     if ('error' in login) {
-      this.state.set('lost')
+      this.#state.set('lost')
       this.#report(login.error)
       return this.#zone.runOutsideAngular(() => interval(userRetryMs).subscribe(() => user.recheck()))
     }
+    const paced$ = wasGuest ? this.#deniedLogins.afterBackoff$(messages$) : messages$
     // Drop a message that arrives after the user has changed, but before our effect has run again.
-    return this.#read(messages$.pipe(filter(() => user.recheck() === login)))
+    return this.#read(paced$.pipe(filter(() => user.recheck() === login)))
   }
 
   #startOver(): void {
     this.#clear()
     // Keep `denied`. An effect that reacts to it by logging in again would otherwise loop without any backoff.
-    if (untracked(this.state) !== 'denied') this.state.set('connecting')
+    if (untracked(this.#state) !== 'denied') this.#state.set('connecting')
+  }
+
+  /** Whether the connection still belongs to a guest, although someone has logged in. */
+  #hasGuestLoggedIn(): boolean {
+    const owner = this.#owner()
+    return owner !== undefined && isNobody(owner.login) && !isNobody(owner.user.login())
   }
 
   #isOwner(): boolean {
@@ -213,7 +238,9 @@ export class Connection {
 
   #receive(message: ClusterFeedMessage): void {
     // Don't report `open` while still showing old data: keep-alives and partial snapshots may arrive first.
-    if (message.hasMore !== true) this.state.set('open')
+    if (message.hasMore !== true) this.#state.set('open')
+    this.#hasConnected = true
+    this.#deniedLogins.accept(untracked(this.#owner)?.login)
     this.#reported.clear()
     this.#reader.receive(message, Date.now())
     const { events, hasMore } = message
@@ -242,7 +269,8 @@ export class Connection {
   }
 
   #end(state: ConnectionState): void {
-    this.state.set(state)
+    this.#state.set(state)
+    if (state === 'denied') this.#deniedLogins.deny(untracked(this.#owner)?.login)
     if (state === 'denied' || this.#reader.isOutdated) this.#clear()
   }
 

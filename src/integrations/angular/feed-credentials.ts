@@ -2,7 +2,7 @@
 // `userId.set(undefined); await http.post('/logout')`.
 import { map, type Observable, of, switchMap, timer } from 'rxjs'
 import { changedNames, type HeaderValues } from './feed-headers.js'
-import type { FeedUser, Login } from './feed-user.js'
+import { type FeedUser, isNobody, type Login } from './feed-user.js'
 
 /**
  * How long a new user's first request waits for the last user's credentials to change. We can't wait forever, because
@@ -36,15 +36,15 @@ export class FeedCredentials {
 
   requestsOf(login: Login): LoginRequests {
     const { id } = login
-    const isNobody = id === undefined || id === null || id === ''
-    if (!isNobody) this.#last ??= { id, credentials: {} }
-    const isLoggedOut = isNobody && this.#last !== undefined
+    const isGuest = isNobody(login)
+    if (!isGuest) this.#last ??= { id, credentials: {} }
+    const isLoggedOut = isGuest && this.#last !== undefined
     let previous: HeaderValues | undefined
     let wasInherited = false
 
     const accept = (values: HeaderValues): HeaderValues => {
       const inherited = this.#inheritedNames(id, values)
-      const isInherited = inherited.length > 0 && !isNobody
+      const isInherited = inherited.length > 0 && !isGuest
       if (wasInherited && !isInherited) this.listener.onHandover()
       if (previous && changedNames(previous, values).some((name) => name !== 'authorization'))
         this.listener.onOutdated()
@@ -53,12 +53,12 @@ export class FeedCredentials {
       // Even a new `authorization` may be the last user's, renewed before the logout had finished.
       if (isLoggedOut) return without(values, ['authorization', ...inherited])
       // If the user has changed again, these headers may already be the next one's.
-      if (!isNobody && !isInherited && this.user.recheck() === login)
+      if (!isGuest && !isInherited && this.user.recheck() === login)
         this.#last = { id, credentials: credentialsIn(values) }
       return values
     }
     const mustWait = (values: HeaderValues): boolean =>
-      !isNobody && previous === undefined && this.#inheritedNames(id, values).length > 0
+      !isGuest && previous === undefined && this.#inheritedNames(id, values).length > 0
     return {
       omitsCookies: isLoggedOut,
       headers$: (read$) =>

@@ -14,8 +14,9 @@ export interface GossipFeedOptions {
    * immediately clears its data and reconnects. After a logout, it sends neither cookies nor the last user's token until
    * someone logs in.
    *
-   * Required for any login. Without it, the client sends no cookies or HTTP Basic credentials, and refuses `headers`
-   * and `withCredentials`. If every login reloads the page, as with a login proxy, you can return a constant.
+   * Required for any login. Without it, the client sends no cookies, HTTP Basic credentials or, in Firefox, TLS client
+   * certificate, and refuses `headers` and `withCredentials`. If every login reloads the page, as with a login proxy,
+   * you can return a constant.
    *
    * It runs like a `computed`, in an injection context, so it must be synchronous and have no side effects. If it
    * doesn't read a signal, the client notices a change with the feed's next message.
@@ -89,6 +90,13 @@ const needsUserError = (option: string): Error =>
 export const missingUserError = (cause: Error): Error =>
   new Error(
     `the page sends its feed no cookies or other credentials, because provideGossip has no "user" option; if the feed needs a login, ${userAdvice} (${cause.message})`,
+    { cause },
+  )
+
+/** Explains why a page that has no `user` may never have reached its feed. Browsers don't tell us which cause it is. */
+export const neverConnectedError = (cause: Error): Error =>
+  new Error(
+    `the page can't connect to its feed (${cause.message}); either the server is unreachable or rejects the request, so check the "url" option, or it needs a TLS client certificate, which Firefox sends only if provideGossip has the "user" option, so add user: () => 'me'`,
     { cause },
   )
 

@@ -8,6 +8,8 @@ export interface Login {
   readonly error?: unknown
 }
 
+export const isNobody = ({ id }: Login): boolean => id === undefined || id === null || id === ''
+
 /** Tracks who is logged in. */
 export class FeedUser {
   readonly #checks = signal(0)

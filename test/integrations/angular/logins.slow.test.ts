@@ -46,7 +46,10 @@ class Server {
       send({ format: 1, kind: 'all', maps, values, events: [{ kind: 'joined', peer: user }] })
       const keepAlives = setInterval(() => send({ kind: 'changes', events: [] }), 10_000)
       init?.signal?.addEventListener('abort', () => clearInterval(keepAlives))
-      this.endFeed = () => body.close()
+      this.endFeed = () => {
+        clearInterval(keepAlives)
+        body.close()
+      }
     }
     return new Response(new ReadableStream({ start }))
   }
@@ -134,6 +137,51 @@ describe("provideGossip's user", () => {
     expect(user()).toBe(1)
   })
 
+  it('makes the connection "connecting" as soon as a denied guest logs in, before any effect has run', async () => {
+    const user = ng.signal<string | undefined>(undefined)
+    const { cluster, screens } = await openPage({ user })
+    server.cookie = 'bob'
+    user.set('bob')
+    expect(cluster.connection()).toBe('connecting')
+    await wait(300)
+    expect(screens).toEqual(['connecting: ', 'denied: ', 'connecting: ', 'open: bob'])
+  })
+
+  it('stays logged in on a page that logs out when a session expires', async () => {
+    const user = ng.signal<string | undefined>('ada')
+    const { cluster, screen, inPage } = await openPage({ user })
+    inPage(() => ng.effect(() => user() !== undefined && cluster.connection() === 'denied' && user.set(undefined)))
+    for (const name of ['bob', 'bob', 'bob', 'ada']) {
+      await wait(2000)
+      expect([user(), screen()]).toEqual([undefined, 'denied: '])
+      server.cookie = name
+      user.set(name)
+      await wait(300)
+      expect([user(), screen()]).toEqual([name, `open: ${name}`])
+      server.cookie = undefined
+      server.endFeed()
+    }
+  })
+
+  it.each(['', 'guest'])('backs off if a page logs out and in after each denial (guest: %p)', async (guest) => {
+    Object.assign(server, { cookie: '', guest })
+    const user = ng.signal<string | undefined>('ada')
+    const { cluster, screen, inPage } = await openPage({ user })
+    let logins = 0
+    const logInAgain = async (): Promise<void> => {
+      user.set(undefined)
+      await sleep(300)
+      logins++
+      user.set('ada')
+    }
+    inPage(() => ng.effect(() => cluster.connection() === 'denied' && void logInAgain()))
+    await wait(60_000)
+    expect(logins).toBeLessThanOrEqual(18)
+    server.cookie = 'ada'
+    await wait(11_000)
+    expect(screen()).toBe('open: ada')
+  })
+
   it('causes no error if the server denies access', async () => {
     const { screen, errors } = await openPage({ user: () => undefined })
     expect([screen(), errors]).toEqual(['denied: ', []])
@@ -163,7 +211,39 @@ describe('a page without the "user" option', () => {
   it('reports no error if the server is down', async () => {
     Object.assign(server, { guest: 'guest', status: 502 })
     const { screen, errors } = await openPage({ user: undefined })
+    await wait(60_000)
     expect([screen(), errors]).toEqual(['lost: ', []])
+  })
+
+  describe.each([
+    ['the TLS handshake fails', () => jest.mocked(fetch).mockRejectedValue(new TypeError('network error'))],
+    ['a proxy answers 400', () => Object.assign(server, { status: 400 })],
+  ])('if %s', (_, requireCertificate) => {
+    beforeEach(() => void Object.assign(server, { cookie: 'ada', guest: 'guest' }))
+
+    it('reports one error that names client certificates, but not for a brief outage', async () => {
+      requireCertificate()
+      const { screen, errors } = await openPage({ user: undefined })
+      await wait(5000)
+      expect(errors).toEqual([])
+      await wait(120_000)
+      expect([screen(), errors]).toEqual(['lost: ', [expect.stringMatching(/unreachable.*client certificate.*"user"/)]])
+    })
+
+    it('reports no error if the page has connected before', async () => {
+      const { screen, errors } = await openPage({ user: undefined })
+      requireCertificate()
+      server.endFeed()
+      await wait(120_000)
+      expect([screen(), errors]).toEqual(['lost: guest', []])
+    })
+
+    it('reports no error once the page has the option', async () => {
+      requireCertificate()
+      const { screen, errors } = await openPage({ user: () => 'me' })
+      await wait(120_000)
+      expect([screen(), errors]).toEqual(['lost: ', []])
+    })
   })
 
   it("can't use withCredentials", () => {
@@ -182,7 +262,7 @@ describe('a user id that changes before the credentials do', () => {
     server.cookie = 'bob'
     user.set('bob')
     await wait(300)
-    expect(screens).toEqual(['connecting: ', 'open: ada', 'connecting: ', 'denied: ', 'open: bob'])
+    expect(screens).toEqual(['connecting: ', 'open: ada', 'connecting: ', 'denied: ', 'connecting: ', 'open: bob'])
   })
 
   it.each(['authorization', 'x-token'])("shows the public feed after a logout, without the user's %s", async (name) => {
