@@ -225,6 +225,30 @@ test("an expected Map matches a shared map's entries or a presence list", () => 
   expect(received.map((each) => matches(expected, each, 'exact'))).toEqual([true, true])
 })
 
+test("a matcher in a Set doesn't take the only member that fits another", () => {
+  const expected = new Set([expect.anything(), expect.any(Number)])
+  expect(matches(expected, new Set([1, 'a']), 'exact')).toBe(true)
+  expect(matches(expected, new Set(['a', 'b']), 'exact')).toBe(false)
+})
+
+test.each(['exact', 'partial'] as const)("an error's cause is compared in %s mode if one is expected", (mode) => {
+  const received = new Error('failed', { cause: 'timeout' })
+  const expected = [undefined, 'timeout', 'refused'].map((cause) => new Error('failed', { cause }))
+  expect(expected.map((error) => matches(error, received, mode))).toEqual([true, true, false])
+})
+
+test("a matcher that can't get its runner's context still gets a tester for maps", () => {
+  type Tester = (one: unknown, other: unknown) => boolean | undefined
+  const matcher = {
+    getMatcherContext: () => {
+      throw new Error('no test is running')
+    },
+    asymmetricMatch: (received: unknown, testers: Tester[]) =>
+      testers.some((tester) => tester(new Map([['key', 1]]), received) === true),
+  }
+  expect([1, 2].map((n) => matches(matcher, new Map([['key', n]]), 'exact'))).toEqual([true, false])
+})
+
 test('Map entries with deeply equal keys are matched one-to-one, in any order', () => {
   const mapOf = (...values: number[]) => new Map(values.map((value) => [{ id: 1 }, value]))
   expect(matches(mapOf(1, 2), mapOf(2, 1), 'exact')).toBe(true)
