@@ -85,6 +85,50 @@ test('a reload after "New cluster" opens that cluster, not the scene before it',
   expect(Object.fromEntries(await runOf(page))).toMatchObject({ seed, nodes: '6', do: '' })
 })
 
+test("a reload replays the visitor's actions, even while time runs", async () => {
+  const page = await openCluster()
+  await button(page, 'write').click()
+  await button(page, 'crash').click()
+  await page.waitForURL(/do=\d+-write-ada,\d+-crash-ada&watch=bob$/)
+  await page.reload()
+  await page.locator('[data-stream="failures$"] .marble[title*="ada has failed"]').waitFor()
+})
+
+test('after an action in a scene, the address equals the link to the run', async () => {
+  const page = await visit(`${playground}#a-partition-heals`)
+  await button(page, 'crash').click()
+  const run = await runOf(page)
+  expect(run.get('do')).toMatch(/-crash-ada$/)
+  await page.waitForURL(({ hash }) => String(new URLSearchParams(hash.slice(1))) === String(run))
+})
+
+test("stopping time during a replay keeps the link's later actions in the address", async () => {
+  const page = await openCluster('500000-crash-bob')
+  await button(page, 'Stop time').click()
+  await button(page, /^cem/).click()
+  await page.waitForURL(/end=600000&do=500000-crash-bob&watch=cem$/)
+})
+
+test("a burst of actions stays within Safari's limit on changes to the address", async () => {
+  const page = await openCluster()
+  const changes = await button(page, 'write').evaluate(async (write: HTMLElement) => {
+    const replaceState = history.replaceState.bind(history)
+    let count = 0
+    history.replaceState = (...given) => {
+      count++
+      replaceState(...given)
+    }
+    // Without a task in between, no timer can fire.
+    for (let i = 0; i < 120; i++) {
+      write.click()
+      await Promise.resolve()
+    }
+    return count
+  })
+  expect(changes).toBeLessThanOrEqual(1)
+  await page.waitForURL(({ hash }) => hash.match(/-write-/g)?.length === 120)
+})
+
 test.each([playground, '/'])('at 1280×800, the action and time buttons on %s are in view', async (path) => {
   const page = await visit(path, { viewport: { width: 1280, height: 800 } })
   const hidden = await page.locator('.controls button, .bar > button, .share > button').evaluateAll((buttons) =>

@@ -34,6 +34,22 @@ test("the home page renders the playground's opening frame without JavaScript", 
   expect(await page.locator('[data-stream="updates$"] .marble').allTextContents()).toEqual(['1', '2'])
 })
 
+test('the worker runs in a browser that lacks the newer built-ins', async () => {
+  const page = await visit(playground)
+  const removal = `
+    const iterator = Iterator.prototype
+    for (const name of Object.getOwnPropertyNames(iterator)) delete iterator[name]
+    for (const { prototype } of [Map, WeakMap]) delete prototype.getOrInsert, delete prototype.getOrInsertComputed
+    delete globalThis.Iterator, delete Error.isError, delete Promise.withResolvers, delete URL.canParse`
+  await page.route('**/worker*.js', async (route) => {
+    const source = await (await route.fetch()).text()
+    await route.fulfill({ contentType: 'text/javascript', body: `{${removal}}\nself.isOld = true;\n${source}` })
+  })
+  const [worker] = await Promise.all([page.waitForEvent('worker'), page.reload()])
+  await crashBob((name) => button(page, name).click(), page)
+  expect(await worker.evaluate('self.isOld')).toBe(true)
+})
+
 test('a visitor can crash a node on a touchscreen', async () => {
   const page = await visit('/', phone)
   await crashBob((name) => button(page, name).tap(), page)

@@ -1,8 +1,8 @@
 <script setup lang="ts">
 import { computed, onMounted, onUnmounted } from 'vue'
 import workerUrl from '../../.vitepress/cache/worker.js?url'
-import { formatRun } from '../run/link.js'
 import { inSeconds, limits } from '../run/run.js'
+import { keepRunInAddress, setFragment } from './address.js'
 import Controls from './Controls.vue'
 import Diagrams from './Diagrams.vue'
 import { data } from './opening.data.js'
@@ -18,28 +18,26 @@ const scene = computed(() => data.scenes.find(({ id }) => id === state.sceneId))
 
 const openFragment = () => player.open(location.hash.slice(1))
 
-/** Records what's playing in the URL so that it survives a reload. A plain link would scroll the page. */
-const setFragment = (fragment: string) => history.replaceState(history.state, '', `#${fragment}`)
-
 const openScene = (id: string) => {
   setFragment(id)
   openFragment()
 }
 
-const startOver = (nodeCount: number) => {
-  player.startOver(nodeCount, Math.floor(Math.random() * limits.maxSeed))
-  setFragment(formatRun(state.run))
-}
+const startOver = (nodeCount: number) => player.startOver(nodeCount, Math.floor(Math.random() * limits.maxSeed))
+
+let releaseAddress: (() => void) | undefined
 
 onMounted(() => {
   player.setPlaying(!matchMedia('(prefers-reduced-motion: reduce)').matches)
   openFragment()
   player.start()
+  releaseAddress = keepRunInAddress(player)
   addEventListener('hashchange', openFragment)
 })
 
 onUnmounted(() => {
   removeEventListener('hashchange', openFragment)
+  releaseAddress?.()
   player.stop()
 })
 </script>

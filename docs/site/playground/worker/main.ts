@@ -1,5 +1,17 @@
 // The library runs in this Web Worker so that a long replay, or an infinite loop in the visitor's pipe, can't freeze
 // the page.
+//
+// The library uses built-ins that some supported browsers lack. scripts/check-browser-code.mjs refuses any others.
+import 'core-js/modules/es.error.is-error'
+import 'core-js/modules/es.map.get-or-insert'
+import 'core-js/modules/es.map.get-or-insert-computed'
+import 'core-js/modules/es.promise.with-resolvers'
+import 'core-js/modules/es.symbol.async-dispose'
+import 'core-js/modules/es.symbol.dispose'
+import 'core-js/modules/es.weak-map.get-or-insert'
+import 'core-js/modules/es.weak-map.get-or-insert-computed'
+import 'core-js/modules/web.url.can-parse'
+import 'core-js/stable/iterator'
 import { asyncScheduler } from 'rxjs'
 import { formatRun } from '../run/link.js'
 import type { Answer, Request } from '../run/requests.js'

@@ -33,18 +33,6 @@ const nextTask = () =>
 const tasks = new MessageChannel()
 tasks.port1.start()
 
-// Not every browser has these yet.
-Error.isError ??= (value) => value instanceof Error
-for (const { prototype } of [Map, WeakMap]) {
-  prototype.getOrInsertComputed ??= function (key, compute) {
-    if (!this.has(key)) this.set(key, compute(key))
-    return this.get(key)
-  }
-  prototype.getOrInsert ??= function (key, value) {
-    return this.getOrInsertComputed(key, () => value)
-  }
-}
-
 module.exports = {
   AsyncResource,
   Duplex: class {},
