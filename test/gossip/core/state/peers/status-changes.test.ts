@@ -66,7 +66,7 @@ test('a failed peer only recovers when its heartbeat is high enough to refute th
   Object.assign(peer.liveness, { suspicion: suspicionOf('q') })
   declareFailed(state, peer, 12)
   const changes = [100, 101].map((heartbeat) => mergeRow(state, row({ heartbeat }), 'q').map(({ kind }) => kind))
-  expect(changes).toEqual([[], ['refuted', 'recovered']])
+  expect(changes).toEqual([['reported-alive'], ['refuted', 'recovered']])
 })
 
 test("phi is the sum of the evidence from silence, failed probes and another node's suspicion", () => {
