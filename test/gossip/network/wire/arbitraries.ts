@@ -126,6 +126,8 @@ export const delta: fc.Arbitrary<Delta> = fc
     name,
     address,
     generation,
+    roles: fc.option(fc.array(anyText(20), { minLength: 1, maxLength: 3 }), { nil: undefined, freq: 2 }),
+    zone: fc.option(anyText(20), { nil: undefined, freq: 2 }),
     heartbeat: count,
     status,
     fromVersion: fc.integer({ min: 0, max: 2 ** 40 }),
