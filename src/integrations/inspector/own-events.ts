@@ -22,7 +22,7 @@ export const ownEvents$ = (gossip: Gossip): Observable<OwnEvent> => {
   )
   const standDowns$ = gossip.statusDetails$.pipe(
     map(({ status, standDowns }) => (status === 'draining' ? undefined : standDowns)),
-    distinctUntilChanged(isPlainEqual),
+    distinctUntilChanged<readonly string[] | undefined>(isPlainEqual),
     filter(Boolean),
     map((reasons): OwnEvent => ({ change: 'standing-down', reasons })),
   )

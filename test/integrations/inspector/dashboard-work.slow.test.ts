@@ -125,7 +125,9 @@ test('a search for a status finds the members that have it', async () => {
 
 test("a relayed or silent member's row also shows its stand-down, and shows phi once", async () => {
   const cluster = clusterOf({ ada: [], bob: [], cleo: [] })
-  const [ada, bob, cleo] = [cluster.gossip('ada'), cluster.gossip('bob'), cluster.gossip('cleo')]
+  const ada = cluster.gossip('ada')
+  const bob = cluster.gossip('bob')
+  const cleo = cluster.gossip('cleo')
   const messages = createMessages(ada)
   for (const node of [bob, cleo]) createMessages(node)
   await using inspector = await inspect(ada)
@@ -141,7 +143,9 @@ test("a relayed or silent member's row also shows its stand-down, and shows phi 
 
   // Step from sample to sample, until one shows the high phi that precedes the failure.
   let phi = 0
-  ada.phi$.subscribe((sample) => (phi = sample.get('cleo') ?? 0))
+  ada.phi$.subscribe((sample) => {
+    phi = sample.get('cleo') ?? 0
+  })
   cluster.pause('cleo')
   for (let second = 0; second < 10 && phi < 3; second++) cluster.advanceBy(1000)
   await page.reload()
