@@ -5,7 +5,7 @@ import { parseFlags } from './flags.js'
 /** Runs with at least this many seeds must hit every kind of fault. Shorter runs can't be expected to. */
 const seedsForAllKinds = 200
 
-const { seeds, from, failures, encrypted, batching, leases, tiny } = parseFlags(process.argv.slice(2))
+const { seeds, from, failures, encrypted, batching, roles, leases, tiny } = parseFlags(process.argv.slice(2))
 
 const showProgress = (text: string): void => {
   if (process.stderr.isTTY) process.stderr.write(`${text.padEnd(60)}\r`)
@@ -16,6 +16,7 @@ const result = await fuzz({
   seeds,
   encrypted,
   batching,
+  roles,
   generator: tiny ? 'tiny' : leases ? 'leases' : 'faults',
   mostFailures: failures,
   progress: (done, failed) => showProgress(`${done}/${seeds} seeds, ${failed} failed (seed ${from + done - 1})`),
