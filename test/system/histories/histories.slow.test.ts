@@ -6,6 +6,7 @@ import { together, type Workload } from './workload.js'
 import { combinable } from './workloads/index.js'
 import { broadcasts } from './workloads/broadcasts.js'
 import { calls } from './workloads/calls.js'
+import { emissions } from './workloads/emissions/index.js'
 import { map } from './workloads/map.js'
 import { presence } from './workloads/presence.js'
 import { rateLimits } from './workloads/rate-limits.js'
@@ -42,6 +43,16 @@ test.each(faultKinds.map((_, i) => drawPlan(i + 1)))(
     expect([...history.counts.keys()]).toEqual(expect.arrayContaining(sources.map((name) => `${name}: emissions`)))
   },
 )
+
+test.each([
+  { seed: 70, covers: ['histories with certificates', 'joins with more state than fits in a reply'] },
+  { seed: 22, covers: ['joins with more state than fits in a reply'] },
+])('every emission is true during a deploy, a fault and restarts (seed $seed)', async ({ seed, covers }) => {
+  const history = await runHistory(emissions, seed)
+  expect(history.violations.length === 0 ? '' : describeHistory(emissions, history)).toBe('')
+  const always = ['restarts under one name', 'restarts of the only seed', 'stand-downs', 'settled members checked']
+  expect([...history.counts.keys()]).toEqual(expect.arrayContaining([...always, ...covers]))
+})
 
 test('an observer obeys the stream laws when it forgets a departed peer and hears of it again', async () => {
   const history = await runHistory(streams, 208_230_030)

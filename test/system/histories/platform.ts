@@ -65,7 +65,7 @@ export class Platform {
     const process: Process = {
       id: host + "'".repeat(processes.filter((earlier) => earlier.host === host).length),
       host,
-      name: `${host}:${simulatedPort}`,
+      name: options.name ?? `${host}:${simulatedPort}`,
       machine,
       gossip,
       time: cluster.time(host),

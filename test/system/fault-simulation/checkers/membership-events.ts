@@ -12,14 +12,15 @@ interface Told {
 }
 
 /** The status transitions that each kind of membership event may make. */
-const lives: Readonly<Record<MembershipEvent['kind'], { readonly from: readonly Shown[]; readonly to: Shown }>> = {
-  joined: { from: [undefined], to: 'alive' },
-  recovered: { from: ['failed'], to: 'alive' },
-  failed: { from: ['alive'], to: 'failed' },
-  left: { from: ['alive', 'failed'], to: 'left' },
-  restarted: { from: ['alive', 'failed', 'left'], to: 'alive' },
-  forgotten: { from: ['failed', 'left'], to: undefined },
-}
+export const lives: Readonly<Record<MembershipEvent['kind'], { readonly from: readonly Shown[]; readonly to: Shown }>> =
+  {
+    joined: { from: [undefined], to: 'alive' },
+    recovered: { from: ['failed'], to: 'alive' },
+    failed: { from: ['alive'], to: 'failed' },
+    left: { from: ['alive', 'failed'], to: 'left' },
+    restarted: { from: ['alive', 'failed', 'left'], to: 'alive' },
+    forgotten: { from: ['failed', 'left'], to: undefined },
+  }
 
 /**
  * Checks that membership events are valid transitions, and that they lead to the status and generation the node stores.

@@ -1,6 +1,7 @@
 import type { Workload } from '../workload.js'
 import { broadcasts } from './broadcasts.js'
 import { calls } from './calls.js'
+import { emissions } from './emissions/index.js'
 import { jobs } from './jobs.js'
 import { map } from './map.js'
 import { presence } from './presence.js'
@@ -25,6 +26,7 @@ export const workloads: readonly Workload[] = [
   storedJobs,
   storedSeeds,
   streams,
+  emissions,
 ]
 
 /**
