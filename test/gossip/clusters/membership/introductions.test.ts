@@ -179,3 +179,23 @@ test('a node refuses to start if its roles and zone are too long for its message
     '"limits.maxMessageBytes" (1024) is too small to fit the cluster and node names, roles and zone',
   )
 })
+
+test('a node that moves and can only dial its seed joins as soon as its name is free, and suspects nobody', () => {
+  const cluster = new SimulatedCluster()
+  const [, ...firewalled] = hosts(8)
+  for (const name of hosts(8)) cluster.start(name, { options: { name } }).diagnostics$.subscribe()
+  cluster.advanceBy(4000)
+  for (const name of firewalled) cluster.network.blockInbound(name)
+  cluster.crash('n5')
+  const gossip = cluster.start('moved', { seeds: ['n0'], options: { name: 'n5' } })
+  const failed: string[] = []
+  gossip.diagnostics$.subscribe()
+  gossip.failures$.subscribe(({ peer }) => failed.push(peer))
+  cluster.advanceBy(100)
+  expect(cluster.node('moved').isNameContested).toBe(true)
+  cluster.runUntil(() => !cluster.node('moved').isNameContested, 10_000, 10)
+  cluster.advanceBy(100)
+  expect(gossip.status).toBe('ready')
+  cluster.advanceBy(5000)
+  expect(failed).toEqual([])
+})
