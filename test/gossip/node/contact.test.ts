@@ -184,17 +184,29 @@ describe('the smaller side of a partition', () => {
 
   it('stays false, even with a newcomer, if a brief heal tells it that the larger side has dropped it [slow]', () => {
     const { cluster, start, inContactAfter } = watching('abcyz', { link: { latencyMs: 5 } })
-    const isDropped = (name: string) =>
-      'isDropped' in (cluster.gossip(name).namespace('contact').get('roster') as object)
+    const rosterOf = (name: string) => cluster.gossip(name).namespace('contact').get('roster')
     cluster.network.partition(['y', 'z'])
     cluster.advanceBy(15_000)
-    cluster.network.heal()
-    expect(cluster.runUntil(() => ['y', 'z'].some(isDropped), 30_000, 5)).toBeDefined()
-    cluster.network.partition(['y', 'z'])
+    // A real heal may restore contact before the roster arrives, so we deliver it by hand.
+    cluster.gossip('z').namespace('contact').set('roster', rosterOf('a')!)
     expect(inContactAfter(70_000)).toBe('abc')
+    expect([rosterOf('y'), rosterOf('z')]).toMatchObject([{ isDropped: true }, { isDropped: true }])
     cluster.network.partition(['a', 'b', 'c'])
     start('n', 'y')
     expect(inContactAfter(70_000)).toBe('abc')
+  })
+
+  it("stays false if it's refilled only briefly, even if a pause hides that for a minute [slow]", () => {
+    const { cluster, start, inContactAfter } = watching('ab')
+    cluster.network.partition(['a'])
+    cluster.advanceBy(10_000)
+    start('n', 'b')
+    cluster.advanceBy(5000)
+    cluster.pause('b')
+    cluster.crash('n')
+    cluster.advanceBy(60_000)
+    cluster.resume('b')
+    expect(inContactAfter(10_000)).toBe('a')
   })
 
   it("doesn't gain a majority from a node that moves over after the larger side has carried on", () => {
@@ -332,6 +344,16 @@ describe('the known limits', () => {
     expect(inContactAfter(20_000)).toBe('abcde')
     cluster.network.partition(['a', 'b'])
     expect(inContactAfter(3000)).toBe('cde')
+  })
+
+  it('a restart on a cut-off side counts toward refilling it [slow]', () => {
+    const { cluster, start, inContactAfter } = watching('abcd')
+    cluster.network.partition(['a', 'b'])
+    cluster.advanceBy(10_000)
+    cluster.crash('d')
+    cluster.advanceBy(2000)
+    for (const name of 'de') start(name, 'c')
+    expect(inContactAfter(70_000)).toBe('abcde')
   })
 
   it('losing the first of two machines stops the other, and only the lost name restores contact immediately', () => {
