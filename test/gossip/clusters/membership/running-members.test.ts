@@ -115,3 +115,13 @@ describe('seeds on one machine', () => {
     expect(known).toEqual([0, 'end'])
   })
 })
+
+test("a restarted seed copies a distant member's values at full speed, although it has measured no round trip yet", () => {
+  const cluster = new SimulatedCluster({ link: { latencyMs: 300 } })
+  cluster.start('seed', { seeds })
+  const member = cluster.start('member', { seeds })
+  for (const key of hosts(150, 'k')) member.set(key, 'x'.repeat(500))
+  cluster.advanceBy(20_000)
+  const seed = cluster.restart('seed')
+  expect(cluster.runUntil(() => seed.entries(member.name).size === 150, 12_000)).toBeDefined()
+})
