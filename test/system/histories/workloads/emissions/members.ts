@@ -3,7 +3,7 @@ import { formatAddress } from '../../../../../src/lib/pure/address.js'
 import { simulatedPort } from '../../../../../src/tools/testing/simulated-cluster.js'
 import { onEach, type Reader, readerOf } from './reader.js'
 import { rules } from './rules.js'
-import { describeLife, type Flags, type Life, mayShow, type Truth } from './truth.js'
+import { describeLife, type Flags, type Life, type Truth } from './truth.js'
 
 /** An entry in a node's or a feed's member list. */
 type View = Pick<
@@ -73,13 +73,13 @@ export const checkDescription = (reader: Reader, life: Life, { status, roles, zo
 const checkFlags = (reader: Reader, life: Life, flags: Flags, shown: Shown): void => {
   // Any peer counts as starting until the reader has read its values.
   if (flags === 'starting' && shown.phase === undefined) return
-  const phase = life.phases.findIndex((one, i) => i >= (shown.phase ?? 0) && mayShow(one, flags))
+  const phase = life.phases.indexOf(flags, shown.phase)
   if (phase >= 0 && !(flags === 'starting' && shown.wasReady)) {
     shown.phase = phase
     shown.wasReady ||= flags === 'ready'
     return
   }
-  const rule = life.phases.some((one) => mayShow(one, flags)) ? rules.flagsOrder : rules.flags
+  const rule = life.phases.includes(flags) ? rules.flagsOrder : rules.flags
   reader.violate(rule, `${describeLife(life)} is shown as ${flags}`)
 }
 

@@ -23,7 +23,7 @@ const checkOwner = ({ truth, life, violate }: Reader, name: string, role: string
   const owner = truth.lifeOf(name, life.process.gossip.members.get(name)?.generation)
   if (owner === undefined) return violate(rules.getters, `${name} isn't in members`)
   if (!serves(owner, role)) violate(rules.ownerRole, describeLife(owner))
-  if (!hasBeenReady(owner, life)) violate(rules.ownerReady, describeLife(owner))
+  if (!hasBeenReady(owner)) violate(rules.ownerReady, describeLife(owner))
 }
 
 /** Checks `isReady$`, and what the node knows when it first becomes ready. */

@@ -12,12 +12,6 @@ const settledAfterMs = 3000
 /** A member's readiness. Each stand-down has a unique name, so it's a state of its own. */
 export type Flags = 'starting' | 'ready' | 'draining' | `standing down for ${string}`
 
-export interface Phase {
-  readonly flags: Flags
-  /** Whether `delayReady` work was pending. */
-  readonly isDelayed: boolean
-}
-
 /** What a process really was and did. */
 export interface Life {
   readonly process: Process
@@ -25,7 +19,7 @@ export interface Life {
   readonly zone: string
   /** A process raises its generation if an earlier one with its name had a faster clock. */
   readonly generations: Set<number>
-  readonly phases: Phase[]
+  readonly phases: Flags[]
   /** The keys that it set before `start`. It may overwrite them, but never deletes them. */
   readonly startKeys: string[]
   knowsMembersMs: number
@@ -112,23 +106,13 @@ export class Truth {
   }
 }
 
-const phaseOf = ({ status, standDowns, waitsFor }: StatusDetails): Phase => {
-  const isDelayed = waitsFor !== undefined
-  if (status === 'draining') return { flags: 'draining', isDelayed }
-  if (standDowns !== undefined) return { flags: `standing down for ${standDowns.join()}`, isDelayed }
-  return { flags: status === 'ready' ? 'ready' : 'starting', isDelayed }
+const phaseOf = ({ status, standDowns }: StatusDetails): Flags => {
+  if (status === 'draining') return 'draining'
+  if (standDowns !== undefined) return `standing down for ${standDowns.join()}`
+  return status === 'ready' ? 'ready' : 'starting'
 }
 
-/**
- * Whether peers may show these flags for a phase. A joining node without pending work may look ready, because it's
- * ready as soon as its introduction is answered.
- */
-export const mayShow = ({ flags, isDelayed }: Phase, shown: Flags): boolean =>
-  flags === shown || (shown === 'ready' && flags === 'starting' && !isDelayed)
-
-/** Whether a reader may take a member for ready. A node knows its own status exactly. */
-export const hasBeenReady = (life: Life, reader: Life): boolean =>
-  life.phases.some((phase) => (life === reader ? phase.flags === 'ready' : mayShow(phase, 'ready')))
+export const hasBeenReady = ({ phases }: Life): boolean => phases.includes('ready')
 
 export const isEnding = ({ process }: Life): boolean => process.wasKilled || process.leaveMs < Infinity
 
@@ -136,4 +120,4 @@ export const serves = ({ roles }: Life, role: string | undefined): boolean =>
   role === undefined ? !roles.includes('tool') : roles.includes(role)
 
 export const describeLife = ({ process, roles, phases }: Life): string =>
-  `${process.id} [${roles.join()}] (${[...new Set(phases.map(({ flags }) => flags))].join(', then ')})`
+  `${process.id} [${roles.join()}] (${[...new Set(phases)].join(', then ')})`

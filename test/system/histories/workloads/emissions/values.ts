@@ -85,15 +85,13 @@ const watchFilter = (reader: Reader): void => {
   const { life, violate } = reader
   const { gossip } = life.process
   const filter = { role: 'worker', includeDraining: false, includeStarting: false }
-  const check = statesCheck(reader, ({ phases }) =>
-    phases.some(({ flags }) => flags !== 'ready' && flags !== 'starting'),
-  )
+  const check = statesCheck(reader, ({ phases }) => phases.some((flags) => flags !== 'ready' && flags !== 'starting'))
   onEach(reader, gossip.values$('url', filter), (values) => {
     if (gossip.status === 'stopped') return
     if (JSON.stringify([...values]) !== JSON.stringify([...gossip.values('url', filter)]))
       violate(rules.getters, 'it differs from values')
     for (const { writer } of check(rowsOf('url', values), gossip.members))
-      if (!serves(writer, filter.role) || !hasBeenReady(writer, life)) violate(rules.filter, describeLife(writer))
+      if (!serves(writer, filter.role) || !hasBeenReady(writer)) violate(rules.filter, describeLife(writer))
   })
 }
 
