@@ -87,9 +87,13 @@ const packPage = (
   return { deltas }
 }
 
-/** Returns what the observer is missing. An empty delta conveys a status change or a suspect's latest heartbeat. */
+/**
+ * Returns what the observer is missing. An empty delta conveys a status change, a suspect's latest heartbeat, or a
+ * readiness that our copy doesn't show.
+ */
 const differenceOf = (peer: PeerState, row: DigestRow | undefined, isSuspect: boolean): MissingDelta | undefined => {
-  const isCurrent = row?.status === peer.status && !(isSuspect && row.heartbeat < peer.heartbeat)
+  const hasStatus = row?.status === peer.status && !(isSuspect && row.heartbeat < peer.heartbeat)
+  const isCurrent = hasStatus && peer.isReportedStarted !== true
   return missingDelta(peer, row) ?? (isCurrent ? undefined : { peer, fromVersion: peer.maxVersion, isWholeMap: false })
 }
 

@@ -1,4 +1,4 @@
-import { filter, interval } from 'rxjs'
+import { filter, interval, NEVER, timer } from 'rxjs'
 import type { Gossip, Peer } from '../../../../src/gossip/index.js'
 import { SimulatedCluster } from '../../../../src/tools/testing/simulated-cluster.js'
 import { hosts } from '../support.js'
@@ -155,6 +155,73 @@ describe('a peer counts as ready', () => {
     cluster.run('writer')
     interval(5, cluster.time('writer')).subscribe((n) => writer.set(`k${n % 200}`, String(n).padEnd(500)))
     expect(cluster.runUntil(() => reader.peers.get(writer.name)?.isReady === true, 40_000)).toBeDefined()
+  })
+
+  it.each([{ maxStateBytes: 1024 }, { maxKeysPerPeer: 20 }])(
+    'in the end, on a firewalled reader whose only source has no room for its values (%j)',
+    (limits) => {
+      const cluster = new SimulatedCluster()
+      cluster.start('seed', { options: { limits } }).diagnostics$.subscribe()
+      for (const name of ['writer', 'reader']) cluster.network.blockInbound(name)
+      const writer = cluster.prepare('writer')
+      writer.diagnostics$.subscribe()
+      fill(writer, 50)
+      cluster.run('writer')
+      cluster.advanceBy(5000)
+      const reader = cluster.start('reader')
+      reader.diagnostics$.subscribe()
+      expect(cluster.runUntil(() => reader.peers.get(writer.name)?.isReady === true, 25_000)).toBeDefined()
+    },
+  )
+
+  it('never, if it is introduced as failed by a node that has none of its entries, and then recovers', () => {
+    const cluster = new SimulatedCluster({ link: { latencyMs: 1 } })
+    const [, a, b] = cluster.startMany(['seed', 'a', 'b', 'w'])
+    for (const name of cluster.names) cluster.gossip(name).diagnostics$.subscribe()
+    cluster.advanceBy(4000)
+    const { name, generation } = b!.peers.get('w:7000')!
+    cluster.crash('w')
+    cluster.network.partition(['b'])
+    cluster.network.cut('w', 'a')
+    const restarted = cluster.prepare('w')
+    restarted.diagnostics$.subscribe()
+    restarted.delayReady('database', NEVER)
+    a!.membership$
+      .pipe(filter(({ kind }) => kind === 'restarted'))
+      .subscribe(() => cluster.network.partition(['a'], ['b']))
+    const views = viewsOf(b!, name)
+    cluster.run('w')
+    cluster.advanceBy(15_000)
+    cluster.network.heal()
+    cluster.network.partition(['a', 'b'])
+    cluster.advanceBy(10_000)
+    cluster.network.heal()
+    cluster.advanceBy(8000)
+    const states = views.filter((view) => view.generation > generation).map((view) => `${view.status} ${view.isReady}`)
+    expect(new Set(states)).toEqual(new Set(['failed false', 'alive false']))
+  })
+
+  it('on an observer once its full source has heard that it has started', () => {
+    const cluster = new SimulatedCluster()
+    cluster.start('source', { options: { limits: { maxStateBytes: 1024 } } }).diagnostics$.subscribe()
+    const observer = cluster.start('observer', { options: { observer: true } })
+    const writer = cluster.prepare('writer')
+    writer.delayReady('work', timer(6000, cluster.time('writer')))
+    fill(writer, 50)
+    cluster.run('writer')
+    cluster.advanceBy(5000)
+    expect(observer.peers.get(writer.name)?.isReady).toBe(false)
+    cluster.advanceBy(4000)
+    expect(observer.peers.get(writer.name)?.isReady).toBe(true)
+  })
+
+  it('never in its own list, if it drains before `start`', () => {
+    const cluster = new SimulatedCluster()
+    const gossip = cluster.prepare('a', { options: worker })
+    void gossip.drain()
+    const views = viewsOf(gossip, 'a:7000')
+    cluster.run('a')
+    expect(new Set(views.map(({ isReady }) => isReady))).toEqual(new Set([false]))
   })
 
   it('on an observer whose source has no room for all its values', () => {
