@@ -227,6 +227,18 @@ describe('after a majority of the machines is lost', () => {
     return setup
   }
 
+  it('contact returns a minute after the last survivor has rebooted under its name, but not before [slow]', () => {
+    const { cluster, start, inContactAfter } = losing('abcde', 'abc')
+    const reboot = (name: string, seed: string): void => {
+      cluster.crash(name)
+      start(name, seed)
+    }
+    reboot('d', 'e')
+    expect(inContactAfter(70_000)).toBe('')
+    reboot('e', 'd')
+    expect([inContactAfter(55_000), inContactAfter(15_000)]).toEqual(['', 'de'])
+  })
+
   it('contact returns a minute after they are replaced', () => {
     const { start, inContactAfter } = losing('ab', 'a')
     start('c', 'b')

@@ -17,6 +17,8 @@ export interface Roster {
 export interface PublishedRoster extends Roster {
   /** Set if the watcher has had contact, but this roster no longer lists it. */
   readonly isDropped?: true
+  /** Set if this roster lists the watcher's name, but the watcher has never had contact. */
+  readonly isRestarted?: true
 }
 
 export const noRoster: Roster = { epoch: 0, voters: [] }
@@ -44,6 +46,11 @@ export const newestRoster = (namespace: Namespace, peers: IteratorObject<KnownPe
 export const isDroppedPeer = (namespace: Namespace, peer: PeerName): boolean =>
   droppedCodec.is(namespace.value(peer, 'roster'))
 
+/** Returns whether a peer says that it's new, although nobody may have seen the voter with its name exit. */
+export const isRestartedPeer = (namespace: Namespace, peer: PeerName): boolean =>
+  restartedCodec.is(namespace.value(peer, 'roster'))
+
+const restartedCodec = t.type({ format: t.literal(contactFormat.version), isRestarted: t.literal(true) })
 const droppedCodec = t.type({ format: t.literal(contactFormat.version), isDropped: t.literal(true) })
 const codec = t.type({
   format: t.literal(contactFormat.version),

@@ -25,7 +25,7 @@ import { type Host, hostFor } from '../contract/host.js'
 import type { Gossip } from '../contract/types.js'
 import { GuardedSubscriber } from '../runtime/guarded-subscriber.js'
 import { type Contact, isInContact, isInContactAt, nextCheckMs, nextContact, noContact } from './majority.js'
-import { isDroppedPeer, newestRoster, type PublishedRoster, publishRoster } from './roster.js'
+import { isDroppedPeer, isRestartedPeer, newestRoster, type PublishedRoster, publishRoster } from './roster.js'
 
 /** Tells a node whether it can reach most of its cluster. Returned by {@link watchContact}. @experimental */
 export interface ContactWatch {
@@ -97,6 +97,10 @@ const createWatch = (gossip: Gossip): ContactWatch => {
   // A script on a laptop mustn't be able to take the majority with it.
   const votes = (name: string): boolean => !host.isTool(name)
   const isDropped = (name: string): boolean => name !== gossip.name && isDroppedPeer(namespace, name)
+  const hasRestarted = (contact: Contact | undefined): boolean =>
+    contact?.hasHadContact === false && contact.roster.voters.includes(gossip.name)
+  const isRestarted = (name: string): boolean =>
+    name === gossip.name ? hasRestarted(latest) : isRestartedPeer(namespace, name)
   const check = (): Contact => {
     const at = clock()
     const peers = new Map([...host.knownPeers()].map((peer) => [peer.name, peer]))
@@ -107,7 +111,7 @@ const createWatch = (gossip: Gossip): ContactWatch => {
     )
     // A tool's roster may be from an earlier cluster, so it's a last resort.
     const newest = ofVoters.epoch > 0 || before.roster.epoch > 0 ? ofVoters : newestRoster(namespace, peers.values())
-    return nextContact(before, { self: gossip.name, votes, isDropped, at, validMs, peers, newest })
+    return nextContact(before, { self: gossip.name, votes, isDropped, isRestarted, at, validMs, peers, newest })
   }
   const advance = handle((_: unknown, emit: Emit<Contact>) => {
     latest = check()
@@ -130,7 +134,11 @@ const createWatch = (gossip: Gossip): ContactWatch => {
     ),
   )
   const writes$ = contacts$.pipe(
-    map((contact): PublishedRoster => ({ ...contact.roster, ...(contact.isDropped && { isDropped: true }) })),
+    map((contact): PublishedRoster => ({
+      ...contact.roster,
+      ...(contact.isDropped && { isDropped: true }),
+      ...(hasRestarted(contact) && { isRestarted: true }),
+    })),
     filter(({ epoch }) => epoch > 0),
     distinctUntilChanged<PublishedRoster>(isPlainEqual),
     perform((roster) => publishRoster(namespace, roster)),
