@@ -130,7 +130,8 @@ describe('pullMissingWrites', () => {
       const expected = 'abcd-------e--|'
       const answers = Object.fromEntries([1, 2, 3, 4, 5].map((pull) => [pull, answer('a', pull, 'p', pull, 5)]))
       const { sent$ } = node(time, arriving, { a: announces('a', announcement('p', 5)), ...answers })
-      const windows = { a: 16_384, b: 33_792, c: 68_608, d: 138_240, e: 138_240 / 4 + 1024 }
+      // The slow answer takes 7 ms longer than the fastest, and the ack timeout is 2 ms.
+      const windows = { a: 16_384, b: 33_792, c: 68_608, d: 138_240, e: Math.floor((138_240 * 2) / 7) + 1024 }
       time.expectObservable(sent$.pipe(map(({ windowBytes }) => windowBytes))).toBe(expected, windows)
     }))
 })
