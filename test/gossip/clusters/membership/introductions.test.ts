@@ -179,17 +179,17 @@ describe('a peer counts as ready', () => {
     const [, a, b] = cluster.startMany(['seed', 'a', 'b', 'w'])
     for (const name of cluster.names) cluster.gossip(name).diagnostics$.subscribe()
     cluster.advanceBy(4000)
-    const { name, generation } = b!.peers.get('w:7000')!
+    const { name, generation } = b.peers.get('w:7000')!
     cluster.crash('w')
     cluster.network.partition(['b'])
     cluster.network.cut('w', 'a')
     const restarted = cluster.prepare('w')
     restarted.diagnostics$.subscribe()
     restarted.delayReady('database', NEVER)
-    a!.membership$
+    a.membership$
       .pipe(filter(({ kind }) => kind === 'restarted'))
       .subscribe(() => cluster.network.partition(['a'], ['b']))
-    const views = viewsOf(b!, name)
+    const views = viewsOf(b, name)
     cluster.run('w')
     cluster.advanceBy(15_000)
     cluster.network.heal()
