@@ -68,10 +68,10 @@ export const updateStats = (
   )
 
 export const statsOf = ({ own, peers, counters, now, settings }: State<'own' | 'peers' | 'counters'>): Stats => {
-  const { roundTripSumMs, pauseSumMs, ...exchanges } = counters
+  const { answered, timedOut, unreachable, roundTripSumMs, pauseSumMs } = counters
   const lagMsByPeer = new Map(peers.behind().map((peer) => [peer.name, peer.lagMs(now.monotonicMs)]))
   return {
-    exchanges,
+    exchanges: { answered, timedOut, unreachable },
     roundTripSumMs,
     pauseSumMs,
     stalenessMs: settings.isObserver ? 0 : Math.max(0, ...Array.from(peers.live, ({ liveness }) => liveness.silentMs)),

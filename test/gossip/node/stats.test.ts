@@ -11,7 +11,8 @@ const settled = () => {
 test('stats show the round-trip time and the state size of a healthy cluster, and no errors', () => {
   const { exchanges, roundTripSumMs, pauseSumMs, stateBytes } = settled().a.stats
   expect(roundTripSumMs / exchanges.answered).toBeCloseTo(40, 0)
-  expect([exchanges.timedOut, exchanges.unreachable, pauseSumMs]).toEqual([0, 0, 0])
+  expect(exchanges).toEqual({ answered: exchanges.answered, timedOut: 0, unreachable: 0 })
+  expect(pauseSumMs).toBe(0)
   expect(stateBytes).toBeGreaterThan(1000)
 })
 
