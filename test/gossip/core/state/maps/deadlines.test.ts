@@ -112,11 +112,8 @@ describe('ExpiryDeadlines', () => {
   it('frees most overwritten entries, even after 20,000 others have expired [slow]', async () => {
     const deadlines = new ExpiryDeadlines()
     const map = deadlines.newMap('p')
-    const write = (version: number, key: string, deadlineMs: number): WeakRef<Entry> => {
-      const each = entry(version, key, deadlineMs)
-      map.put(each)
-      return new WeakRef(each)
-    }
+    const write = (version: number, key: string, deadlineMs: number): WeakRef<Entry> =>
+      new WeakRef(map.put(entry(version, key, deadlineMs)).after)
     for (let i = 1; i <= 20_000; i++) write(i, `k${i}`, 1000)
     expect(dueAt(deadlines, 1000)).toHaveLength(20_000)
     map.clear()

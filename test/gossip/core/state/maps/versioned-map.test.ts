@@ -15,3 +15,17 @@ test('a VersionedMap iterator continues with the current entries if the map is c
     ['b', 104],
   ])
 })
+
+test("VersionedMap.put reuses a repeated value's object, without changing the entry that it's given", () => {
+  const map = new VersionedMap()
+  const lease = (version: number) =>
+    Object.freeze({ key: 'a', version, kind: 'set', value: { job: 1 }, deadlineMs: 1000 * version, bytes: 1 } as const)
+  const first = lease(1)
+  const renewal = lease(2)
+  map.put(first)
+  const { before, after } = map.put(renewal)
+  expect(before).toBe(first)
+  expect(after).toEqual(renewal)
+  expect(after.value).toBe(first.value)
+  expect(map.contains(after)).toBe(true)
+})
