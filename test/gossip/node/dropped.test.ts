@@ -2,6 +2,7 @@ import type { Diagnostic } from '../../../src/gossip/node/contract/diagnostic.js
 import { createGossip } from '../../../src/gossip/node/gossip.js'
 import { nssocketTransport } from '../../../src/gossip/network/transport/tcp/transport.js'
 import { closeAll, cleanUp, rawClient } from '../network/transport/sockets.js'
+import { withoutPauses } from '../../support/pauses.js'
 
 afterEach(closeAll)
 
@@ -9,7 +10,7 @@ test('a host whose connections are dropped repeatedly for the same reason is rep
   const node = createGossip({ cluster: 'test' }, { transport: nssocketTransport({ maxUnprovenConnections: 1 }) })
   cleanUp(() => node.stop())
   const diagnostics: Diagnostic[] = []
-  node.diagnostics$.subscribe((diagnostic) => diagnostics.push(diagnostic))
+  withoutPauses(node.diagnostics$).subscribe((diagnostic) => diagnostics.push(diagnostic))
   await node.start()
   let older = await rawClient(node.address)
   for (let i = 0; i < 4; i++) {

@@ -3,6 +3,7 @@ import { createGossip } from '../../../src/gossip/node/gossip.js'
 import type { Diagnostic } from '../../../src/gossip/node/contract/diagnostic.js'
 import { NameConflictError } from '../../../src/lib/errors.js'
 import { closeAll, cleanUp, next } from '../network/transport/sockets.js'
+import { withoutPauses } from '../../support/pauses.js'
 
 /** Creates a node that uses real sockets, so nodes connect as they would across processes. */
 const make = (name: string, seeds: readonly string[] = []) => {
@@ -23,10 +24,10 @@ test('a node fails to start if its name is already in use, and the original keep
   await other.start()
   await other.joined()
   const told: Diagnostic[] = []
-  other.diagnostics$.subscribe((diagnostic) => told.push(diagnostic))
+  withoutPauses(other.diagnostics$).subscribe((diagnostic) => told.push(diagnostic))
   const events: string[] = []
   other.membership$.subscribe(({ kind, peer }) => events.push(`${kind} ${peer}`))
-  const reported = firstValueFrom(first.diagnostics$)
+  const reported = firstValueFrom(withoutPauses(first.diagnostics$))
 
   const copy = make('api-1', [addressOf(other)])
   const refusal = await copy.start().catch((cause: unknown) => cause)

@@ -2,6 +2,7 @@ import { Server } from 'node:net'
 import { createGossip, type Gossip } from 'grapevine-rx'
 import { silentSeedMs } from '../../../src/gossip/core/state/peers/seeds.js'
 import { closeAll, rawServer, unusedAddress } from '../network/transport/sockets.js'
+import { withoutPauses } from '../../support/pauses.js'
 import { reservePorts } from '../../support/ports.js'
 import { record } from '../../support/virtual-cluster.js'
 
@@ -51,7 +52,7 @@ test("an HTTP server in the port range causes one warning, and doesn't delay the
   const range = `${address.port}-${address.port + 2}`
   const gossip = createGossip({ cluster: 'range', port: range, seeds: `127.0.0.1:${range}` })
   started.push(gossip)
-  const diagnostics = record(gossip.diagnostics$, ({ message }) => message)
+  const diagnostics = record(withoutPauses(gossip.diagnostics$), ({ message }) => message)
   const startMs = performance.now()
   await gossip.start()
   await gossip.ready()

@@ -21,6 +21,7 @@ import { RecordLayer } from '../../../../src/gossip/network/security/records.js'
 import { binaryFrame } from '../../../../src/gossip/network/transport/tcp/frame.js'
 import { Tls } from '../../../../src/gossip/network/transport/tcp/tls.js'
 import { SimulatedNetwork } from '../../../../src/tools/testing/simulated-network.js'
+import { withoutPauses } from '../../../support/pauses.js'
 import { reservePorts } from '../../../support/ports.js'
 import { makeAuthority } from '../security/certificates.js'
 import { cleanUp, closeAll, next, rawClient, rawServer } from '../transport/sockets.js'
@@ -42,7 +43,7 @@ const start = async (name: string, options: Partial<GossipOptions> = {}, transpo
   const diagnostics = new ReplaySubject<Diagnostic>(100)
   const closings = new ReplaySubject<string>(100)
   const accepted: string[] = []
-  gossip.diagnostics$.subscribe(diagnostics)
+  withoutPauses(gossip.diagnostics$).subscribe(diagnostics)
   cleanUp(() => gossip.stop())
   await gossip.start()
   const accept = (channel: Channel): ChannelEvents => {

@@ -17,6 +17,7 @@ import { jsonCodec, testSessions } from '../transport/json-codec.js'
 import { message } from '../transport/messages.js'
 import { cleanUp, closeAll, listening, next, rawClient } from '../transport/sockets.js'
 import { makeAuthority } from './certificates.js'
+import { withoutPauses } from '../../../support/pauses.js'
 
 type Tls = Parameters<typeof nssocketTransport>[0]
 
@@ -142,7 +143,7 @@ test('a node with certificates accepts TLS 1.3 and rejects TLS 1.2', async () =>
 test('a node without certificates cannot join a node with certificates [slow]', async () => {
   const first = node('a', a)
   await first.start()
-  const refused = next(first.diagnostics$)
+  const refused = next(withoutPauses(first.diagnostics$))
   await node('b', undefined, first).start()
   expect((await refused).message).toMatch(/TLS|certificate/)
   expect(first.peers.size).toBe(0)
