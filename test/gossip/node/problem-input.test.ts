@@ -32,6 +32,16 @@ test.each(['slow-reader', 'oversized', 'stalled', 'too-many-connections', 'socke
   },
 )
 
+test.each([
+  ['write EPIPE', /EPIPE; the other side dropped the connection, .* paused/],
+  ['read ECONNRESET', /ECONNRESET; the other side dropped the connection, .* paused/],
+  ['read EHOSTUNREACH', /EHOSTUNREACH; check the network$/],
+])('problemInput names the likely cause of the socket error "%s"', (detail, advice) => {
+  expect(problemInput({ ...problem('socket-error'), detail })).toMatchObject({
+    diagnostic: { message: expect.stringMatching(advice) as string },
+  })
+})
+
 test('problemInput groups inbound problems by host, because the port varies', () => {
   expect(problemInput({ ...problem('stalled'), address: '[fd00::2]:41000', outbound: false })).toMatchObject({
     diagnostic: { address: '[fd00::2]:41000' },
