@@ -38,7 +38,7 @@ const mutants: readonly (Mutant & { readonly kind: HistoryKind; readonly rule: s
   {
     name: 'joiner-introduces-itself-as-ready',
     file: 'joining/joining.ts',
-    text: 'mayIntroduceUs && !isFromMember',
+    text: '!isPartOfJoin(merged)',
     replacement: 'false',
     kind: 'starts',
     rule: 'no node is seen as ready before it has the keys',
