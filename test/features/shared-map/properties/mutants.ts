@@ -8,7 +8,7 @@ export interface MapMutant extends Mutant {
 
 const inMaps = (file: string): string => `../../features/shared-map/${file}`
 
-export const mapMutants: readonly MapMutant[] = [
+export const mutants: readonly MapMutant[] = [
   {
     name: 'outdated-value-is-accepted',
     file: inMaps('table/outdated.ts'),

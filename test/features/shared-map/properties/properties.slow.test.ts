@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { bundleMutant } from '../../../system/fault-simulation/mutants/bundle.js'
 import type { Property } from './history.js'
 import * as properties from './index.js'
-import { type MapMutant, mapMutants } from './mutants.js'
+import { type MapMutant, mutants } from './mutants.js'
 
 const seeds = Array.from({ length: 5 }, (_, i) => i + 1)
 
@@ -21,7 +21,7 @@ describe('in generated histories of a shared map,', () => {
     for (const seed of seeds) expect({ seed, violations: await property(seed) }).toEqual({ seed, violations: [] })
   })
 
-  it.each(mapMutants)('$property catches the mutant $name', async (mutant) => {
+  it.each(mutants)('$property catches the mutant $name', async (mutant) => {
     const property = await mutatedProperty(mutant)
     let violations: string[] = []
     for (const seed of seeds) if (violations.length === 0) violations = await property(seed)

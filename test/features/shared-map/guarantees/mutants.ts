@@ -1,0 +1,68 @@
+import type { Mutant } from '../../../system/fault-simulation/mutants/mutants.js'
+
+export const mutants: readonly (Mutant & { readonly property: string; readonly violation: string })[] = [
+  {
+    name: 'seal-does-not-wait',
+    file: '../../features/shared-map/replication/handover.ts',
+    text: 'count > this.#lastHandedOver',
+    replacement: 'false',
+    property: 'a leaving node',
+    violation: 'accepted writes were lost',
+  },
+  {
+    name: 'sealed-map-accepts-writes',
+    file: '../../features/shared-map/replica.ts',
+    text: 'if (!this.#handover.isSealed) return',
+    replacement: 'if (true) return',
+    property: 'a leaving node',
+    violation: 'accepted writes were lost',
+  },
+  {
+    name: 'messages-arrive-after-the-seal',
+    file: '../../features/messages/delivery/inbox.ts',
+    text: 'this.#isShut = true',
+    replacement: '',
+    property: 'a leaving node',
+    violation: 'a subscriber or handover was refused',
+  },
+  {
+    name: 'cut-off-replica-confirms',
+    file: '../../features/shared-map/replicated.ts',
+    text: 'storage === undefined && replicaSet.isCutOff',
+    replacement: 'false',
+    property: 'replicated()',
+    violation: 'only the writer has the confirmed',
+  },
+  {
+    name: 'partial-copy-is-ready',
+    file: '../../features/shared-map/replication/first-copy.ts',
+    text: '[...live.values(), ...unreachable]',
+    replacement: '[...live.values()]',
+    property: 'neither',
+    violation: 'b became ready with part of the map',
+  },
+  {
+    name: 'joiner-trusts-a-copier',
+    file: '../../features/shared-map/replication/first-copy.ts',
+    text: ' || this.#awaitedCopiers.length > 0',
+    replacement: '',
+    property: 'neither',
+    violation: 'became ready with part of the map',
+  },
+  {
+    name: 'loading-map-says-unset',
+    file: '../../features/shared-map/create-shared-map.ts',
+    text: '!values.isReady && !isKnown(key)',
+    replacement: 'false',
+    property: 'neither',
+    violation: 'says that a key is unset',
+  },
+  {
+    name: 'loading-presence-says-offline',
+    file: '../../features/presence/create-presence.ts',
+    text: 'hasLoaded || mayBePartial',
+    replacement: 'true',
+    property: 'neither',
+    violation: 'says that a user is offline',
+  },
+]
