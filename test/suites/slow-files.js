@@ -17,8 +17,12 @@ const signsOfRealTime = [
   /\b(setTimeout(?! as afterTimers)|setInterval|autoAdvance|Date\.now|performance\.now|process\.(cpuUsage|hrtime))\b/,
 ]
 
-/** This helper is exempt, because it calls `createGossip` with a virtual clock and network. */
-const virtualCluster = join('support', 'virtual-cluster.ts')
+/** Helpers that match a pattern above, but don't make a test depend on real time. We skip their imports too. */
+const exemptHelpers = [
+  'support/virtual-cluster.ts', // calls `createGossip` with a virtual clock and network
+  'system/fault-simulation/mutants/run.ts', // runs a simulation in another process, without a timeout
+  'compatibility/releases/builds.ts', // runs only git and tar
+].map((path) => join(path))
 
 /** Returns a test file plus the modules in `test` that it imports, directly or indirectly. */
 function withHelpers(testFile) {
@@ -27,7 +31,7 @@ function withHelpers(testFile) {
     for (const [, name] of read(file).matchAll(/from '(\.[^']+)\.js'/g)) {
       const helper = join(dirname(file), `${name}.ts`)
       const isSource = helper.startsWith(join('..', 'src'))
-      if (!isSource && helper !== virtualCluster && existsSync(join(folder, helper))) files.add(helper)
+      if (!isSource && !exemptHelpers.includes(helper) && existsSync(join(folder, helper))) files.add(helper)
     }
   }
   return [...files]
