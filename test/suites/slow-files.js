@@ -20,6 +20,7 @@ const signsOfRealTime = [
 /** Helpers that match a pattern above, but don't make a test depend on real time. We skip their imports too. */
 const exemptHelpers = [
   'support/virtual-cluster.ts', // calls `createGossip` with a virtual clock and network
+  'system/histories/workloads/streams/sources/gossiper.ts', // creates a `Gossiper` on a simulated node
   'system/fault-simulation/mutants/run.ts', // runs a simulation in another process, without a timeout
   'compatibility/releases/builds.ts', // runs only git and tar
 ].map((path) => join(path))
