@@ -17,7 +17,7 @@ const addressOf = ({ address }: { address: { host: string; port: number } }): st
 
 afterEach(closeAll)
 
-test('a node fails to start if its name is already in use, and the original keeps running', async () => {
+test('a node fails to join if its name is already in use, and the original keeps running', async () => {
   const first = make('api-1')
   await first.start()
   const other = make('api-2', [addressOf(first)])
@@ -30,7 +30,11 @@ test('a node fails to start if its name is already in use, and the original keep
   const reported = firstValueFrom(withoutPauses(first.diagnostics$))
 
   const copy = make('api-1', [addressOf(other)])
-  const refusal = await copy.start().catch((cause: unknown) => cause)
+  // If the machine stalls, `start` stops waiting for the seed and resolves, so the error comes from `joined`.
+  const refusal = await copy
+    .start()
+    .then(() => copy.joined())
+    .catch((cause: unknown) => cause)
 
   expect(refusal).toBeInstanceOf(NameConflictError)
   expect(refusal).toMatchObject({ rival: first.address })
