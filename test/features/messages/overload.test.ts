@@ -1,6 +1,6 @@
 // Under overload, messaging should do less work rather than more.
 import { SimulatedCluster } from 'grapevine-rx/testing'
-import { NEVER } from 'rxjs'
+import { NEVER, of, take } from 'rxjs'
 import { attach, numbers, outcomeOf, startThree } from './simulated.js'
 
 /** Returns a function that counts the message and relay connections dialled by any node from now on. */
@@ -138,6 +138,18 @@ describe('overhead:', () => {
         }
       })
     expect(requests(20) - requests(10)).toBe(10 * 6)
+  })
+
+  test("unsubscribing at a stream's last value sends nothing", () => {
+    const streams = (count: number): number =>
+      costOf(2, 0, ({ cluster, first, second }) => {
+        second.answerStream('echo', (value) => of(value))
+        for (const i of numbers(10)) {
+          outcomeOf(first.stream(second.name, 'echo', i).pipe(take(count)))
+          cluster.advanceBy(300)
+        }
+      })
+    expect(streams(1)).toBe(streams(2))
   })
 
   test('an extra connection only costs its handshake and close, with no timers while idle [slow]', () => {
