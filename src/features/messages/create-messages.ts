@@ -101,8 +101,17 @@ const openMessages = (gossip: Gossip, given: MessagesOptions, variant?: Partial<
   const topics = new Topics(schema, maxPayloadBytes)
   const isMultiplexed = namespace !== undefined
   const settings = { service, topics, maxPayloadBytes, maxUnackedBytes, isMultiplexed, ...featureVariant, ...variant }
-  return messagesOf(new MessageNode(gossip, settings))
+  const node = new MessageNode(gossip, settings)
+  const messages = messagesOf(node)
+  nodes.set(messages, node)
+  return messages
 }
+
+const nodes = new WeakMap<Messages, MessageNode>()
+
+/** Whether a message that an instance sends to itself may reach a subscriber. */
+export const mayDeliver = (messages: Messages, topic: string): boolean =>
+  nodes.get(messages)?.inbox.mayDeliver(topic) !== false
 
 /** Builds the public API, which validates arguments and delegates to the node's components. */
 const messagesOf = (node: MessageNode): Messages => {

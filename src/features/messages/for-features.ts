@@ -1,5 +1,5 @@
 // The only messaging exports that other features may import. Not part of the public API.
-export { createAdapterMessages, createFeatureMessages } from './create-messages.js'
+export { createAdapterMessages, createFeatureMessages, mayDeliver } from './create-messages.js'
 export { endpointKey } from './delivery/registration.js'
 export {
   convertForCall,

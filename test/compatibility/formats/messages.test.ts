@@ -37,13 +37,19 @@ const envelopes: { readonly [Kind in Envelope['kind']]: Envelope & { kind: Kind 
 }
 
 describe('the messages format', () => {
-  test.each(Object.entries(envelopes))(
+  const patientHello = { ...envelopes.hello, acceptsLateAcks: true }
+  test.each(Object.entries({ ...envelopes, 'hello that accepts late acks': patientHello }))(
     'matches the golden %s envelope, for both encoding and decoding',
     (kind, envelope) => {
       expect(String(frameOf([encode(envelope)]))).toBe(golden[kind])
       expect(envelopesIn(Buffer.from(golden[kind] as string))).toEqual([envelope])
     },
   )
+
+  test('matches the golden request for an ack, for both encoding and decoding', () => {
+    expect(String(frameOf([]))).toBe(golden['request for an ack'])
+    expect(envelopesIn(Buffer.from(golden['request for an ack'] as string))).toEqual([])
+  })
 
   test('matches the golden frame with binary parts, for both encoding and decoding', () => {
     const parts = [Buffer.from('ab'), Buffer.from('c')]

@@ -134,7 +134,7 @@ describe('overhead:', () => {
         second.answer('echo', (value) => value)
         for (const i of numbers(20)) {
           if (i < count) outcomeOf(first.request(second.name, 'echo', i))
-          cluster.advanceBy(100)
+          cluster.advanceBy(300)
         }
       })
     expect(requests(20) - requests(10)).toBe(10 * 6)

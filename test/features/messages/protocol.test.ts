@@ -15,19 +15,21 @@ const startRawPeer = () => {
   const { address } = cluster.gossip('a')
   const { endpointId } = cluster.gossip('a').namespace('messages').get('endpoint') as { endpointId: string }
   const hello = ['hello', 'raw', endpointId, 1, 'd', address.port]
-  /** Writes the frames to a new channel. Returns an array that keeps collecting the replies. */
-  const connect = (...frames: readonly unknown[]): string[] => {
+  /** Writes the frames to a new channel. `replies` keeps collecting the replies. */
+  const open = (...frames: readonly unknown[]) => {
     const replies: string[] = []
+    const write = (frame: unknown): boolean => channel.write(Buffer.from(`${JSON.stringify(frame)}\0`))
     const channel = channels.connect(a.name, address, {
       ...ignored,
-      opened: () => frames.forEach((frame) => channel.write(Buffer.from(`${JSON.stringify(frame)}\0`))),
+      opened: () => frames.forEach(write),
       received: (frame) => replies.push(String(frame).slice(1, -2)),
       closed: () => replies.push('closed'),
     })
     cluster.advanceBy(100)
-    return replies
+    return { replies, write }
   }
-  return { ...three, hello, connect }
+  const connect = (...frames: readonly unknown[]): string[] => open(...frames).replies
+  return { ...three, hello, open, connect }
 }
 
 test('a receiver acknowledges but skips unknown envelope kinds, and ignores unknown fields', async () => {
@@ -38,6 +40,32 @@ test('a receiver acknowledges but skips unknown envelope kinds, and ignores unkn
   )
   expect(a.received).toEqual([1, 2])
   expect(replies).toEqual(['["ack",0]', '["ack",3]'])
+})
+
+describe('the time until a frame is acknowledged', () => {
+  const call = [['cancel', 1]]
+  const message = [['message', 'x', {}]]
+  const largeCall = [['next', 1, { value: 'x'.repeat(2048) }]]
+
+  test.each([
+    ['a call', 250, true, [call], [call]],
+    ['a call whose sender does not accept late acks', 50, false, [call], [call]],
+    ["a connection's first call", 50, true, [], [call]],
+    ['a large call', 50, true, [call], [largeCall]],
+    ['a message', 50, true, [call], [message]],
+    ['a call followed by a message', 50, true, [call], [call, message]],
+    ['a message followed by a call', 50, true, [call], [message, call]],
+    ['a call followed by an empty frame', 0, true, [call], [call, []]],
+  ])('for %s is %i ms', (_, delayMs, acceptsLateAcks, earlier, frames) => {
+    const { cluster, hello, open } = startRawPeer()
+    const { replies, write } = open([[...hello, acceptsLateAcks]], ...earlier)
+    const before = replies.length
+    const startMs = cluster.now()
+    frames.forEach(write)
+    cluster.runUntil(() => replies.length > before, 1000, 1)
+    expect(cluster.now() - startMs - delayMs).toBeGreaterThanOrEqual(0)
+    expect(cluster.now() - startMs - delayMs).toBeLessThanOrEqual(20)
+  })
 })
 
 test("a sender's second connection closes its first, and resumes where the first left off", async () => {

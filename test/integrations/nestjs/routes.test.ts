@@ -1,4 +1,5 @@
 import { SimulatedCluster } from 'grapevine-rx/testing'
+import { Subject } from 'rxjs'
 import { brokerOf, type HandlerRoute } from '../../../src/integrations/nestjs/microservices/broker.js'
 
 const twoNodes = (...published: HandlerRoute[]) => {
@@ -55,6 +56,30 @@ test('a route matches 1,100 different subjects, and is removed once its crashed 
   cluster.crash('service')
   cluster.advanceBy(20_000)
   expect(routes.matching('user.0')).toEqual([])
+})
+
+test('a ready process only needs its own event while something subscribes to the topic', () => {
+  const { cluster, routes } = twoNodes({ pattern: 'a', takesCalls: false })
+  cluster.advanceBy(5000)
+  expect(routes.mayListenTo('a')).toBe(false)
+  const subscription = routes.messages.of$('a').subscribe()
+  expect(['a', 'b'].map(routes.mayListenTo)).toEqual([true, false])
+  subscription.unsubscribe()
+  expect(routes.mayListenTo('a')).toBe(false)
+})
+
+test('a starting process needs its own events, because its handlers may come later', () => {
+  const cluster = new SimulatedCluster()
+  const gossip = cluster.prepare('caller')
+  const routes = brokerOf(gossip, {})
+  const startup = new Subject<void>()
+  gossip.delayReady('the handlers', startup)
+  cluster.run('caller')
+  cluster.advanceBy(5000)
+  expect(routes.mayListenTo('a')).toBe(true)
+  startup.complete()
+  cluster.advanceBy(5000)
+  expect(routes.mayListenTo('a')).toBe(false)
 })
 
 describe('a queue whose replicas have stopped', () => {

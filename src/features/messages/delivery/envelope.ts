@@ -80,6 +80,8 @@ export interface Hello {
   readonly queueId: number
   readonly host: string
   readonly port: number
+  /** Whether the receiver may delay the acks of sparse calls. The sender then asks for an ack when it needs one. */
+  readonly acceptsLateAcks?: boolean
 }
 
 /** A cumulative ack carrying the next expected sequence number. A connection's first ack is the reply to `hello`. */
@@ -123,8 +125,10 @@ export const toFields = (envelope: Envelope): readonly unknown[] => {
       return [envelope.kind, envelope.lastId]
     case 'skip':
       return [envelope.kind, envelope.number, envelope.messagesBefore, envelope.broadcastsBefore]
-    case 'hello':
-      return [envelope.kind, envelope.from, envelope.to, envelope.queueId, envelope.host, envelope.port]
+    case 'hello': {
+      const { kind, from, to, queueId, host, port, acceptsLateAcks } = envelope
+      return [kind, from, to, queueId, host, port, ...(acceptsLateAcks === true ? [true] : [])]
+    }
     case 'ack':
       return [envelope.kind, envelope.number]
   }
@@ -171,6 +175,7 @@ export const fromFields = (fields: unknown): ReceivedEnvelope => {
         queueId: read(isCount),
         host: read(t.string.is),
         port: read(isCount),
+        ...(fields[6] === true && { acceptsLateAcks: true }),
       }
     case 'ack':
       return { kind, number: read(isCount) }

@@ -5,6 +5,7 @@ import { backoffMs } from '../../../lib/pure/backoff.js'
 import type { PeerName } from '../../../gossip/index.js'
 import type { Channel } from '../../../gossip/for-features.js'
 import type { MessagesContext } from '../context.js'
+import { canAffordLateAcks } from './ack-timing.js'
 import type { Connector } from './connector.js'
 import type { Endpoint } from './directory.js'
 import { encode, envelopesIn, frameOf } from './frame.js'
@@ -135,6 +136,12 @@ export class PeerSender {
     }
   }
 
+  /** Asks the peer to acknowledge everything at once. A new connection's first ack is prompt anyway. */
+  askForAck(): void {
+    this.flush()
+    if (!this.queue.isFullyAcked && this.#connection?.state === 'ready') this.#connection.channel.write(frameOf([]))
+  }
+
   /** Resets the idle timeout, because we're about to send a reply. */
   keepOpen(): void {
     this.#idleMs = 0
@@ -200,7 +207,8 @@ export class PeerSender {
   #connect$({ endpointId, address }: Endpoint): Observable<never> {
     const { peer, queueId } = this
     const { connector } = this.senders
-    const { directory, gossip } = this.context
+    const { directory, gossip, maxUnackedBytes } = this.context
+    const acceptsLateAcks = canAffordLateAcks(maxUnackedBytes)
     return new Observable((subscriber) => {
       const closed = (detail: string): void => {
         this.#lastFailure = detail
@@ -215,8 +223,8 @@ export class PeerSender {
       const channel = connector.connect(peer, address, isMultiplexed, {
         opened: () => {
           const { host, port } = gossip.address
-          const hello = encode({ kind: 'hello', from: directory.endpointId, to: endpointId, queueId, host, port })
-          channel.write(frameOf([hello]))
+          const hello = { from: directory.endpointId, to: endpointId, queueId, host, port, acceptsLateAcks }
+          channel.write(frameOf([encode({ kind: 'hello', ...hello })]))
           this.#connection = connection
         },
         received: (frame) => {
