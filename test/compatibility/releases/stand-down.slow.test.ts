@@ -5,17 +5,14 @@ import { createGossip } from 'grapevine-rx'
 import { firstValueFrom, ReplaySubject, skip } from 'rxjs'
 import { nssocketFlags } from '../../support/node-flags.js'
 import { forkNode } from '../../support/processes.js'
-import { buildApplication, extractRelease, root } from './builds.js'
+import { buildApplication, extractRelease, oldestCompatibleRelease, root } from './builds.js'
 
-/** A release candidate from before `standDown`. */
-const release = 'da8751d71048e5dffbb608788d04071106b6e05b'
-
-test('a node without standDown sees a stand-down as a drain that ends, and a drain during one as final', async () => {
+test('the oldest compatible release sees a stand-down begin and end, and a drain during one as final', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-releases-'))
   const bundle = join(folder, 'watcher.cjs')
   await using gossip = createGossip({ cluster: 'releases', name: 'new', port: 0, pauseToleranceMs: 60_000 })
   await gossip.start()
-  extractRelease(release, join(folder, 'previous'))
+  extractRelease(oldestCompatibleRelease, join(folder, 'previous'))
   await buildApplication(join(folder, 'previous'), bundle, [], 'watcher')
   await gossip.ready()
   const old = forkNode(bundle, [`127.0.0.1:${gossip.address.port}`], {

@@ -9,8 +9,8 @@ import {
   type Edit,
   extractRelease,
   oldestCompatibleRelease,
-  oldestStoringRelease,
   root,
+  storingReleases,
 } from './builds.js'
 import { type Breakage, restartWithStoredData, upgradeAndRollBack } from './deploy.js'
 
@@ -41,9 +41,9 @@ test(
   timeoutMs,
 )
 
-test(
-  'the maps that the oldest storing release saved open whole after a full restart',
-  async () => expect(await deployWith([], oldestStoringRelease, restartWithStoredData)).toBeUndefined(),
+test.each(storingReleases)(
+  'the maps that $name saved open whole after a full restart',
+  async ({ release }) => expect(await deployWith([], release, restartWithStoredData)).toBeUndefined(),
   timeoutMs,
 )
 
