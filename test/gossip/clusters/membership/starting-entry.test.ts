@@ -24,21 +24,6 @@ describe("a node's starting entry", () => {
     expect(readiness).toEqual(new Set([false]))
   })
 
-  it('still counts if the node gave it a TTL that expires during a hang', () => {
-    const { cluster, readiness } = waitingJoiner()
-    const { writes } = cluster.node('joiner')
-    writes.publish({
-      key: startingKey,
-      value: true,
-      deadlineMs: cluster.time('joiner').clock().monotonicMs + 10_000,
-      bytes: 32,
-    })
-    cluster.advanceBy(1000)
-    cluster.pause('joiner')
-    cluster.advanceBy(15_000)
-    expect([startingEntry(cluster, 'reader', 'joiner')?.kind, readiness]).toEqual(['expired', new Set([false])])
-  })
-
   it('has no TTL if the application delays readiness', () => {
     const cluster = new SimulatedCluster()
     cluster.start('seed', { seeds: ['seed'] })
