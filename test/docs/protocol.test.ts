@@ -90,6 +90,7 @@ describe('docs/internals/protocol.md', () => {
     ['src/gossip/core/replication/broadcast.ts', 'forwardPauses', /further changes for (\d+) push intervals/],
     ['src/gossip/core/state/peers/ring.ts', 'repairSuccessors', /to the next (\d+) nodes on the ring/],
     ['src/gossip/core/replication/broadcast.ts', 'announcementPauses', /announcements at most every (\d+) push/],
+    ['src/gossip/core/replication/broadcast.ts', 'repairedPauses', /announcements separately, at (\d+) push/],
     ['src/gossip/core/replication/broadcast.ts', 'repairDelayPauses', /sends them (\d+) push intervals later/],
     ['src/gossip/core/state/tuning.ts', 'maxLagRounds', /After (\d+) rounds the node reports `replication-lag`/],
     ['src/gossip/node/lifecycle.ts', 'flushMs', /still completes it, within (\d+) ms/],
