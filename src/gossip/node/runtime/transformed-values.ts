@@ -8,8 +8,14 @@ import type { ValueCodec } from '../contract/schema.js'
 const maxFromPrimitives = 10_000
 
 /**
+ * Stands for a decoded value that is the JSON itself. V8's minor GC treats a `WeakMap`'s values as strong references, so
+ * an entry whose value is its own key would keep every overwritten value alive until the next full GC.
+ */
+const sameAsJson = Symbol('sameAsJson')
+
+/**
  * Remembers the objects that a schema makes, so a value keeps its identity for as long as its JSON does. Most schemas
- * only copy their input. We remember the JSON itself for those, so they don't double the memory.
+ * only copy their input. We return the JSON itself for those, so they don't double the memory.
  */
 export class TransformedValues {
   readonly #fromObjects = new WeakMap<object, unknown>()
@@ -29,10 +35,10 @@ export class TransformedValues {
 
   #decodeObject(json: Json & object, codec: ValueCodec): unknown {
     const known = this.#fromObjects.get(json)
-    if (known !== undefined) return known
+    if (known !== undefined) return known === sameAsJson ? json : known
     const decoded = codec.decode(json)
     const value = isExactCopy(decoded, json) ? json : freezeDecoded(decoded)
-    this.#fromObjects.set(json, value)
+    this.#fromObjects.set(json, value === json ? sameAsJson : value)
     return value
   }
 }
