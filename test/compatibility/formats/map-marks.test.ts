@@ -3,7 +3,7 @@ import { createMessages } from '../../../src/features/messages/index.js'
 import { fileFormat, mapFormat } from '../../../src/features/shared-map/format.js'
 import { contentOf, linesOf } from '../../../src/features/shared-map/persistence/file-lines.js'
 import { MapReplica } from '../../../src/features/shared-map/replica.js'
-import { burialOf, entriesOf, stringifyEntries } from '../../../src/features/shared-map/table/entries.js'
+import { burialOf, entriesOf, sliceBytes, stringifyEntries } from '../../../src/features/shared-map/table/entries.js'
 import { EntryTable } from '../../../src/features/shared-map/table/entry-table.js'
 import { SimulatedCluster } from '../../../src/tools/testing/index.js'
 import { goldenExamples } from './golden.js'
@@ -38,6 +38,17 @@ describe("a map file's line of marks", () => {
   it('is read and written in the golden format', () => {
     const marks = contentOf(line, 45)!
     expect([...linesOf([].values(), marks, 45)]).toEqual([`${JSON.stringify(line)}\n`])
+  })
+
+  it.each([1, 2, 3])('shares a write with the last of %i slices, and records its own position', (count) => {
+    const marks = contentOf(line, 45)!
+    const value = 'é'.repeat(sliceBytes)
+    const entries = Array.from({ length: count }, (_, i) => ({ key: `${i}`, stamp: 1, writerId: 1, value }))
+    const chunks = [...linesOf(entries.values(), marks, 45)]
+    const lines = chunks.join('').split(/(?<=\n)/)
+    const position = 45 + Buffer.byteLength(lines.slice(0, -1).join(''))
+    expect([chunks.length, lines.length]).toEqual([count, count + 1])
+    expect(contentOf(JSON.parse(lines.at(-1)!), position)).toEqual(marks)
   })
 
   it('holds no value for a release that reads it as entries', () => {

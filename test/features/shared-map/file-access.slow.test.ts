@@ -73,6 +73,28 @@ describe('a running node', () => {
     expect([...reopened.entries().keys()].sort()).toEqual(['first', 'second'])
   })
 
+  it('saves a small change and its marks with one write, between two checks of its lock', async () => {
+    await gossip.start()
+    const map = createSharedMap(gossip, 'flags', { file })
+    await map.ready()
+    await save(map, 'first')
+    await save(map, 'second')
+    const calls: string[] = []
+    const { access } = fs
+    const { writeFile } = fs.promises
+    jest.spyOn(fs, 'access').mockImplementation((...args) => {
+      calls.push('check')
+      access(...args)
+    })
+    jest.spyOn(fs.promises, 'writeFile').mockImplementation((path, data, options) => {
+      const chunks = [...(data as Iterable<string>)]
+      for (const chunk of chunks) calls.push(`write ${chunk.trimEnd().split('\n').length} lines`)
+      return writeFile(path, chunks, options)
+    })
+    await save(map, 'third')
+    expect(calls).toEqual(['check', 'write 2 lines', 'check'])
+  })
+
   it('keeps only one call waiting for a stalled disk, however many files it has, and saves afterwards', async () => {
     const maps = ['a', 'b', 'c', 'd'].map((name) => createSharedMap(gossip, name, { file: join(folder, name) }))
     await gossip.start()

@@ -18,15 +18,22 @@ const marksLineOf = (position: number, { marks, exemptUntilMs }: MarkList): stri
     ['', 0, 0, null, 0, 0, position, marks, exemptUntilMs],
   ])
 
-/** Yields the lines for some entries, followed by a line for the marks, if any. They must be written at `position`. */
+/**
+ * Yields the lines for some entries, followed by a line for the marks, if any. They must be written at `position`.
+ *
+ * Each chunk costs a write that waits for the disk, so the marks share the last one. If a crash tears that write, the
+ * marks can't outlive their entries, because loading stops at the first invalid line.
+ */
 export function* linesOf(entries: Iterator<MapEntry, unknown>, list: MarkList, position: number): Generator<string> {
   let end = position
-  for (let slice = takeSlice(entries); slice.length > 0; slice = takeSlice(entries)) {
-    const line = `${stringifyEntries(slice, storageEpochMs)}\n`
-    end += Buffer.byteLength(line)
-    yield line
-  }
-  if (list.marks.length > 0) yield `${marksLineOf(end, list)}\n`
+  let slice = takeSlice(entries)
+  do {
+    let chunk = slice.length > 0 ? `${stringifyEntries(slice, storageEpochMs)}\n` : ''
+    end += Buffer.byteLength(chunk)
+    slice = takeSlice(entries)
+    if (slice.length === 0 && list.marks.length > 0) chunk += `${marksLineOf(end, list)}\n`
+    if (chunk !== '') yield chunk
+  } while (slice.length > 0)
 }
 
 /**
