@@ -1,5 +1,6 @@
 // A child process that runs one node. It sends a report once it's listening, and in reply to each message. If the
-// message is a number, it first publishes that number.
+// message is a number, it first publishes that number. To `'arrivals'`, it replies with the time at which each number
+// arrived.
 import type { GossipOptions } from '../../src/gossip/index.js'
 import { loadLibrary, type Variant } from '../lib/systems.js'
 
@@ -19,8 +20,10 @@ const gossip = loadLibrary(setup)({ cluster: 'bench', ...setup.options })
 await gossip.start()
 
 let lastValue = 0
+const arrivalsMs: number[] = []
 gossip.updates$.subscribe(({ value = 0 }) => {
   lastValue = Math.max(lastValue, Number(value))
+  arrivalsMs[Number(value)] = performance.timeOrigin + performance.now()
 })
 
 const report = (): void => {
@@ -29,7 +32,8 @@ const report = (): void => {
 }
 process.on('message', (message) => {
   if (typeof message === 'number') gossip.set('load', message)
-  report()
+  if (message === 'arrivals') process.send!(arrivalsMs)
+  else report()
 })
 process.on('disconnect', () => process.exit())
 report()

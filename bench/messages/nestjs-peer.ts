@@ -2,10 +2,11 @@
 // commands below.
 import 'reflect-metadata'
 import type { AddressInfo, Server } from 'node:net'
+import { setTimeout } from 'node:timers/promises'
 import { Controller, Module, type ModuleMetadata, type Type } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
 import { type ClientProxy, ClientProxyFactory, MessagePattern, Transport } from '@nestjs/microservices'
-import { lastValueFrom } from 'rxjs'
+import { firstValueFrom, lastValueFrom } from 'rxjs'
 import { GossipModule, GossipService } from '../../src/integrations/nestjs/index.js'
 import { GossipClient, gossipTransport } from '../../src/integrations/nestjs/microservices/index.js'
 import { serve } from '../lib/commands.js'
@@ -76,6 +77,14 @@ const commands = {
       while (left-- > 0) await lastValueFrom(client.send('echo', value), { defaultValue: undefined })
     }
     await Promise.all(Array.from({ length: inFlight }, sendInTurn))
+  },
+
+  /** Calls as most services do: now and then, and with `firstValueFrom`. */
+  async sendSparsely(count: number, pauseMs: number) {
+    for (let i = 0; i < count; i++) {
+      await firstValueFrom(client.send('echo', value), { defaultValue: undefined })
+      await setTimeout(pauseMs)
+    }
   },
 
   cpuMs,

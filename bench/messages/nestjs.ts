@@ -6,6 +6,9 @@ import { compare, samplerFor } from './compare.js'
 import type { Commands, System } from './nestjs-peer.js'
 
 const call = callerOf<Commands>()
+const sparsePauseMs = 66
+
+type Sampler = Awaited<ReturnType<typeof startTwo>>
 
 /**
  * Measures `ClientProxy.send` calls to a `@MessagePattern` handler, over the cluster and over Nest's built-in
@@ -19,17 +22,18 @@ export const run: Run = async ({ runs, quick }) => {
     "Nest's TCP transport": await startTwo('tcp'),
     'grapevine-rx': await startTwo('ours'),
   })
-  const tableFor = (calls: number, inFlight: number): Promise<string> =>
-    compare(
-      `calls, ${inFlight} in flight`,
-      turns,
-      Object.fromEntries(systems.map(([name, sample]) => [name, () => sample(calls, inFlight)])),
-    )
-  const tables = [await tableFor(10_000, 100), await tableFor(2000, 1)]
+  const tableFor = (title: string, ...parameters: Parameters<Sampler>): Promise<string> =>
+    compare(title, turns, Object.fromEntries(systems.map(([name, sample]) => [name, () => sample(...parameters)])))
+  const tables = [
+    await tableFor('calls, 100 in flight', 'send', 10_000, 100),
+    await tableFor('calls, 1 in flight', 'send', 2000, 1),
+    await tableFor('sparse calls', 'sendSparsely', quick ? 5 : 60, sparsePauseMs),
+  ]
   await killProcesses()
   return paragraphs(
     'The two NestJS processes communicate over loopback, and only grapevine-rx uses encryption. Each request and response is an object with two fields. ' +
-      `The figures are medians of ${turns} samples, and CPU time covers all processes, including the broker.`,
+      `The figures are medians of ${turns} samples, and CPU time covers all processes, including the broker. ` +
+      `Sparse calls are ${sparsePauseMs} ms apart, and their CPU time includes what the processes use while idle.`,
     ...tables,
   )
 }
@@ -44,5 +48,6 @@ const startTwo = async (system: System) => {
     async () => sum([broker?.cpuMs() ?? 0, await call(service, 'cpuMs'), await call(caller, 'cpuMs')]),
     async () => sum([await call(service, 'allocatedBytes'), await call(caller, 'allocatedBytes')]),
   )
-  return (calls: number, inFlight: number) => sample(calls, () => call(caller, 'send', calls, inFlight))
+  return (command: 'send' | 'sendSparsely', calls: number, pace: number) =>
+    sample(calls, () => call(caller, command, calls, pace))
 }

@@ -50,11 +50,6 @@ export const sendTags = (index: number, tags: Readonly<Record<string, string>>):
   socket.end(Buffer.from(calls.flatMap(pack)))
 }
 
-/** Sets a tag (Serf's equivalent of a value) using the `serf` CLI. */
-export const setTag = async (index: number, value: number): Promise<void> => {
-  await execa('serf', ['tags', rpcFlagOf(index), '-set', `load=${value}`])
-}
-
 /** Asks an agent for its view of the cluster. */
 export const viewOfAgent = async (index: number): Promise<Omit<NodeReport, 'port'>> => {
   const { stdout } = await execa('serf', ['members', rpcFlagOf(index), '-status=alive', '-format=json'])
