@@ -55,7 +55,7 @@ describe('the time until a frame is acknowledged', () => {
     ['a message', 50, true, [call], [message]],
     ['a call followed by a message', 50, true, [call], [call, message]],
     ['a message followed by a call', 50, true, [call], [message, call]],
-    ['a call followed by an empty frame', 0, true, [call], [call, []]],
+    ['a call followed by an empty frame', 50, true, [call], [call, []]],
   ])('for %s is %i ms', (_, delayMs, acceptsLateAcks, earlier, frames) => {
     const { cluster, hello, open } = startRawPeer()
     const { replies, write } = open([[...hello, acceptsLateAcks]], ...earlier)

@@ -68,6 +68,13 @@ test('a ready process only needs its own event while something subscribes to the
   expect(routes.mayListenTo('a')).toBe(false)
 })
 
+test('a process with a wrapper always needs its own events, because the wrapper may rename topics', () => {
+  const cluster = new SimulatedCluster()
+  const routes = brokerOf(cluster.start('caller'), { messages: { wrap: (messages) => ({ ...messages }) } })
+  cluster.advanceBy(10_000)
+  expect(routes.mayListenTo('a')).toBe(true)
+})
+
 test('a starting process needs its own events, because its handlers may come later', () => {
   const cluster = new SimulatedCluster()
   const gossip = cluster.prepare('caller')

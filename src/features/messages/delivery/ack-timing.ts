@@ -1,29 +1,43 @@
 /**
  * When a receiver acknowledges. An ack costs about as much CPU as the frame that it covers, so one ack should cover many.
  *
- * Messages are acknowledged soon, because a sender reports them as lost if we crash first. A call has its reply, so its
- * ack only frees the queue, and can wait longer if the sender agrees.
+ * Messages are acknowledged soon, because a sender reports them as lost if we crash first. The ack of a call or a reply
+ * only matters to a sender that's short of room or shutting down. It can come late if the sender agrees.
  */
 import type { SchedulerLike, Subscription } from 'rxjs'
 import type { ReceivedEnvelope } from './envelope.js'
 import { fullFrameBytes } from './frame.js'
 
+/** How long an ack normally waits for more frames. */
 const ackDelayMs = 50
-/** A sender stalls after a tick without an ack, so this leaves most of a tick for the round trip. */
+/** How long a late ack waits. A sender stalls after a tick without an ack, so this leaves most of it for the round trip. */
 const lateAckDelayMs = 250
-/** Beyond this many unacknowledged bytes, calls aren't sparse, and their acks cost little per call. */
+/** The most bytes that may wait for a late ack. Beyond that, calls aren't sparse, and one ack covers many anyway. */
 const maxLateBytes = 2048
+/** The smallest `maxUnackedBytes` that late acks to hundreds of peers can't fill, and whose streams they can't slow. */
+const minAffordingBytes = 8 * 1024 * 1024
 
-/** Whether a sender's limit is so high that late acks can't slow down its streams or fill its queues. */
-export const canAffordLateAcks = (maxUnackedBytes: number): boolean => maxUnackedBytes >= 4096 * maxLateBytes
+export const canAffordLateAcks = (maxUnackedBytes: number): boolean => maxUnackedBytes >= minAffordingBytes
 
-/** How long a frame's ack may wait. A sender that is waiting for an ack says so with an empty frame. */
+/** What a connection has received since its last ack. */
+export interface Unacked {
+  readonly unackedBytes: number
+  /** When the first of those bytes arrived. */
+  readonly unackedSinceMs: number
+}
+
+/**
+ * How long the ack may wait after a frame has arrived. A sender that's shutting down writes an empty frame, which turns
+ * a late ack into a normal one. An earlier ack would make it miss the prompt replies to its last messages.
+ */
 export const ackDelayFor = (
   envelopes: readonly ReceivedEnvelope[],
-  unackedBytes: number,
+  { unackedBytes, unackedSinceMs }: Unacked,
   mayBeLate: boolean,
+  scheduler: SchedulerLike,
 ): number => {
-  if (envelopes.length === 0 || unackedBytes >= fullFrameBytes) return 0
+  if (unackedBytes >= fullFrameBytes) return 0
+  if (envelopes.length === 0) return Math.max(0, unackedSinceMs + ackDelayMs - scheduler.now())
   const isSparseCall = unackedBytes <= maxLateBytes && envelopes.every((envelope) => 'id' in envelope)
   return mayBeLate && isSparseCall ? lateAckDelayMs : ackDelayMs
 }
@@ -31,23 +45,24 @@ export const ackDelayFor = (
 /** A single timer for all connections' delayed acks. */
 export class AckTimer {
   #pending: Subscription | undefined
-  #delayMs = Infinity
+  #dueMs = Infinity
 
   constructor(
     private readonly scheduler: SchedulerLike,
     private readonly fire: () => void,
   ) {}
 
-  /** Starts the timer, unless it's running with this delay or a shorter one. */
+  /** Makes the timer fire within `delayMs`. */
   start(delayMs: number): void {
-    if (this.#delayMs <= delayMs) return
+    const dueMs = this.scheduler.now() + delayMs
+    if (this.#dueMs <= dueMs) return
     this.#pending?.unsubscribe()
-    this.#delayMs = delayMs
+    this.#dueMs = dueMs
     this.#pending = this.scheduler.schedule(this.fire, delayMs)
   }
 
   stop(): void {
     this.#pending?.unsubscribe()
-    this.#delayMs = Infinity
+    this.#dueMs = Infinity
   }
 }

@@ -136,10 +136,11 @@ export class PeerSender {
     }
   }
 
-  /** Asks the peer to acknowledge everything at once. A new connection's first ack is prompt anyway. */
+  /** Asks the peer not to acknowledge late. On a new or congested connection, it wouldn't anyway. */
   askForAck(): void {
+    if (this.queue.neededNumber === this.queue.ackedNumber) return
     this.flush()
-    if (!this.queue.isFullyAcked && this.#connection?.state === 'ready') this.#connection.channel.write(frameOf([]))
+    if (this.#connection?.state === 'ready') this.#connection.channel.write(frameOf([]))
   }
 
   /** Resets the idle timeout, because we're about to send a reply. */

@@ -77,9 +77,22 @@ export class SendQueue {
     return this.ackedNumber === this.nextNumber
   }
 
-  /** Whether anything is left to deliver, apart from the news that envelopes were dropped or calls were given up. */
+  /** The ack that covers everything that the peer still needs. It doesn't need calls that have ended. */
+  get neededNumber(): number {
+    if (this.#endNumber < this.nextNumber) return this.nextNumber
+    const endedCalls = this.#slots.length - 1 - this.#slots.findLastIndex((slot) => slot !== undefined)
+    return Math.max(this.ackedNumber, this.nextNumber - endedCalls)
+  }
+
+  /**
+   * Whether anything is left to deliver to a peer whose calls have all ended. That excludes the call envelopes that we've
+   * written, and the news that envelopes were dropped or calls were given up.
+   */
   get hasPayload(): boolean {
-    return this.#slots.some((slot) => isEnvelope(slot) && slot.givesUp !== true)
+    const written = this.#unwritten.index - this.#firstIndex
+    return this.#slots.some(
+      (slot, i) => isEnvelope(slot) && slot.givesUp !== true && (slot.kind !== 'call' || i >= written),
+    )
   }
 
   add(outgoing: OutgoingEnvelope): void {
