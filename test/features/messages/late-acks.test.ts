@@ -42,7 +42,7 @@ test('a stream with the smallest `maxUnackedBytes` never waits for a late ack', 
 })
 
 test('sparse calls over a slow link never make `requestAny` avoid the peer', () => {
-  const { cluster, a, b } = afterCall()
+  const { cluster, a } = afterCall()
   cluster.network.setLink('a', 'b', { latencyMs: 300 })
   cluster.advanceBy(5000)
   for (const i of numbers(20)) {
