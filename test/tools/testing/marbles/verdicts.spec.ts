@@ -64,8 +64,11 @@ const kinds: Record<string, (n: number) => unknown> = {
   Float64Array: (n) => Float64Array.of(n),
   ArrayBuffer: (n) => Uint8Array.of(n).buffer,
   DataView: (n) => new DataView(Uint8Array.of(n).buffer),
-  'Temporal.Duration': (n) => new Temporal.Duration(n),
-  'Temporal.PlainDate': (n) => new Temporal.PlainDate(2000, 1, n),
+  // Some builds of Node, such as conda-forge's, leave out Temporal.
+  ...('Temporal' in globalThis && {
+    'Temporal.Duration': (n) => new Temporal.Duration(n),
+    'Temporal.PlainDate': (n) => new Temporal.PlainDate(2000, 1, n),
+  }),
   Error: (n) => new Error(`${n}`),
   TypeError: (n) => new TypeError(`${n}`),
   'error with a code': (n) => Object.assign(new Error('1'), { code: n }),
