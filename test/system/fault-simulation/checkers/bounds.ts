@@ -1,6 +1,6 @@
 import type { Settings } from '../../../../src/gossip/core/state/settings.js'
 import type { Entry } from '../../../../src/gossip/core/state/maps/entry.js'
-import { drainingKey, startingKey, zoneKey } from '../../../../src/gossip/core/state/maps/peer-state.js'
+import { drainingKey, rolesKey, startingKey, zoneKey } from '../../../../src/gossip/core/state/maps/peer-state.js'
 import { type Checker, peersOf } from './step.js'
 
 /** The key under which an encrypted node publishes the ids of its encryption keys. */
@@ -8,9 +8,9 @@ const keyIdsKey = '\0'
 
 /**
  * Keys that don't count toward `maxKeysPerPeer`. They use the space reserved for tombstones, so that a node at its
- * limit can still publish its zone, rotate its encryption keys, say that it's starting, and drain.
+ * limit can still publish its roles and zone, rotate its encryption keys, say that it's starting, and drain.
  */
-const keysBeyondLimit = [zoneKey, keyIdsKey, startingKey, drainingKey]
+const keysBeyondLimit = [rolesKey, zoneKey, keyIdsKey, startingKey, drainingKey]
 
 /** Checks that a node stays within its memory limits, and that its byte count matches what it actually stores. */
 export const memoryIsBounded = (limits: Pick<Settings, 'maxPeers' | 'maxStateBytes' | 'maxKeysPerPeer'>): Checker => {
