@@ -5,8 +5,11 @@ import { oldPackage, runOld } from './old-script.js'
 /** Counts the lines of `output` that match `line`. */
 const count = (output: string, line: RegExp): number => output.split('\n').filter((text) => line.test(text)).length
 
-/** The timeout for the 100-peer scripts. Discovery takes about 30 s of CPU time, and other tests share the cores. */
-const hundredPeersMs = 240_000
+/**
+ * The timeout for the 100-peer scripts. Discovery takes about 20 s of CPU time. Other tests may leave a script an eighth
+ * of a core, and it then takes ten minutes, because its peers time out and try again.
+ */
+const hundredPeersMs = 900_000
 
 const simulation = (name: string): string => join(oldPackage, 'simulation', name)
 
@@ -30,13 +33,13 @@ test("grapevine 1.x's simulation/s1.js propagates a value to 100 peers", async (
   const { code, output } = await runOld([simulation('s1.js')], hundredPeersMs)
   expect(output).toMatch(/^fully propogated$/m)
   expect(code).toBe(0)
-}, 250_000)
+}, 910_000)
 
 test("grapevine 1.x's simulation/s3.js connects 100 peers through two seeds", async () => {
   const { code, output } = await runOld([simulation('s3.js')], hundredPeersMs)
   expect(output).toMatch(/^all peers know about each other$/m)
   expect(code).toBe(0)
-}, 250_000)
+}, 910_000)
 
 test("grapevine 1.x's simulation/s2.js reports a stopped peer as dead, then as alive when it returns 30 s later", async () => {
   const dead = /thinks 127\.0\.0\.1:9020 is dead$/
@@ -45,4 +48,4 @@ test("grapevine 1.x's simulation/s2.js reports a stopped peer as dead, then as a
   const { output } = await runOld(args, hundredPeersMs, (said) => count(said, alive) >= 99)
   expect(count(output, dead)).toBe(99)
   expect(count(output, alive)).toBe(99)
-}, 250_000)
+}, 910_000)
