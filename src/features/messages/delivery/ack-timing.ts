@@ -9,7 +9,7 @@ import type { ReceivedEnvelope } from './envelope.js'
 import { fullFrameBytes } from './frame.js'
 
 /** How long an ack normally waits for more frames. */
-export const ackDelayMs = 50
+const ackDelayMs = 50
 /** How long a late ack waits. A sender stalls after a tick without an ack, so this leaves most of it for the round trip. */
 const lateAckDelayMs = 250
 /** The most bytes that may wait for a late ack. Beyond that, calls aren't sparse, and one ack covers many anyway. */
@@ -22,13 +22,9 @@ export const canAffordLateAcks = (maxUnackedBytes: number): boolean => maxUnacke
 /** What a connection has received since its last ack. */
 export interface Unacked {
   readonly unackedBytes: number
-  /** When the newest envelopes would be acknowledged if no ack were late. */
-  readonly normalAckMs: number
+  /** When the first of those bytes arrived. */
+  readonly unackedSinceMs: number
 }
-
-/** Returns `normalAckMs` for envelopes that arrive now. They share a normal ack that's still to come, or need a new one. */
-export const nextNormalAckMs = ({ unackedBytes, normalAckMs }: Unacked, nowMs: number): number =>
-  unackedBytes > 0 && nowMs < normalAckMs ? normalAckMs : nowMs + ackDelayMs
 
 /**
  * How long the ack may wait after a frame has arrived. A sender that's shutting down writes an empty frame, which turns
@@ -36,12 +32,12 @@ export const nextNormalAckMs = ({ unackedBytes, normalAckMs }: Unacked, nowMs: n
  */
 export const ackDelayFor = (
   envelopes: readonly ReceivedEnvelope[],
-  { unackedBytes, normalAckMs }: Unacked,
+  { unackedBytes, unackedSinceMs }: Unacked,
   mayBeLate: boolean,
   scheduler: SchedulerLike,
 ): number => {
   if (unackedBytes >= fullFrameBytes) return 0
-  if (envelopes.length === 0) return Math.max(0, normalAckMs - scheduler.now())
+  if (envelopes.length === 0) return Math.max(0, unackedSinceMs + ackDelayMs - scheduler.now())
   const isSparseCall = unackedBytes <= maxLateBytes && envelopes.every((envelope) => 'id' in envelope)
   return mayBeLate && isSparseCall ? lateAckDelayMs : ackDelayMs
 }

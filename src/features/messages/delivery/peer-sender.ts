@@ -138,7 +138,7 @@ export class PeerSender {
 
   /** Asks the peer not to acknowledge late. On a new or congested connection, it wouldn't anyway. */
   askForAck(): void {
-    if (this.queue.isFullyAcked) return
+    if (this.queue.neededNumber === this.queue.ackedNumber) return
     this.flush()
     if (this.#connection?.state === 'ready') this.#connection.channel.write(frameOf([]))
   }
